@@ -18,6 +18,8 @@ export INSTA_UPDATE
 # `--workspace` with one binary, not `--package`: the same features as the tests, so nothing is built twice.
 CARGO_BUILD := cargo build --locked --workspace
 SCHEDULES := 2000
+# bench/ is a workspace of its own.
+IN_BENCH := --locked --manifest-path bench/Cargo.toml --target-dir "$(CARGO_TARGET_DIR)/bench"
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' Makefile
@@ -42,6 +44,7 @@ demo: build ## run a three-region store here and check every claim; DEMO_ARGS="�
 E2E_SECONDS := 1800
 test: setup ## all tests, simulated schedules, the short stories on Kubernetes
 	cargo test --locked --workspace --no-fail-fast --lib --bins --tests
+	cargo test $(IN_BENCH)
 	$(CARGO_BUILD) --bin atoll-sim
 	"$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES)
 	@$(if $(filter no,$(E2E)),echo "e2e: LEFT OUT: E2E=no",OPTIONAL=1 SHORT=1 WITHIN=$(E2E_SECONDS) KEEP= e2e/run local)
@@ -59,6 +62,7 @@ torture: setup ## kill, freeze and cut real nodes for MINUTES=…; SEED=… REGI
 # The docs are for people who work on Atoll: private items too, and links to them are fine.
 verify: setup ## format, lints, docs, purity, licences, crds/, charts, dashboards and alerts; writes nothing
 	cargo fmt --all --check
+	cargo fmt --manifest-path bench/Cargo.toml --check
 	python3 scripts/forbidden.py
 	python3 scripts/purity.py
 	python3 scripts/licences.py
@@ -67,6 +71,7 @@ verify: setup ## format, lints, docs, purity, licences, crds/, charts, dashboard
 	python3 scripts/argocd.py
 	python3 scripts/links.py
 	cargo clippy --locked --workspace --all-targets -- -D warnings
+	cargo clippy $(IN_BENCH) --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --locked --workspace --no-deps --document-private-items
 	$(CARGO_BUILD) --bin atoll
 	"$(CARGO_TARGET_DIR)/debug/atoll" crds --directory crds --check
@@ -74,6 +79,7 @@ verify: setup ## format, lints, docs, purity, licences, crds/, charts, dashboard
 
 fix: setup ## format, and apply the lints' own fixes
 	cargo fmt --all
+	cargo fmt --manifest-path bench/Cargo.toml
 	cargo clippy --locked --workspace --all-targets --fix --allow-dirty --allow-staged
 	python3 scripts/watching.py --write
 	python3 scripts/charts.py --write
@@ -83,9 +89,17 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 	python3 scripts/reference.py "$(CARGO_TARGET_DIR)/debug/atoll" --write
 	python3 scripts/charts.py --write
 
-bench: setup ## release build, then the benchmark suite; BENCH_ARGS="…"
+# Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
+WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
+bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts BENCH_ARGS="…"
 	$(CARGO_BUILD) --release --bin atoll
+ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
+else
+	cargo build $(IN_BENCH) --release
+	"$(CARGO_TARGET_DIR)/bench/release/atoll-bench" $(or $(PART),writes) "atoll=$(CARGO_TARGET_DIR)/release/atoll" \
+		$(if $(AGAINST),"other=$(AGAINST)") $(WITH_PEERS) $(BENCH_ARGS)
+endif
 
 # An OCI archive without daemon or registry: the same binary gives the same bytes. `PROFILE=dev` takes the binary of
 # `make build`. Its path is the last line of output.

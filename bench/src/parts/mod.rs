@@ -1,0 +1,112 @@
+//! The parts of the benchmark, and the turns that systems take at one.
+
+mod counts;
+mod growth;
+mod reads;
+mod writes;
+
+use std::time::Duration;
+
+use anyhow::{Context as _, Result};
+
+use crate::options::{Options, Program};
+use crate::report::Report;
+use crate::systems::Peer;
+
+#[derive(Clone, Copy, Debug, clap::ValueEnum)]
+pub(crate) enum Part {
+    /// Throughput, latency and CPU of durable writes
+    Writes,
+    /// Reads, changes, documents, conflicts, catch-up, start after kill -9
+    Reads,
+    /// Time and memory at one and ten times a size
+    Growth,
+    /// System calls, context switches and instructions a write; needs perf, the right to trace, and Valgrind
+    Counts,
+}
+
+impl Part {
+    /// What `--only` takes.
+    pub(crate) fn figures(self) -> Vec<&'static str> {
+        match self {
+            Self::Writes => writes::FIGURES.into(),
+            Self::Reads => reads::FIGURES.into(),
+            Self::Growth => growth::CASES.map(|(name, ..)| name).into(),
+            Self::Counts => counts::FIGURES.into(),
+        }
+    }
+}
+
+/// In each run, every system has one turn.
+pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()> {
+    // Only a server that hangs reaches it.
+    let bound = Duration::from_secs(600) + (options.seconds + options.bound) * 20;
+    for run in 1..=options.runs {
+        for program in &options.programs {
+            report.turn(run, &program.name);
+            within(
+                bound,
+                &program.name,
+                Box::pin(atoll_turn(program, options, report)),
+            )
+            .await?;
+        }
+        for &peer in &options.peers {
+            report.turn(run, peer.name());
+            within(
+                bound,
+                peer.name(),
+                Box::pin(peer_turn(peer, options, report)),
+            )
+            .await?;
+        }
+    }
+    Ok(())
+}
+
+/// Adds the ratios: each program to its limits and to the peers, and the first to the other programs.
+pub(crate) fn compare(options: &Options, report: &mut Report) {
+    for Program { name, .. } in &options.programs {
+        for &peer in &options.peers {
+            report.compare(name, peer.name(), |figure| match options.part {
+                Part::Writes if options.nodes == 1 => writes::goal(figure, peer),
+                Part::Writes | Part::Reads | Part::Growth | Part::Counts => None,
+            });
+        }
+        match options.part {
+            Part::Writes => writes::compare(name, options, report),
+            Part::Reads => reads::compare(name, report),
+            Part::Growth => growth::compare(name, options, report),
+            Part::Counts => {}
+        }
+    }
+    for other in options.programs.iter().skip(1) {
+        report.compare(&options.programs[0].name, &other.name, |_| None);
+    }
+}
+
+async fn atoll_turn(program: &Program, options: &Options, report: &mut Report) -> Result<()> {
+    match options.part {
+        Part::Writes => writes::atoll(program, options, report).await,
+        Part::Reads => reads::atoll(program, options, report).await,
+        Part::Growth => growth::atoll(program, options, report).await,
+        Part::Counts => counts::atoll(program, options, report).await,
+    }
+}
+
+async fn peer_turn(peer: Peer, options: &Options, report: &mut Report) -> Result<()> {
+    match options.part {
+        Part::Writes => writes::peer(peer, options, report).await,
+        Part::Reads => reads::peer(peer, options, report).await,
+        Part::Growth => Ok(()),
+        Part::Counts => counts::peer(peer, options, report).await,
+    }
+}
+
+async fn within(bound: Duration, name: &str, turn: impl Future<Output = Result<()>>) -> Result<()> {
+    let outcome = tokio::time::timeout(bound, turn)
+        .await
+        .context("it hangs")
+        .flatten();
+    outcome.with_context(|| format!("cannot measure {name}"))
+}

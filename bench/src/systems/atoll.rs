@@ -1,0 +1,176 @@
+//! An Atoll store: regions in a mesh, each node a process with default settings.
+
+use std::fs;
+
+use anyhow::{Context as _, Result, ensure};
+use hyper::Method;
+use serde_json::{Value, json};
+
+use super::{Restart, System};
+use crate::http::Http;
+use crate::options::{Options, Program};
+use crate::process::Process;
+use crate::site::{HOST, Site, ports};
+use crate::wait;
+
+pub(crate) const REGIONS: usize = 3;
+
+pub(crate) struct Atoll {
+    servers: Vec<Process>,
+    /// Node `n` is of region `n % regions`. Those that led at the start come first.
+    ports: Vec<u16>,
+    regions: usize,
+    pub(crate) site: Site,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Shape {
+    pub(crate) regions: usize,
+    /// Registers `c0`, `c1`, …, beside the collections `pages`, `documents` and `sets`.
+    pub(crate) collections: u64,
+    /// Node `n` dumps its profiles to `callgrind.n.1`, `callgrind.n.2`, ….
+    pub(crate) callgrind: bool,
+}
+
+impl Shape {
+    pub(crate) const USUAL: Self = Self {
+        regions: REGIONS,
+        collections: 1,
+        callgrind: false,
+    };
+}
+
+impl Atoll {
+    pub(crate) async fn start(program: &Program, options: &Options, shape: Shape) -> Result<Self> {
+        let mut store = Self {
+            servers: Vec::new(),
+            ports: ports(shape.regions * options.nodes)?,
+            regions: shape.regions,
+            site: Site::new(&options.data)?,
+        };
+        for node in 0..store.ports.len() {
+            let file = store.site.path(&format!("{node}.yaml"));
+            fs::write(&file, store.node_file(node, shape).to_string())?;
+            let mut command = store.site.command(&program.path, "");
+            if shape.callgrind {
+                let arguments = format!("--tool=callgrind --callgrind-out-file=callgrind.{node}");
+                command = store.site.command("valgrind", &arguments);
+                command.arg(&program.path);
+            }
+            command.args(["node", "--config"]).arg(file);
+            store.servers.push(Process::start(command)?);
+        }
+        for node in 0..store.ports.len() {
+            let port = store.ports[node];
+            let status = store.servers[node]
+                .ready(async || formed(port, shape.regions, options.nodes).await)
+                .await?;
+            if status["leads"] == true {
+                store.ports.swap(node, node % shape.regions);
+            }
+        }
+        store
+            .settle(&mut store.connections(store.ports.len()).await?)
+            .await?;
+        Ok(store)
+    }
+
+    /// Does `pause` or `resume` to every link.
+    pub(crate) async fn links(&self, action: &str) -> Result<()> {
+        for to in 0..self.regions {
+            let mut target = self.connect(to).await?;
+            for from in (0..self.regions).filter(|from| *from != to) {
+                let path = format!("/v1/links/r{from}:r{to}/{action}");
+                target.call(Method::POST, &path, String::new()).await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn node_file(&self, node: usize, shape: Shape) -> Value {
+        let region = node % self.regions;
+        let nodes = |region| (region..self.ports.len()).step_by(self.regions);
+        let address = |node: usize| format!("http://{HOST}:{}", self.ports[node]);
+        let member = |node| json!({"name": format!("r{region}-{}", node / self.regions), "address": address(node)});
+        let peer = |peer| json!({"region": format!("r{peer}"), "endpoints": Value::from_iter(nodes(peer).map(address))});
+        let named = [
+            ("pages", "Register"),
+            ("documents", "Document"),
+            ("sets", "Set"),
+        ]
+        .map(|(name, kind)| json!({"name": name, "type": kind}));
+        let numbered =
+            (0..shape.collections).map(|n| json!({"name": format!("c{n}"), "type": "Register"}));
+        let regions = Value::from_iter((0..self.regions).map(|n| format!("r{n}")));
+        let mut file = json!({
+            "store": {"name": "bench", "id": "5bd1e995cafe0001"},
+            "region": format!("r{region}"),
+            "listen": format!("{HOST}:{}", self.ports[node]),
+            "data": self.site.path(&node.to_string()),
+            "peers": Value::from_iter((0..self.regions).filter(|n| *n != region).map(peer)),
+            "topology": {"type": "AllToAll", "regions": regions},
+            // All have one clock: on a crowded machine, delay would be taken for skew.
+            "objectives": {"maxClockSkew": "60s"},
+            "collections": Value::from_iter(numbered.chain(named)),
+        });
+        if self.ports.len() > self.regions {
+            file["node"] = member(node);
+            file["nodes"] = nodes(region).map(member).collect();
+        }
+        file
+    }
+}
+
+impl System for Atoll {
+    type Connection = Http;
+
+    fn servers(&self) -> &[Process] {
+        &self.servers
+    }
+
+    async fn connect(&self, copy: usize) -> Result<Http> {
+        Http::connect(self.ports[copy]).await
+    }
+
+    async fn settle(&self, copies: &mut [Http]) -> Result<()> {
+        wait::until("all nodes to have all entries", async || {
+            let first = copies[0].json("/v1/status").await?["vector"].take();
+            for copy in &mut copies[1..] {
+                let vector = copy.json("/v1/status").await?["vector"].take();
+                ensure!(vector == first, "one has {first}, another {vector}");
+            }
+            Ok(())
+        })
+        .await
+    }
+}
+
+impl Restart for Atoll {
+    fn restart(&mut self) -> Result<()> {
+        self.servers.iter_mut().for_each(Process::kill);
+        self.servers.iter_mut().try_for_each(Process::start_again)
+    }
+}
+
+/// A node's status, once it knows all regions, is at its newest level, and all nodes of its region vote.
+async fn formed(port: u16, regions: usize, nodes: usize) -> Result<Value> {
+    let mut node = Http::connect(port).await?;
+    node.get("/readyz").await?;
+    let status = node.json("/v1/status").await?;
+    let known = status["vector"].as_object().context("no vector")?.len();
+    ensure!(
+        known == regions && status["level"]["next"].is_null(),
+        "{status}"
+    );
+    let list = node.json("/v1/nodes").await?;
+    let members = list["nodes"].as_array().context("no nodes")?;
+    ensure!(
+        members
+            .iter()
+            .filter(|node| node["role"] != "Learner")
+            .count()
+            == nodes,
+        "{list}"
+    );
+    Ok(status)
+}

@@ -1,0 +1,117 @@
+//! What is measured: one file a system, and here what they have in common. Keys are numbers, as in `data`.
+
+pub(crate) mod atoll;
+pub(crate) mod atoll_requests;
+pub(crate) mod galera;
+pub(crate) mod pglogical;
+pub(crate) mod redis;
+pub(crate) mod rocksdb;
+
+use std::ops::Range;
+use std::path::Path;
+
+use anyhow::Result;
+use futures_util::future::try_join_all;
+
+use crate::process::Process;
+
+/// Running servers, each with a copy of the data.
+pub(crate) trait System {
+    type Connection: Connection;
+
+    /// One for each copy.
+    fn servers(&self) -> &[Process];
+
+    /// Copies 0 and 1 are in different regions, if there are several.
+    async fn connect(&self, copy: usize) -> Result<Self::Connection>;
+
+    /// Waits until every copy has all that was acknowledged. Takes a connection to each.
+    async fn settle(&self, copies: &mut [Self::Connection]) -> Result<()>;
+
+    /// So many connections, dealt out over the copies.
+    async fn connections(&self, count: usize) -> Result<Vec<Self::Connection>> {
+        try_join_all((0..count).map(|n| self.connect(n % self.servers().len()))).await
+    }
+}
+
+pub(crate) trait Connection {
+    /// Writes a new key durably.
+    async fn put(&mut self, number: u64) -> Result<()>;
+    /// Reads a key's value, and says whether there is one.
+    async fn has(&mut self, number: u64) -> Result<bool>;
+    /// The keys in this copy.
+    async fn count(&mut self) -> Result<u64>;
+}
+
+/// Many keys with one request.
+pub(crate) trait Bulk {
+    async fn put_many(&mut self, numbers: Range<u64>) -> Result<()>;
+    /// Returns how many it found.
+    async fn read_many(&mut self, numbers: Range<u64>) -> Result<usize>;
+}
+
+pub(crate) trait Ordered {
+    /// Reads up to 100 keys with their values, from this one on. Returns how many.
+    async fn page(&mut self, start: u64) -> Result<usize>;
+}
+
+pub(crate) trait Restart {
+    /// Kills all servers with SIGKILL, and starts them without waiting for them.
+    fn restart(&mut self) -> Result<()>;
+}
+
+/// Another database, from Debian's packages.
+#[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Peer {
+    Pglogical,
+    /// pglogical's default: what a copy applies is synced later
+    PglogicalUnsynced,
+    Galera,
+    Redis,
+    /// Only batches
+    Rocksdb,
+}
+
+impl Peer {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Pglogical => "pglogical",
+            Self::PglogicalUnsynced => "pglogical-unsynced",
+            Self::Galera => "galera",
+            Self::Redis => "redis",
+            Self::Rocksdb => "rocksdb",
+        }
+    }
+
+    pub(crate) fn missing_packages(self) -> Vec<&'static str> {
+        let needs: &[_] = match self {
+            Self::Pglogical | Self::PglogicalUnsynced => &[
+                ("postgresql-15", pglogical::SERVER),
+                ("postgresql-15-pglogical", pglogical::LIBRARY),
+            ],
+            Self::Galera => &[
+                ("mariadb-server", galera::SERVER),
+                ("galera-4", galera::LIBRARY),
+            ],
+            Self::Redis => &[("redis-server", redis::SERVER)],
+            Self::Rocksdb => &[("rocksdb-tools", rocksdb::PROGRAM)],
+        };
+        let missing = needs.iter().filter(|(_, file)| !Path::new(file).exists());
+        missing.map(|(package, _)| *package).collect()
+    }
+
+    /// The settings that decide what is on disk, separated by spaces.
+    pub(crate) fn durability(self) -> &'static str {
+        match self {
+            Self::Pglogical => {
+                "--fsync=on --synchronous_commit=on --pglogical.synchronous_commit=on"
+            }
+            Self::PglogicalUnsynced => {
+                "--fsync=on --synchronous_commit=on --pglogical.synchronous_commit=off"
+            }
+            Self::Galera => "--innodb-flush-log-at-trx-commit=1",
+            Self::Redis => "--appendonly yes --appendfsync always",
+            Self::Rocksdb => "--sync=1",
+        }
+    }
+}
