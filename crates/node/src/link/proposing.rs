@@ -90,10 +90,11 @@ impl Inbound {
             let origin = self.node.origin_shown(&catalog.regions, run[0].dot.replica);
             let from = self.source_of(run[0].link);
             let link = from.map_or_else(String::new, |from| self.node.board.name(&from));
+            let age =
+                |entry: &Ready| Duration::from_millis(now_ms.saturating_sub(entry.time.millis()));
+            metrics.visibility(&origin, run.iter().map(age));
+            metrics.causal_wait(&origin, run.iter().map(|entry| entry.waited));
             for entry in run {
-                metrics.causal_wait(&origin, entry.waited);
-                let age_ms = now_ms.saturating_sub(entry.time.millis());
-                metrics.visibility(&origin, Duration::from_millis(age_ms));
                 followed.push(metrics.traces().arrived(entry.trace, entry.waited, &link));
             }
             if !link.is_empty() {

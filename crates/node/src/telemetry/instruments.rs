@@ -1,9 +1,14 @@
 //! What is counted where it happens: counters and histograms, made once.
 
+use std::borrow::Borrow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
 
-use opentelemetry::metrics::{Counter, Histogram, Meter};
+use opentelemetry::KeyValue;
+use opentelemetry::metrics::{BoundHistogram, Counter, Histogram, Meter};
+
+use super::names::{MadeOnce, made_once};
 
 /// Bounds for what takes from a tenth of a millisecond to a minute.
 const SECONDS: [f64; 18] = [
@@ -19,12 +24,41 @@ pub(super) struct Instruments {
     pub(super) conflicts: Counter<u64>,
     pub(super) resolution: Histogram<f64>,
     pub(super) entries: Counter<u64>,
-    pub(super) visibility: Histogram<f64>,
-    pub(super) causal_wait: Histogram<f64>,
+    pub(super) visibility: Series<String>,
+    pub(super) causal_wait: Series<String>,
     pub(super) rtt: Histogram<f64>,
     pub(super) commit: Histogram<f64>,
     pub(super) tls_refused: Counter<u64>,
-    pub(super) request_duration: Histogram<f64>,
+    pub(super) request_duration: Series<(u16, &'static str, &'static str)>,
+}
+
+/// A histogram that every request or entry feeds. Its series are bound once, and found by a key that is cheaper than
+/// their attributes.
+pub(super) struct Series<K> {
+    histogram: Histogram<f64>,
+    bound: MadeOnce<K, BoundHistogram<f64>>,
+}
+
+impl<K: Ord> Series<K> {
+    fn of(histogram: Histogram<f64>) -> Self {
+        let bound = MadeOnce::default();
+        Series { histogram, bound }
+    }
+
+    pub(super) fn record<Q, const N: usize>(
+        &self,
+        key: &Q,
+        attributes: impl FnOnce() -> [KeyValue; N],
+        times: impl IntoIterator<Item = Duration>,
+    ) where
+        K: Borrow<Q>,
+        Q: ToOwned<Owned = K> + Ord + ?Sized,
+    {
+        let series = made_once(&self.bound, key, || self.histogram.bind(&attributes()));
+        for time in times {
+            series.record(time.as_secs_f64());
+        }
+    }
 }
 
 impl Instruments {
@@ -48,18 +82,18 @@ impl Instruments {
                 "{entry}",
                 "Entries that came over a link.",
             ),
-            visibility: wait(
+            visibility: Series::of(wait(
                 meter,
                 "atoll.replication.visibility",
                 "From commit at the origin to visible here.",
                 &SECONDS,
-            ),
-            causal_wait: wait(
+            )),
+            causal_wait: Series::of(wait(
                 meter,
                 "atoll.replication.causal_wait",
                 "Time that entries waited here for what they depend on.",
                 &SECONDS,
-            ),
+            )),
             rtt: wait(
                 meter,
                 "atoll.replication.rtt",
@@ -78,12 +112,12 @@ impl Instruments {
                 "{connection}",
                 "Connections that did not come about, or requests refused, for a certificate.",
             ),
-            request_duration: wait(
+            request_duration: Series::of(wait(
                 meter,
                 "atoll.http.server.request.duration",
                 "From a request's head to its answer's head.",
                 &SECONDS,
-            ),
+            )),
         }
     }
 }

@@ -240,21 +240,21 @@ impl Metrics {
         }
     }
 
-    /// An entry of `origin` became visible here so long after it was committed there.
-    pub fn visibility(&self, origin: &str, after: Duration) {
-        if let Some((instruments, names)) = self.shown() {
-            let origin = [names.origin(origin)];
-            instruments.visibility.record(after.as_secs_f64(), &origin);
+    /// Entries of `origin` became visible here, each so long after it was committed there.
+    pub fn visibility(&self, origin: &str, after: impl IntoIterator<Item = Duration>) {
+        if let Some((instruments, _)) = self.shown() {
+            instruments
+                .visibility
+                .record(origin, || [names::origin(origin)], after);
         }
     }
 
-    /// An entry of `origin` waited so long for what it depends on.
-    pub fn causal_wait(&self, origin: &str, waited: Duration) {
-        if let Some((instruments, names)) = self.shown() {
-            let origin = [names.origin(origin)];
+    /// Entries of `origin` each waited so long for what they depend on.
+    pub fn causal_wait(&self, origin: &str, waited: impl IntoIterator<Item = Duration>) {
+        if let Some((instruments, _)) = self.shown() {
             instruments
                 .causal_wait
-                .record(waited.as_secs_f64(), &origin);
+                .record(origin, || [names::origin(origin)], waited);
         }
     }
 
@@ -284,14 +284,16 @@ impl Metrics {
         let Some((instruments, _)) = self.shown() else {
             return;
         };
-        let attributes = [
-            KeyValue::new("http.request.method", method),
-            KeyValue::new("http.route", route),
-            KeyValue::new("http.response.status_code", i64::from(status)),
-        ];
+        let attributes = || {
+            [
+                KeyValue::new("http.request.method", method),
+                KeyValue::new("http.route", route),
+                KeyValue::new("http.response.status_code", i64::from(status)),
+            ]
+        };
         instruments
             .request_duration
-            .record(took.as_secs_f64(), &attributes);
+            .record(&(status, method, route), attributes, [took]);
     }
 
     fn shown(&self) -> Option<(&Instruments, &Names)> {

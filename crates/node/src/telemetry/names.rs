@@ -23,10 +23,6 @@ impl Names {
         made_once(&self.shared, name, || Arc::from(name))
     }
 
-    pub(crate) fn origin(&self, region: &str) -> KeyValue {
-        KeyValue::new("origin", self.shared(region))
-    }
-
     /// The two ends of a link named `source:target`.
     pub(crate) fn link(&self, name: &str) -> [KeyValue; 2] {
         made_once(&self.links, name, || {
@@ -37,6 +33,10 @@ impl Names {
             ]
         })
     }
+}
+
+pub(super) fn origin(region: &str) -> KeyValue {
+    KeyValue::new("origin", region.to_owned())
 }
 
 pub(super) fn made_once<K, Q, T>(made: &MadeOnce<K, T>, of: &Q, make: impl FnOnce() -> T) -> T

@@ -106,8 +106,8 @@ fn used() -> Metrics {
     });
     metrics.resolved("pages", "write-write", Duration::from_secs(2));
     metrics.entries("us:eu", EntryResult::Applied, 5);
-    metrics.visibility("us", Duration::from_millis(3));
-    metrics.causal_wait("us", Duration::from_millis(40));
+    metrics.visibility("us", [Duration::from_millis(3)]);
+    metrics.causal_wait("us", [Duration::from_millis(40)]);
     metrics.rtt("us:eu", Duration::from_millis(80));
     metrics.committed(Duration::from_millis(2));
     metrics.tls_refused("accepting", "unknown-ca");
@@ -276,8 +276,8 @@ fn series_are_bounded() {
             .for_each(|result| metrics.entries(&link, *result, 1));
         metrics.entries(&back, EntryResult::Relayed, 1);
         metrics.rtt(&link, Duration::ZERO);
-        metrics.visibility(other, Duration::ZERO);
-        metrics.causal_wait(other, Duration::ZERO);
+        metrics.visibility(other, [Duration::ZERO]);
+        metrics.causal_wait(other, [Duration::ZERO]);
     }
     for collection in 0..20 {
         let name = format!("collection-{collection}");
