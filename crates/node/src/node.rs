@@ -183,6 +183,7 @@ impl Node {
             }
             inner.counted().judge(concern, holders)
         };
+        inner.peers.flush();
         let mut revision = inner.peers.revision();
         let enough = async {
             loop {

@@ -1,6 +1,6 @@
 //! A batch being filled, within its bounds.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 
 use atoll_core::{Level, wire};
 
@@ -10,9 +10,9 @@ use crate::message::Batch;
 pub(crate) struct Draft {
     bytes_max: usize,
     entries_max: usize,
-    count: u32,
+    bytes: usize,
     level: Level,
-    entries: BytesMut,
+    frames: Vec<Bytes>,
 }
 
 impl Draft {
@@ -20,31 +20,36 @@ impl Draft {
         Draft {
             bytes_max,
             entries_max,
-            count: 0,
+            bytes: 0,
             level: Level::FIRST,
-            entries: BytesMut::new(),
+            frames: Vec::with_capacity(32),
         }
     }
 
     /// Takes an entry in; `false` when it is for the next batch. The first always fits.
     pub(crate) fn add(&mut self, frame: &Bytes) -> bool {
-        let full = self.entries.len() + frame.len() > self.bytes_max
-            || self.count as usize >= self.entries_max;
-        if self.count > 0 && full {
+        let full =
+            self.bytes + frame.len() > self.bytes_max || self.frames.len() >= self.entries_max;
+        if !self.frames.is_empty() && full {
             return false;
         }
-        self.entries.extend_from_slice(frame);
-        self.count += 1;
+        self.frames.push(frame.clone());
+        self.bytes += frame.len();
         self.level = self.level.max(wire::frame_level(frame));
         true
     }
 
     pub(crate) fn finish(self, sent: &mut u64) -> Option<Batch> {
-        *sent += self.entries.len() as u64;
-        (self.count > 0).then(|| Batch {
+        *sent += self.bytes as u64;
+        let entries = match &self.frames[..] {
+            [] => return None,
+            [only] => only.clone(),
+            several => several.concat().into(),
+        };
+        Some(Batch {
             min_reader: self.level.0.into(),
-            count: self.count,
-            entries: self.entries.freeze(),
+            count: u32::try_from(self.frames.len()).expect("a batch is bounded far below"),
+            entries,
         })
     }
 }

@@ -272,7 +272,7 @@ impl Inbox {
 
     /// Hands out what may be applied, in order, up to `bytes_max`; at least one entry if there is any.
     pub fn take_ready(&mut self, bytes_max: usize) -> Vec<Ready> {
-        let mut taken = Vec::new();
+        let mut taken = Vec::with_capacity(self.ready.len().min(1024));
         let mut bytes = 0;
         while let Some(item) = self.ready.front() {
             if bytes > 0 && bytes + item.frame.size() > bytes_max {
@@ -304,14 +304,15 @@ impl Inbox {
     /// The region has committed and applied all of `vector`, by whatever way.
     pub fn applied(&mut self, vector: &VersionVector, now: Duration) {
         self.applied.merge(vector);
-        let in_flight = std::mem::take(&mut self.in_flight);
-        for item in in_flight {
-            if self.applied.covers(item.dot) {
-                self.consume(&item);
-            } else {
-                self.in_flight.push_back(item);
+        let mut in_flight = std::mem::take(&mut self.in_flight);
+        in_flight.retain(|item| {
+            let is_applied = self.applied.covers(item.dot);
+            if is_applied {
+                self.consume(item);
             }
-        }
+            !is_applied
+        });
+        self.in_flight = in_flight;
         let ahead = |&(r, seq): &(ReplicaId, u64)| seq > self.scheduled.get(r);
         let advanced: Vec<_> = vector.iter().filter(ahead).collect();
         for &(origin, seq) in &advanced {

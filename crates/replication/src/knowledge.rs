@@ -39,8 +39,8 @@ impl Row {
     fn promote(&mut self, replica: ReplicaId, mine: &VersionVector) {
         for _ in 0..2 {
             if self.candidate.get(replica) <= mine.get(replica) {
-                self.safe.clone_from(&self.candidate);
-                self.candidate.clone_from(&self.newest);
+                self.safe.merge(&self.candidate);
+                self.candidate.merge(&self.newest);
             }
         }
     }
@@ -70,8 +70,8 @@ impl Knowledge {
         self.revision += 1;
         if replica == self.me {
             let mine = row.newest.clone();
-            row.safe.clone_from(&mine);
-            row.candidate.clone_from(&mine);
+            row.safe.merge(&mine);
+            row.candidate.merge(&mine);
             for (&other, row) in &mut self.rows {
                 if other != self.me {
                     row.promote(other, &mine);

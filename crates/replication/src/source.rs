@@ -5,6 +5,9 @@
 //! (docs/develop/merging.md, "Delivery") and is
 //! kept. Nothing is remembered about a target but its vector, its credit and a position in the log, so a
 //! link resumes from a vector alone.
+//!
+//! A quiet link sends an entry at once. A busy one lingers after each batch, because the target pays a commit and a sync
+//! for every batch, however small.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -36,6 +39,8 @@ pub struct SourceLimits {
     pub heartbeat_every: Duration,
     /// And at most this often.
     pub heartbeat_min: Duration,
+    /// How long a busy link collects entries after a batch.
+    pub linger: Duration,
 }
 
 impl Default for SourceLimits {
@@ -48,6 +53,7 @@ impl Default for SourceLimits {
             wants: 64,
             heartbeat_every: Duration::from_secs(1),
             heartbeat_min: Duration::from_millis(50),
+            linger: Duration::from_millis(5),
         }
     }
 }
@@ -99,7 +105,11 @@ pub struct Source {
     wants: VecDeque<Want>,
     pongs: VecDeque<Pong>,
     welcomed: bool,
+    /// Whether the log has entries to look at, as soon as the link lingers no more.
     more: bool,
+    lingers_until: Duration,
+    /// How many times as long it lingers, and waits between heartbeats.
+    pace: u32,
     /// It is sent no entries for now.
     is_held: bool,
     beat: Beat,
@@ -161,6 +171,8 @@ impl Source {
             pongs: VecDeque::new(),
             welcomed: false,
             more: false,
+            pace: 1,
+            lingers_until: Duration::ZERO,
             is_held: false,
             beat: Beat::default(),
         })
@@ -169,6 +181,11 @@ impl Source {
     /// Holds entries back, or no longer; says whether that is a change. Heartbeats go on.
     pub fn hold(&mut self, is_held: bool) -> bool {
         std::mem::replace(&mut self.is_held, is_held) != is_held
+    }
+
+    /// Stops lingering: somebody waits until the target has an entry.
+    pub fn flush(&mut self) {
+        self.lingers_until = Duration::ZERO;
     }
 
     /// The target's replica id.
@@ -252,10 +269,20 @@ impl Source {
         {
             return Ok(Some(self.heartbeat(log.vector(), knowledge, now)));
         }
-        if !self.is_held
-            && let Some(batch) = self.batch(log)?
-        {
-            return Ok(Some(Downstream::Batch(batch)));
+        if !self.is_held {
+            if now.elapsed < self.lingers_until && self.backlog(log) > 0 {
+                // No heartbeat either: it would announce these entries, and the target would seem to lag.
+                self.more = true;
+                return Ok(None);
+            }
+            let was_under_way = self.unconsumed_bytes() > 0;
+            if let Some(batch) = self.batch(log)? {
+                let is_busy = was_under_way || batch.count > 1;
+                if is_busy && !self.more {
+                    self.lingers_until = now.elapsed + self.limits.linger * self.pace;
+                }
+                return Ok(Some(Downstream::Batch(batch)));
+            }
         }
         let vector = log.vector();
         self.beat.outdated =
@@ -270,15 +297,29 @@ impl Source {
     #[must_use]
     pub fn wakeup(&self) -> Duration {
         let answers = !self.wants.is_empty() && self.may_send(self.limits.want_bytes);
-        let entries = !self.is_held && (self.more || answers);
-        if !self.welcomed || entries || !self.pongs.is_empty() {
+        if !self.welcomed || (answers && !self.is_held) || !self.pongs.is_empty() {
             return Duration::ZERO;
+        }
+        if !self.awaits_entries() {
+            return self.lingers_until;
         }
         match self.beat.at {
             None => Duration::ZERO,
             Some(_) if self.beat.outdated => self.beat_earliest(),
             Some(at) => at + self.limits.heartbeat_every,
         }
+    }
+
+    /// Whether a new entry could be sent before [`Source::wakeup`].
+    #[must_use]
+    pub fn awaits_entries(&self) -> bool {
+        self.is_held || !self.more
+    }
+
+    /// Whether new [`Knowledge`] could be sent before [`Source::wakeup`].
+    #[must_use]
+    pub fn awaits_knowledge(&self) -> bool {
+        self.awaits_entries() && !self.beat.outdated
     }
 
     /// Entries of the log not looked at yet for this link: the most that may be queued.
@@ -300,12 +341,19 @@ impl Source {
     }
 
     fn beat_earliest(&self) -> Duration {
-        self.beat
-            .at
-            .map_or(Duration::ZERO, |at| at + self.limits.heartbeat_min)
+        self.beat.at.map_or(Duration::ZERO, |at| {
+            at + self.limits.heartbeat_min * self.pace
+        })
     }
 
     fn heartbeat(&mut self, vector: VersionVector, knowledge: &Knowledge, now: Now) -> Downstream {
+        let hearing = knowledge.hearing();
+        // In a mesh, links grow with the square of the regions, and so does each heartbeat.
+        self.pace = match (self.carries, hearing.len()) {
+            (Carries::Everything, _) | (Carries::OwnEntries, ..8) => 1,
+            (Carries::OwnEntries, 8..12) => 2,
+            (Carries::OwnEntries, 12..) => 4,
+        };
         self.beat = Beat {
             at: Some(now.elapsed),
             vector: vector.clone(),
@@ -317,7 +365,7 @@ impl Source {
             vector,
             known: knowledge.matrix(),
             regions: knowledge.regions(),
-            hearing: knowledge.hearing(),
+            hearing,
         })
     }
 

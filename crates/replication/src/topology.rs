@@ -103,7 +103,10 @@ impl CheckedTopology {
         }
         for &from in live {
             for &to in live {
-                if from == to || graph.reached_from(from).contains(&to) {
+                if from == to
+                    || graph.get((from, to)).is_some()
+                    || graph.reached_from(from).contains(&to)
+                {
                     continue;
                 }
                 for (source, target) in usable.shortest(from, to).unwrap_or_default() {

@@ -10,6 +10,7 @@ use proptest::prelude::*;
 
 use atoll_core::{Dot, ReplicaId, StoreId, VersionVector};
 use atoll_replication::Now;
+use atoll_replication::hearing::Row;
 use atoll_replication::knowledge::Knowledge;
 use atoll_replication::log::{Arrived, Log};
 use atoll_replication::message::{
@@ -121,7 +122,15 @@ fn log(entries: &[(ReplicaId, u64, Option<ReplicaId>)]) -> TestLog {
 }
 
 fn open(hello: Hello, log: &TestLog) -> Source {
-    let mut source = Source::new(hello, welcome(), SourceLimits::default()).unwrap();
+    open_lingering(hello, log, Duration::ZERO)
+}
+
+fn open_lingering(hello: Hello, log: &TestLog, linger: Duration) -> Source {
+    let limits = SourceLimits {
+        linger,
+        ..SourceLimits::default()
+    };
+    let mut source = Source::new(hello, welcome(), limits).unwrap();
     let first = source.next(log, &Knowledge::new(A), at(0)).unwrap();
     assert_eq!(first, Some(Downstream::Welcome(welcome())));
     assert!(matches!(
@@ -424,4 +433,82 @@ fn targets_that_are_none_of_this_store_are_refused() {
     };
     assert_eq!(check(&|h| h.store = StoreId(8)), other);
     assert_eq!(check(&|h| h.replica = A), Refused::Itself);
+}
+
+/// A link that lingers for 4 ms, and its empty log.
+fn lingering() -> (Source, TestLog) {
+    let log = TestLog::default();
+    let hello = hello(VersionVector::new(), Carries::Everything, 1 << 20);
+    (open_lingering(hello, &log, Duration::from_millis(4)), log)
+}
+
+/// Writes one entry, and answers with what is sent right then.
+fn write(source: &mut Source, log: &mut TestLog, ms: u64) -> String {
+    log.entries.push((Dot::new(A, log.end() + 1), None));
+    batch(source, log, ms)
+}
+
+#[test]
+fn writes_that_wait_for_each_other_never_linger() {
+    let (mut source, mut log) = lingering();
+    for seq in 1..=5 {
+        assert_eq!(write(&mut source, &mut log, 1), format!("1:{seq}"));
+        source
+            .on_frame(acked(log.vector(), seq * 10), at(1))
+            .unwrap();
+    }
+}
+
+#[test]
+fn a_busy_link_collects_entries_until_its_wakeup_or_a_flush() {
+    let (mut source, mut log) = lingering();
+    let sent = [100, 100, 101, 103].map(|ms| write(&mut source, &mut log, ms));
+    assert_eq!(sent, ["1:1", "1:2", "", ""]);
+    assert_eq!(source.next(&log, &Knowledge::new(A), at(103)), Ok(None));
+    assert_eq!(source.wakeup(), at(104).elapsed);
+    assert_eq!(batch(&mut source, &log, 104), "1:3 1:4");
+
+    assert_eq!(write(&mut source, &mut log, 105), "");
+    source.flush();
+    assert_eq!(batch(&mut source, &log, 105), "1:5");
+    assert_eq!(write(&mut source, &mut log, 109), "1:6", "after a pause");
+}
+
+#[test]
+fn a_backlog_is_sent_without_lingering() {
+    let (mut source, mut log) = lingering();
+    log.entries
+        .extend((1..=4001).map(|seq| (Dot::new(A, seq), None)));
+    let sent = [(); 3].map(|()| batch(&mut source, &log, 1).split_whitespace().count());
+    assert_eq!(sent, [2000, 2000, 1]);
+}
+
+#[test]
+fn a_link_of_a_large_mesh_lingers_longer() {
+    for (carries, regions, ms) in [
+        (Carries::OwnEntries, 7, 4),
+        (Carries::OwnEntries, 16, 16),
+        (Carries::Everything, 16, 4),
+    ] {
+        let mut knowledge = Knowledge::new(A);
+        for region in 0..regions {
+            knowledge.learn_hearing([&Row {
+                region: format!("r{region}").parse().unwrap(),
+                beat: 1,
+                hears: Vec::new(),
+                silent: Vec::new(),
+                offer: None,
+            }]);
+        }
+        let (mut log, hello) = (
+            TestLog::default(),
+            hello(VersionVector::new(), carries, 1000),
+        );
+        let mut source = open_lingering(hello, &log, Duration::from_millis(4));
+        source.next(&log, &knowledge, at(1000)).unwrap();
+        for _ in 0..3 {
+            write(&mut source, &mut log, 1000);
+        }
+        assert_eq!(source.wakeup(), at(1000 + ms).elapsed);
+    }
 }

@@ -110,6 +110,7 @@ impl Inbound {
             tokio::select! {
                 event = self.events.recv() => match event {
                     Some(event) => {
+                        self.note_applied();
                         self.take(event);
                         while let Ok(event) = self.events.try_recv() {
                             self.take(event);
@@ -117,21 +118,20 @@ impl Inbound {
                     }
                     None => return,
                 },
-                changed = progress.changed() => {
+                // Otherwise the region's own writes can wait until something else wakes this task.
+                changed = progress.changed(), if self.inbox.waiting().0 > 0 => {
                     if changed.is_err() { return }
-                    let vector = Arc::clone(&progress.borrow_and_update().vector);
-                    self.applied(&vector);
+                    self.note_applied();
                 }
                 ended = end_of(&mut self.under_way) => {
                     self.under_way = None;
-                    let vector = self.node.published.vector();
-                    self.applied(&vector);
+                    self.note_applied();
                     if let Err(why) = ended {
                         self.propose_again(&why);
                     }
                 }
                 changed = self.leads.changed() => if changed.is_err() { return },
-                () = tokio::time::sleep(sleep) => {}
+                () = tokio::time::sleep(sleep) => self.note_applied(),
             }
             self.tick();
         }
@@ -349,7 +349,8 @@ impl Inbound {
         }
     }
 
-    fn applied(&mut self, vector: &VersionVector) {
+    fn note_applied(&mut self) {
+        let vector = &*self.node.published.vector();
         let now = self.now();
         self.inbox.applied(vector, now);
         let me = self.node.identity.replica;

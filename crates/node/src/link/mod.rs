@@ -12,6 +12,7 @@ pub(crate) mod declared;
 mod dial;
 mod greeting;
 pub(crate) mod inbound;
+mod last_batch;
 mod measuring;
 pub(crate) mod overview;
 mod proposing;
@@ -37,6 +38,8 @@ const CLOCK_FRESH: Duration = Duration::from_secs(10);
 pub(crate) struct Peers {
     knowledge: Mutex<Knowledge>,
     revision: watch::Sender<u64>,
+    flushes: watch::Sender<()>,
+    last_batch: last_batch::LastBatch,
     clocks: Mutex<BTreeMap<ReplicaId, Reading>>,
     heard: Mutex<BTreeMap<ReplicaId, Duration>>,
     proved: Mutex<Proved>,
@@ -66,6 +69,8 @@ impl Peers {
         Peers {
             knowledge: Mutex::new(Knowledge::new(me)),
             revision: watch::channel(0).0,
+            flushes: watch::Sender::default(),
+            last_batch: last_batch::LastBatch::default(),
             clocks: Mutex::default(),
             heard: Mutex::default(),
             proved: Mutex::default(),
@@ -95,6 +100,11 @@ impl Peers {
 
     pub(crate) fn revision(&self) -> watch::Receiver<u64> {
         self.revision.subscribe()
+    }
+
+    /// Has all links send what they are collecting.
+    pub(crate) fn flush(&self) {
+        self.flushes.send_replace(());
     }
 
     pub(crate) fn durable(&self, replica: ReplicaId) -> Option<VersionVector> {

@@ -68,6 +68,7 @@ async fn converse(
     let mut shipped = Shipped::to(node, source.target_region());
     let mut arrivals = node.published.arrivals();
     let mut revision = node.peers.revision();
+    let mut flushes = node.peers.flushes.subscribe();
     loop {
         if node.published.is_replacing() {
             return Err(
@@ -87,7 +88,8 @@ async fn converse(
             let Some(message) = next.map_err(|e| e.to_string())? else {
                 break;
             };
-            if frames.send(encoder.encode(&message)).await.is_err() {
+            let frame = node.peers.last_batch.encode(&mut encoder, &message);
+            if frames.send(frame).await.is_err() {
                 return Ok(());
             }
             if let Downstream::Batch(batch) = &message {
@@ -102,8 +104,9 @@ async fn converse(
                     hear(node, &mut source, message)?;
                 }
             }
-            _ = arrivals.changed() => {}
-            _ = revision.changed() => {}
+            _ = flushes.changed() => source.flush(),
+            _ = arrivals.changed(), if source.awaits_entries() => {}
+            _ = revision.changed(), if source.awaits_knowledge() => {}
             () = tokio::time::sleep(wake) => {}
         }
     }
