@@ -175,12 +175,8 @@ impl EntryWrite<'_> {
 
     /// Takes the siblings that this write has seen out of the slot, into its history.
     fn supersede<S: WriteState>(&self, state: &mut S, at: &SlotName, slot: &mut Slot) {
-        let (seen, rest) = std::mem::take(&mut slot.siblings)
-            .into_iter()
-            .partition(|v| self.has_seen(v.dot));
-        slot.siblings = rest;
-        let seen: Vec<Version> = seen;
-        for version in seen {
+        let mut siblings = std::mem::take(&mut slot.siblings);
+        for version in siblings.extract_if(.., |v| self.has_seen(v.dot)) {
             if version.dot == self.entry.dot {
                 continue; // replaced within its own entry: no other region ever sees it
             }
@@ -188,6 +184,7 @@ impl EntryWrite<'_> {
             slot.note_history(&past);
             state.put_history(at, &past);
         }
+        slot.siblings = siblings;
     }
 
     fn clear_below<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {

@@ -142,16 +142,16 @@ impl Entry {
         if self.operations.len() < 2 {
             return false;
         }
-        let mut by_key: BTreeMap<(CollectionName, Key), Vec<usize>> = BTreeMap::new();
-        for (i, operation) in self.operations.iter().enumerate() {
-            let key = (operation.collection.clone(), operation.key.clone());
-            by_key.entry(key).or_default().push(i);
-        }
+        let key = |i: &usize| (&self.operations[*i].key, &self.operations[*i].collection);
+        let mut by_key: Vec<usize> = (0..self.operations.len()).collect();
+        by_key.sort_by_key(key);
+        let runs = by_key.chunk_by(|a, b| key(a) == key(b));
+        let repeated: Vec<&[usize]> = runs.filter(|run| run.len() > 1).collect();
         let mut changed = false;
-        for operations in by_key.into_values().filter(|all| all.len() > 1) {
-            changed |= self.share_context(&operations);
-            changed |= self.share_lineage(&operations);
-            changed |= self.keep_last_versions(&operations);
+        for operations in repeated {
+            changed |= self.share_context(operations);
+            changed |= self.share_lineage(operations);
+            changed |= self.keep_last_versions(operations);
         }
         let is_left = |operation: &Operation| !operation.writes.is_empty();
         self.operations.retain(is_left);

@@ -97,9 +97,9 @@ impl Path {
 
 /// Appends `segment` in the order-preserving form.
 pub fn write_segment(out: &mut Vec<u8>, segment: &[u8]) {
-    for &byte in segment {
-        out.push(byte);
-        if byte == 0 {
+    for part in segment.split_inclusive(|&byte| byte == 0) {
+        out.extend_from_slice(part);
+        if part.ends_with(&[0]) {
             out.push(0xFF);
         }
     }
@@ -109,21 +109,16 @@ pub fn write_segment(out: &mut Vec<u8>, segment: &[u8]) {
 /// Reads one segment; `None` at the end or when the bytes are not a segment.
 #[must_use]
 pub fn read_segment(bytes: &[u8]) -> Option<(Vec<u8>, &[u8])> {
-    let mut segment = Vec::new();
-    let mut i = 0;
+    let (mut segment, mut rest) = (Vec::new(), bytes);
     loop {
-        match (*bytes.get(i)?, bytes.get(i + 1)) {
-            (0, Some(1)) => return Some((segment, &bytes[i + 2..])),
-            (0, Some(0xFF)) => {
-                segment.push(0);
-                i += 2;
-            }
-            (0, _) => return None,
-            (byte, _) => {
-                segment.push(byte);
-                i += 1;
-            }
+        let zero = rest.iter().position(|&byte| byte == 0)?;
+        segment.extend_from_slice(&rest[..zero]);
+        match &rest[zero + 1..] {
+            [1, tail @ ..] => return Some((segment, tail)),
+            [0xFF, tail @ ..] => rest = tail,
+            _ => return None,
         }
+        segment.push(0);
     }
 }
 

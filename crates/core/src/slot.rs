@@ -130,6 +130,7 @@ impl Slot {
     /// Inserts a version in its place.
     pub fn insert(&mut self, version: Version) {
         let at = self.siblings.partition_point(|v| v.dot < version.dot);
+        self.siblings.reserve_exact(1); // most slots never have a second
         self.siblings.insert(at, version);
     }
 

@@ -36,10 +36,12 @@ impl VersionVector {
     /// Whether everything that `other` has seen has been seen.
     #[must_use]
     pub fn covers_all(&self, other: &VersionVector) -> bool {
-        other
-            .0
-            .iter()
-            .all(|&(replica, seq)| self.get(replica) >= seq)
+        let mut components = other.iter().enumerate();
+        components.all(|(place, (replica, seq))| match self.0.get(place) {
+            // Nearly always, both have the same replicas.
+            Some(&(same, mine)) if same == replica => mine >= seq,
+            _ => self.get(replica) >= seq,
+        })
     }
 
     /// Raises the component of `dot.replica` to at least `dot.seq`.
@@ -55,8 +57,11 @@ impl VersionVector {
 
     /// Component-wise maximum.
     pub fn merge(&mut self, other: &VersionVector) {
-        for &(replica, seq) in &other.0 {
-            self.raise(Dot { replica, seq });
+        for (place, (replica, seq)) in other.iter().enumerate() {
+            match self.0.get_mut(place) {
+                Some((same, mine)) if *same == replica => *mine = seq.max(*mine),
+                _ => self.raise(Dot { replica, seq }),
+            }
         }
     }
 
@@ -111,7 +116,11 @@ impl FromIterator<(ReplicaId, u64)> for VersionVector {
         let components = components.into_iter();
         let mut vector = VersionVector(Vec::with_capacity(components.size_hint().0));
         for (replica, seq) in components {
-            vector.raise(Dot { replica, seq });
+            if seq > 0 && vector.0.last().is_none_or(|(last, _)| *last < replica) {
+                vector.0.push((replica, seq));
+            } else {
+                vector.raise(Dot { replica, seq });
+            }
         }
         vector
     }

@@ -349,6 +349,19 @@ fn malformed(what: impl std::fmt::Display) -> BadFrame {
     BadFrame::Malformed(what.to_string())
 }
 
+/// What `read` makes of each message, in a list of just that size. `collect` would make room for four where there
+/// mostly is one, or reallocate.
+///
+/// # Errors
+/// The first of `read`.
+pub fn read_all<M, T, E>(messages: Vec<M>, read: impl Fn(M) -> Result<T, E>) -> Result<Vec<T>, E> {
+    let mut all = Vec::with_capacity(messages.len());
+    for message in messages {
+        all.push(read(message)?);
+    }
+    Ok(all)
+}
+
 /// The level of that number.
 ///
 /// # Errors
@@ -499,10 +512,7 @@ impl TryFrom<pb::Entry> for Entry {
             "" => None,
             name => Some(name.parse().map_err(malformed)?),
         };
-        let operations = operations
-            .into_iter()
-            .map(TryInto::try_into)
-            .collect::<Result<_, _>>()?;
+        let operations = read_all(operations, TryInto::try_into)?;
         Ok(Entry {
             dot,
             time,
@@ -553,10 +563,7 @@ impl TryFrom<pb::Operation> for Operation {
             key: Key::new(key).map_err(malformed)?,
             context: context.map(TryInto::try_into).transpose()?,
             lineage: lineage.map(|lineage| lineage.read()),
-            writes: writes
-                .into_iter()
-                .map(TryInto::try_into)
-                .collect::<Result<_, _>>()?,
+            writes: read_all(writes, TryInto::try_into)?,
         })
     }
 }

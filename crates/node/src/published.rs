@@ -2,11 +2,11 @@
 //! that just arrived.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use tokio::sync::watch;
+use tokio::sync::{SetOnce, watch};
 use tokio::time::Instant;
 
 use atoll_api::http::ConflictRate;
@@ -33,8 +33,6 @@ pub(crate) struct Progress {
     pub(crate) arrival: u64,
     /// Whether the region was found to be behind its own past.
     pub(crate) rolled_back: Option<RolledBack>,
-    /// Set when the state cannot be changed any more.
-    pub(crate) failed: Option<Arc<str>>,
 }
 
 impl Progress {
@@ -50,6 +48,10 @@ impl Progress {
 pub(crate) struct Published {
     progress: watch::Sender<Progress>,
     arrivals: watch::Sender<u64>,
+    /// Why the state cannot be changed any more.
+    failure: SetOnce<Arc<str>>,
+    /// Counts up before the engine's state changes, and again when that is published: odd while they may differ.
+    changes: AtomicU64,
     catalog: RwLock<Arc<Catalog>>,
     tail: Mutex<Tail>,
     replacing: AtomicBool,
@@ -72,6 +74,8 @@ impl Published {
         Published {
             arrivals: watch::channel(progress.arrival).0,
             progress: watch::channel(progress).0,
+            failure: SetOnce::new(),
+            changes: AtomicU64::new(0),
             catalog: RwLock::new(Arc::clone(region.catalog())),
             tail: Mutex::default(),
             replacing: AtomicBool::new(false),
@@ -79,6 +83,28 @@ impl Published {
             began: Instant::now(),
             conflict_rates: ConflictRates::default(),
         }
+    }
+
+    /// The engine's state is about to change. [`Published::publish`] or [`Published::replace`] follows.
+    pub(crate) fn begin_change(&self) {
+        self.changes.fetch_or(1, Ordering::Relaxed);
+        fence(Ordering::Release);
+    }
+
+    fn end_change(&self) {
+        self.changes.fetch_add(1, Ordering::Release);
+    }
+
+    /// What `read` answers and the vector of the state that it read, unless the state changed meanwhile. This is a
+    /// sequence lock: it spares a short read the engine's snapshot.
+    pub(crate) fn if_unchanged<T>(
+        &self,
+        read: impl FnOnce() -> T,
+    ) -> Option<(T, Arc<VersionVector>)> {
+        let before = self.changes.load(Ordering::Acquire);
+        let answer = before.is_multiple_of(2).then(|| (read(), self.vector()));
+        fence(Ordering::Acquire);
+        answer.filter(|_| self.changes.load(Ordering::Relaxed) == before)
     }
 
     /// Makes a committed group known. Answers with its outcomes.
@@ -116,6 +142,7 @@ impl Published {
             self.progress.send_modify(|p| p.reaches(applied));
             self.arrivals.send_replace(applied.arrival);
         }
+        self.end_change();
         outcomes
     }
 
@@ -138,13 +165,17 @@ impl Published {
         let applied = region.applied();
         self.progress.send_modify(|p| p.reaches(applied));
         self.arrivals.send_replace(applied.arrival);
+        self.end_change();
     }
 
     /// Makes known that the state cannot be changed any more. What was said first is the cause.
     pub(crate) fn fail(&self, why: String) {
-        self.progress.send_modify(|p| {
-            p.failed.get_or_insert_with(|| why.into());
-        });
+        let _ = self.failure.set(why.into());
+    }
+
+    /// Waits for [`Published::fail`].
+    pub(crate) async fn failure(&self) -> &str {
+        self.failure.wait().await
     }
 
     /// How often collections conflict.
@@ -177,7 +208,7 @@ impl Published {
     }
 
     pub(crate) fn failed(&self) -> Option<Arc<str>> {
-        self.progress.borrow().failed.clone()
+        self.failure.get().cloned()
     }
 
     pub(crate) fn catalog(&self) -> Arc<Catalog> {
@@ -196,14 +227,9 @@ impl Published {
             bytes += arrival.frame.len();
             fits
         };
-        Some(
-            tail.entries
-                .iter()
-                .skip(at)
-                .take_while(fits)
-                .cloned()
-                .collect(),
-        )
+        let recent = tail.entries.range(at.min(tail.entries.len())..);
+        let count = recent.clone().take_while(fits).count();
+        Some(recent.take(count).cloned().collect())
     }
 }
 
@@ -218,5 +244,50 @@ impl Tail {
                 self.bytes -= oldest.frame.len();
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::{ReplicaId, StoreId};
+    use atoll_store::engine::MemoryEngine;
+    use atoll_store::{Command, Identity};
+
+    use super::*;
+
+    /// A value with an older vector would give its reader a context that has not seen it.
+    #[test]
+    fn a_read_without_a_snapshot_counts_only_between_commits() {
+        let engine = Arc::new(MemoryEngine::new());
+        let identity = Identity {
+            store: StoreId(1),
+            region: "eu".parse().unwrap(),
+            replica: ReplicaId(1),
+        };
+        Region::form(&*engine, &identity).unwrap();
+        let mut region = Region::open(engine).unwrap().unwrap();
+        let published = Published::new(&region, Arc::new(Metrics::off()));
+        let entries_seen = || {
+            published
+                .if_unchanged(|| ())
+                .map(|((), vector)| vector.total())
+        };
+        assert_eq!(entries_seen(), Some(0));
+
+        let overtaken = published.if_unchanged(|| {
+            published.begin_change();
+            let group = region.apply(
+                &[Command::Announce { now: Timestamp(1) }],
+                bytes::Bytes::new(),
+            );
+            assert_eq!(entries_seen(), None);
+            published.publish(&region, group.unwrap());
+        });
+        assert_eq!(overtaken, None);
+        assert_eq!(entries_seen(), Some(1));
+
+        published.begin_change();
+        published.replace(&region);
+        assert_eq!(entries_seen(), Some(1));
     }
 }

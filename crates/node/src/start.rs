@@ -103,11 +103,7 @@ impl Running {
 
     /// Waits until the node has failed: its storage cannot be written any more. Never returns otherwise.
     pub async fn failed(&self) -> String {
-        let mut progress = self.node.0.published.progress();
-        match progress.wait_for(|p| p.failed.is_some()).await {
-            Ok(progress) => progress.failed.as_deref().unwrap_or_default().to_owned(),
-            Err(_) => "the node is gone".into(),
-        }
+        self.node.0.published.failure().await.to_owned()
     }
 
     /// Stops as [`Running::stop`] does, once it is `forgotten`: until nobody is sent here any more, whoever comes is

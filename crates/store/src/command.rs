@@ -14,7 +14,6 @@ use atoll_core::{
     TraceContext, VersionVector,
 };
 
-use crate::catalog::Catalog;
 use crate::error::StoreError;
 use crate::records::collections::{self, CollectionsPb};
 use crate::records::{BadRecord, damaged};
@@ -147,18 +146,13 @@ impl Command {
         }
     }
 
-    /// Whether it says which slots it reads and writes: applying it takes no longer than its size lets expect. Others
-    /// may read all that there is of a key, or of the ledger.
-    #[must_use]
-    pub fn names_its_slots(&self, catalog: &Catalog) -> bool {
-        let Command::Write { requests, .. } = self else {
-            return false;
-        };
-        let names_them = |intent: &Intent| {
-            let spec = catalog.collections.get(&intent.collection);
-            spec.is_none_or(|spec| spec.data_type.names_its_slots(intent))
-        };
-        requests.iter().flat_map(|r| &r.intents).all(names_them)
+    /// How many entries with data it may add.
+    pub(crate) fn entries(&self) -> usize {
+        match self {
+            Command::Write { requests, .. } => requests.len(),
+            Command::Remote { frames, .. } => frames.len(),
+            _ => 0,
+        }
     }
 
     /// Reads a command.
@@ -270,22 +264,14 @@ fn from_pb(kind: KindPb) -> Result<Command, StoreError> {
         },
         KindPb::Write(write) => {
             let request = |r: RequestPb| {
-                let intents = r
-                    .intents
-                    .into_iter()
-                    .map(TryInto::try_into)
-                    .collect::<Result<_, _>>()?;
+                let intents = wire::read_all(r.intents, TryInto::try_into)?;
                 Ok::<_, StoreError>(Request {
                     intents,
                     trace: r.trace.and_then(Into::into),
                     idempotency: idempotency_key(r.idempotency)?,
                 })
             };
-            let requests = write
-                .requests
-                .into_iter()
-                .map(request)
-                .collect::<Result<_, _>>()?;
+            let requests = wire::read_all(write.requests, request)?;
             Command::Write {
                 now: Timestamp(write.now),
                 requests,

@@ -90,7 +90,10 @@ pub fn slots_within(
     };
     let mut slots = Vec::with_capacity(pairs.len());
     for (key, bytes) in pairs {
-        slots.push((slot_key::decode(&key)?.path, slot::decode(bytes)?));
+        slots.push((
+            slot_key::decode_path(&key[prefix.len()..])?,
+            slot::decode(bytes)?,
+        ));
     }
     Ok(Some(slots))
 }

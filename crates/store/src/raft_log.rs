@@ -93,7 +93,12 @@ impl RaftLog {
                     found: *index,
                 });
             }
-            put(&mut batch, Record::Entry(*index), &[payload]);
+            let record = Record::Entry(*index);
+            batch.put_parts(
+                Family::Raft,
+                &record.key(),
+                &[&record.head(&[payload]), payload],
+            );
             next += 1;
         }
         self.engine.append(&batch, false)?;

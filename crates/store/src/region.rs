@@ -4,6 +4,7 @@
 //! number, so all nodes of a region stay equal. One group of commands is one engine batch. Dots,
 //! dependencies and corrected times are known only here, so the bytes of an entry are born here.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -24,7 +25,7 @@ use atoll_core::{
 
 use crate::catalog::Catalog;
 use crate::command::{Command, Request};
-use crate::engine::{Batch, Engine, Family};
+use crate::engine::{Batch, Budgeted, Engine, Family, Read};
 use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival::{self, Arrival};
@@ -54,6 +55,14 @@ struct Work<'a> {
     next: Applied,
     catalog: Arc<Catalog>,
     identity: &'a Identity,
+    group: Group,
+}
+
+/// A group that is ready to be committed.
+struct Prepared {
+    batch: Batch,
+    next: Applied,
+    catalog: Arc<Catalog>,
     group: Group,
 }
 
@@ -169,19 +178,51 @@ impl Region {
     /// # Errors
     /// When the state cannot be read or written, or a command cannot be decoded: nothing was changed then,
     /// and the node must stop rather than skip it.
-    pub fn apply<C: std::borrow::Borrow<Command>>(
+    pub fn apply<C: Borrow<Command>>(
         &mut self,
         commands: &[C],
         raft: Bytes,
     ) -> Result<Group, StoreError> {
-        let engine = Arc::clone(&self.engine);
+        let prepared = self.prepare(&*self.engine, commands, raft)?;
+        self.commit(prepared)
+    }
+
+    /// As [`Region::apply`], unless the commands read more than [`Budgeted`] allows: nothing is changed then.
+    ///
+    /// # Errors
+    /// As [`Region::apply`].
+    pub fn apply_if_short<C: Borrow<Command>>(
+        &mut self,
+        commands: &[C],
+        raft: Bytes,
+    ) -> Result<Option<Group>, StoreError> {
+        let prepared = Budgeted::attempt(&*self.engine, |read| self.prepare(read, commands, raft));
+        prepared.map(|prepared| self.commit(prepared?)).transpose()
+    }
+
+    fn commit(&mut self, prepared: Prepared) -> Result<Group, StoreError> {
+        self.engine.commit(&prepared.batch)?;
+        self.applied = prepared.next;
+        self.catalog = prepared.catalog;
+        Ok(prepared.group)
+    }
+
+    fn prepare<C: Borrow<Command>>(
+        &self,
+        read: &dyn Read,
+        commands: &[C],
+        raft: Bytes,
+    ) -> Result<Prepared, StoreError> {
         let mut work = Work {
-            tx: Transaction::new(&*engine, 0),
+            tx: Transaction::new(read, 0),
             next: self.applied.clone(),
             catalog: Arc::clone(&self.catalog),
             identity: &self.identity,
             group: Group::default(),
         };
+        work.group
+            .arrivals
+            .reserve(commands.iter().map(|c| c.borrow().entries()).sum());
         for command in commands {
             let outcome = work.apply(command.borrow())?;
             work.tx.prune(&work.next.stable)?;
@@ -208,10 +249,10 @@ impl Region {
         );
         tx.into_batch(&mut batch);
         for new in &group.arrivals {
-            batch.put(
+            batch.put_parts(
                 Family::Arrival,
                 &arrival::key(new.index),
-                &arrival::encode(new),
+                &[&arrival::header(new), &new.frame],
             );
             batch.put(
                 Family::Log,
@@ -237,10 +278,12 @@ impl Region {
         if catalog.level != self.catalog.level {
             batch.put(Family::Meta, level::KEY, &level::encode(catalog.level));
         }
-        engine.commit(&batch)?;
-        self.applied = next;
-        self.catalog = catalog;
-        Ok(group)
+        Ok(Prepared {
+            batch,
+            next,
+            catalog,
+            group,
+        })
     }
 }
 
@@ -266,8 +309,11 @@ impl Work<'_> {
             }
             Command::Write { now, requests } => {
                 self.tx.set_now(now.millis());
-                let written = requests.iter().map(|request| self.write(*now, request));
-                Outcome::Written(written.collect::<Result<_, _>>()?)
+                let mut written = Vec::with_capacity(requests.len());
+                for request in requests {
+                    written.push(self.write(*now, request)?);
+                }
+                Outcome::Written(written)
             }
             Command::Remote {
                 now,
@@ -325,6 +371,7 @@ impl Work<'_> {
         }
         self.tx.begin();
         let mut entry = self.next_entry(now);
+        entry.operations.reserve_exact(request.intents.len());
         let (mut index, extent) = (0, Extent::default());
         for intent in &request.intents {
             match self.originate(&entry, intent, &mut index, &extent) {
@@ -373,8 +420,8 @@ impl Work<'_> {
         index: &mut u32,
         extent: &Extent,
     ) -> Result<Operation, Failure<StoreError>> {
-        let catalog = Arc::clone(&self.catalog);
-        let lens = catalog
+        let lens = self
+            .catalog
             .lens(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
         let operation = expand(&self.tx, lens, intent, entry, extent)?;

@@ -5,14 +5,15 @@
 //! is rolled back alone. What a command does depends on the commands before it and never on which of
 //! them share its group: nodes of one region group the same log differently.
 
+mod entries;
 mod idempotency;
 mod prune;
 mod resolution;
+mod slots;
 mod trim;
 
 use std::cell::RefCell;
-use std::collections::btree_map::Entry as Place;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
@@ -21,7 +22,7 @@ use atoll_core::conflict;
 use atoll_core::content::Class;
 use atoll_core::slot::Superseded;
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
-use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector, wire};
+use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
@@ -34,23 +35,15 @@ pub(crate) struct Transaction<'a> {
     base: &'a dyn Read,
     /// The leader's clock when it proposed: when new ledger rows were seen here.
     now_ms: u64,
-    slots: RefCell<BTreeMap<Vec<u8>, Cached>>,
+    slots: RefCell<slots::Slots>,
     history: BTreeMap<Vec<u8>, Option<Superseded>>,
     ledger: RefCell<HashMap<ConflictId, CachedRow>>,
-    entries: HashMap<Dot, Entry>,
+    entries: RefCell<entries::Entries>,
     keys: idempotency::Keys,
     undo: Vec<Undo>,
-    /// How often the command at hand wrote which slots.
-    touched: BTreeMap<Vec<u8>, usize>,
     /// Versions with a conflict that this group replaced, and how many of them before the entry at hand.
     replaced: Vec<(SlotName, Superseded)>,
     replaced_before: usize,
-}
-
-#[derive(Clone)]
-struct Cached {
-    slot: Slot,
-    changed: bool,
 }
 
 #[derive(Clone)]
@@ -64,9 +57,9 @@ struct CachedRow {
 }
 
 enum Undo {
-    Slot(Vec<u8>, Option<Cached>),
-    History(Vec<u8>, Option<Option<Superseded>>),
-    Ledger(ConflictId, Option<CachedRow>),
+    Slot(slots::Replaced),
+    History(Vec<u8>, Option<Box<Option<Superseded>>>),
+    Ledger(ConflictId, Option<Box<CachedRow>>),
 }
 
 impl<'a> Transaction<'a> {
@@ -77,10 +70,9 @@ impl<'a> Transaction<'a> {
             slots: RefCell::default(),
             history: BTreeMap::new(),
             ledger: RefCell::default(),
-            entries: HashMap::new(),
+            entries: RefCell::default(),
             keys: idempotency::Keys::default(),
             undo: Vec::new(),
-            touched: BTreeMap::new(),
             replaced: Vec::new(),
             replaced_before: 0,
         }
@@ -103,21 +95,10 @@ impl<'a> Transaction<'a> {
         let (slots, ledger) = (self.slots.get_mut(), self.ledger.get_mut());
         for step in self.undo.drain(..).rev() {
             match step {
-                Undo::Slot(key, before) => {
-                    if let Place::Occupied(mut times) = self.touched.entry(key.clone()) {
-                        *times.get_mut() -= 1;
-                        if *times.get() == 0 {
-                            times.remove();
-                        }
-                    }
-                    match before {
-                        Some(before) => drop(slots.insert(key, before)),
-                        None => drop(slots.remove(&key)),
-                    }
-                }
-                Undo::History(key, Some(before)) => drop(self.history.insert(key, before)),
+                Undo::Slot(replaced) => slots.undo(replaced),
+                Undo::History(key, Some(before)) => drop(self.history.insert(key, *before)),
                 Undo::History(key, None) => drop(self.history.remove(&key)),
-                Undo::Ledger(id, Some(before)) => drop(ledger.insert(id, before)),
+                Undo::Ledger(id, Some(before)) => drop(ledger.insert(id, *before)),
                 Undo::Ledger(id, None) => drop(ledger.remove(&id)),
             }
         }
@@ -125,7 +106,7 @@ impl<'a> Transaction<'a> {
 
     /// Keeps an entry of this group at hand for [`ReadState::context_of`].
     pub(crate) fn remember(&mut self, entry: Entry) {
-        self.entries.insert(entry.dot, entry);
+        self.entries.get_mut().add(entry);
     }
 
     /// Ledger rows that this group made.
@@ -138,23 +119,22 @@ impl<'a> Transaction<'a> {
     /// the two it was written, in milliseconds.
     pub(crate) fn settled_rows(&self) -> Result<Vec<(LedgerRow, u64)>, StoreError> {
         let mut settled = BTreeMap::new();
+        let replaced = self.replaced.iter().map(|(at, v)| (v.dot, v.by, at));
+        let replaced: BTreeSet<_> = replaced.collect();
         for (at, version) in &self.replaced {
             let Some(partner) = version.conflict.partner else {
                 continue;
             };
-            let went_together = |(there, other): &(SlotName, Superseded)| {
-                there == at && other.dot == partner.dot && other.by == version.by
-            };
-            let Some(entry) = self.entries.get(&version.by) else {
-                continue;
-            };
-            if !self.replaced.iter().any(went_together) {
+            if !replaced.contains(&(partner.dot, version.by, at)) {
                 continue;
             }
+            let Some(time) = self.with_entry(version.by, |entry| entry.time)? else {
+                continue;
+            };
             let id = conflict::conflict_id(at, version.dot, partner.dot);
             if let Some(row) = self.ledger_row(id)? {
                 let detected = ledger_row::detected(&row);
-                let after_ms = entry.time.millis().saturating_sub(detected.millis());
+                let after_ms = time.millis().saturating_sub(detected.millis());
                 settled.insert(id, (row, after_ms));
             }
         }
@@ -170,13 +150,7 @@ impl<'a> Transaction<'a> {
 
     /// Writes the changes into `batch`.
     pub(crate) fn into_batch(self, batch: &mut Batch) {
-        for (key, cached) in self.slots.into_inner() {
-            if cached.changed && cached.slot.is_empty() {
-                batch.delete(Family::State, &key);
-            } else if cached.changed {
-                batch.put(Family::State, &key, &slot::encode(&cached.slot));
-            }
-        }
+        self.slots.into_inner().into_batch(batch);
         for (key, version) in self.history {
             match version {
                 Some(version) => batch.put(Family::History, &key, &superseded::encode(&version)),
@@ -283,13 +257,7 @@ impl<'a> Transaction<'a> {
         dot: Dot,
         read: impl FnOnce(&Entry) -> T,
     ) -> Result<Option<T>, StoreError> {
-        if let Some(entry) = self.entries.get(&dot) {
-            return Ok(Some(read(entry)));
-        }
-        match query::arrival_of(self.base, dot)? {
-            Some(arrival) => Ok(Some(read(&wire::decode_entry(&arrival.frame)?))),
-            None => Ok(None),
-        }
+        Ok(self.entries.borrow_mut().get(self.base, dot)?.map(read))
     }
 
     fn kept_row(&self, id: ConflictId) -> Result<Option<KeptRow>, StoreError> {
@@ -330,42 +298,23 @@ impl ReadState for Transaction<'_> {
     type Error = StoreError;
 
     fn slot(&self, at: &SlotName) -> Result<Slot, StoreError> {
-        let key = slot_key::encode(at);
-        if let Some(cached) = self.slots.borrow().get(&key) {
-            return Ok(cached.slot.clone());
-        }
-        let slot = match self.base.get(Family::State, &key)? {
-            Some(bytes) => slot::decode(bytes)?,
-            None => Slot::default(),
-        };
-        let cached = Cached {
-            slot: slot.clone(),
-            changed: false,
-        };
-        self.slots.borrow_mut().insert(key, cached);
-        Ok(slot)
+        self.slots.borrow_mut().get(self.base, at).cloned()
     }
 
     fn below(&self, at: &SlotName) -> Result<Vec<(Path, Slot)>, StoreError> {
         let prefix = slot_key::encode(at);
-        let mut found: BTreeMap<Vec<u8>, Slot> = BTreeMap::new();
+        let mut found: BTreeMap<&[u8], Slot> = BTreeMap::new();
         let pairs = query::pairs(self.base, &prefix, usize::MAX)?;
-        for (key, bytes) in pairs.into_iter().flatten() {
-            found.insert(key, slot::decode(bytes)?);
+        for (key, bytes) in pairs.iter().flatten().filter(|(key, _)| *key != prefix) {
+            found.insert(key, slot::decode(bytes.clone())?);
         }
         let cached = self.slots.borrow();
-        let overlay = cached.range(prefix.clone()..);
-        for (key, cached) in overlay.take_while(|(key, _)| key.starts_with(&prefix)) {
-            found.insert(key.clone(), cached.slot.clone());
-        }
-        found.remove(&prefix);
+        found.extend(cached.below(&prefix).map(|(key, slot)| (key, slot.clone())));
+        let path_from = prefix.len() - at.path.as_bytes().len();
         let named = found
             .into_iter()
             .filter(|(_, slot)| !slot.is_empty())
-            .map(|(key, slot)| {
-                let path = slot_key::decode(&key)?.path;
-                Ok((path, slot))
-            });
+            .map(|(key, slot)| Ok((slot_key::decode_path(&key[path_from..])?, slot)));
         named.collect()
     }
 
@@ -400,14 +349,8 @@ impl ReadState for Transaction<'_> {
 
 impl WriteState for Transaction<'_> {
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
-        let key = slot_key::encode(at);
-        *self.touched.entry(key.clone()).or_default() += 1;
-        let changed = true;
-        let before = self
-            .slots
-            .get_mut()
-            .insert(key.clone(), Cached { slot, changed });
-        self.undo.push(Undo::Slot(key, before));
+        self.undo
+            .push(Undo::Slot(self.slots.get_mut().put(at, slot)));
     }
 
     fn put_history(&mut self, at: &SlotName, version: &Superseded) {
@@ -420,7 +363,7 @@ impl WriteState for Transaction<'_> {
         {
             self.replaced.push((at.clone(), version.clone()));
         }
-        self.undo.push(Undo::History(key, before));
+        self.undo.push(Undo::History(key, before.map(Box::new)));
     }
 
     fn put_ledger_row(&mut self, id: ConflictId, row: &LedgerRow, _fresh: bool) {
@@ -431,11 +374,11 @@ impl WriteState for Transaction<'_> {
             resolved: known.and_then(|kept| kept.resolved),
         };
         let before = self.change_row(id, ledger_row::detected(row), Some(kept));
-        self.undo.push(Undo::Ledger(id, before));
+        self.undo.push(Undo::Ledger(id, before.map(Box::new)));
     }
 
     fn remove_ledger_row(&mut self, id: ConflictId, row: &LedgerRow) {
         let before = self.change_row(id, ledger_row::detected(row), None);
-        self.undo.push(Undo::Ledger(id, before));
+        self.undo.push(Undo::Ledger(id, before.map(Box::new)));
     }
 }

@@ -67,12 +67,6 @@ impl DataType {
     pub fn field(self, path: &Path) -> String {
         with_rules!(self, T => T::field(path))
     }
-
-    /// Whether an intent reads no slots but those that it names.
-    #[must_use]
-    pub fn names_its_slots(self, intent: &Intent) -> bool {
-        with_rules!(self, T => T::names_its_slots(intent))
-    }
 }
 
 impl Action {

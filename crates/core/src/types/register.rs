@@ -45,10 +45,14 @@ impl Rules for Register {
     }
 
     fn is_present(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {
-        root(slots).is_some_and(|slot| choose(lens, slot).winner.is_some())
+        only_value(slots).is_some()
+            || root(slots).is_some_and(|slot| choose(lens, slot).winner.is_some())
     }
 
     fn answer(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Answer {
+        if let Some(value) = only_value(slots) {
+            return Answer::One(value.clone());
+        }
         let Some(choice) = root(slots).map(|slot| choose(lens, slot)) else {
             return Answer::Absent;
         };
@@ -72,5 +76,18 @@ impl Rules for Register {
             .flat_map(|slot| &slot.siblings)
             .collect();
         distinct(lens, &stored).into_iter().map(sibling).collect()
+    }
+}
+
+/// The value of a key that has one version, as most have: every policy shows it.
+fn only_value(slots: &[(Path, Slot)]) -> Option<&Value> {
+    match &root(slots)?.siblings[..] {
+        [
+            Version {
+                content: Content::Value(value),
+                ..
+            },
+        ] => Some(value),
+        _ => None,
     }
 }

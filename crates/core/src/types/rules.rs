@@ -5,7 +5,7 @@ use std::any::Any;
 use super::fields;
 use crate::content::Value;
 use crate::entry::SlotWrite;
-use crate::intent::{Action, Intent};
+use crate::intent::Action;
 use crate::path::Path;
 use crate::provenance::Lineage;
 use crate::rejection::Rejection;
@@ -80,10 +80,5 @@ pub(super) trait Rules {
     /// The field that a slot belongs to, as a JSON Pointer.
     fn field(path: &Path) -> String {
         path.pointer()
-    }
-
-    /// Whether an intent reads no slots but those that it names.
-    fn names_its_slots(_intent: &Intent) -> bool {
-        Self::IS_ONE_SLOT
     }
 }

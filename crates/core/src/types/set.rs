@@ -12,7 +12,7 @@ use super::rules::Rules;
 use crate::collection::DataType;
 use crate::content::Value;
 use crate::entry::SlotWrite;
-use crate::intent::{Action, Intent};
+use crate::intent::Action;
 use crate::level::Level;
 use crate::path::Path;
 use crate::rejection::Rejection;
@@ -47,10 +47,6 @@ impl Rules for Set {
     fn answer(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Answer {
         let marks = slots.iter().map(|(path, slot)| (path.as_bytes(), slot));
         Answer::One(Value::json(element::list(marks, lens.level)))
-    }
-
-    fn names_its_slots(intent: &Intent) -> bool {
-        matches!(intent.action, Action::Ops(_)) && intent.precondition.is_none()
     }
 }
 

@@ -12,6 +12,7 @@ use openraft::entry::RaftEntry as _;
 use openraft::type_config::alias::{LeaderIdOf, LogIdOf, StoredMembershipOf, VoteOf};
 use openraft::{Entry, EntryPayload, LogId, Membership, StoredMembership, Vote};
 use serde::{Deserialize, Serialize};
+use serde_json::value::{RawValue, to_raw_value};
 
 use super::member::RegionNode;
 use super::{Proposal, TypeConfig};
@@ -26,6 +27,21 @@ const HEADER_BYTES: usize = 17;
 pub(super) struct Place {
     pub(super) applied: Option<LogIdOf<TypeConfig>>,
     pub(super) membership: StoredMembershipOf<TypeConfig>,
+    /// Kept, since a place is written with every group. Another membership makes a new place.
+    membership_json: Option<Box<RawValue>>,
+}
+
+impl Place {
+    pub(super) fn new(
+        applied: Option<LogIdOf<TypeConfig>>,
+        membership: StoredMembershipOf<TypeConfig>,
+    ) -> Place {
+        Place {
+            applied,
+            membership,
+            membership_json: None,
+        }
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -57,10 +73,10 @@ enum MemberRecord {
 }
 
 #[derive(Serialize, Deserialize)]
-struct PlaceRecord {
+struct PlaceRecord<M> {
     applied: Option<LogIdRecord>,
     membership_at: Option<LogIdRecord>,
-    membership: MembershipRecord,
+    membership: M,
 }
 
 pub(super) fn invalid(what: impl std::fmt::Display) -> io::Error {
@@ -149,15 +165,19 @@ pub(super) fn read_vote(bytes: &[u8]) -> io::Result<VoteOf<TypeConfig>> {
     })
 }
 
-pub(super) fn place(place: &Place) -> io::Result<Bytes> {
+pub(super) fn place(place: &mut Place) -> io::Result<Bytes> {
     let Place {
         applied,
         membership,
+        membership_json,
     } = place;
+    if membership_json.is_none() {
+        *membership_json = Some(to_raw_value(&membership_record(membership.membership()))?);
+    }
     to_json(&PlaceRecord {
         applied: applied.as_ref().map(log_id_record),
         membership_at: membership.log_id().as_ref().map(log_id_record),
-        membership: membership_record(membership.membership()),
+        membership: membership_json,
     })
 }
 
@@ -168,10 +188,8 @@ pub(super) fn read_place(bytes: &[u8]) -> io::Result<Place> {
         membership,
     } = from_json(bytes)?;
     let at = membership_at.as_ref().map(log_id_from);
-    Ok(Place {
-        applied: applied.as_ref().map(log_id_from),
-        membership: StoredMembership::new(at, read_membership(membership)?),
-    })
+    let membership = StoredMembership::new(at, read_membership(membership)?);
+    Ok(Place::new(applied.as_ref().map(log_id_from), membership))
 }
 
 fn log_id_record(id: &LogIdOf<TypeConfig>) -> LogIdRecord {

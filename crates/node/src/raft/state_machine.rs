@@ -7,6 +7,7 @@
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use bytes::Bytes;
 use futures_util::{FutureExt, Stream, StreamExt};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
@@ -14,7 +15,7 @@ use openraft::{EntryPayload, Snapshot, StoredMembership};
 
 use atoll_client::otlp::UnixNanos;
 use atoll_store::engine::Engine;
-use atoll_store::{Command, Outcome, Region};
+use atoll_store::{Command, Group, Outcome, Region, StoreError};
 
 use super::codec::{self, Place};
 use super::snapshot::{self, SnapshotData};
@@ -68,20 +69,16 @@ impl StateMachine {
                 EntryPayload::Blank => {}
                 EntryPayload::Normal(proposal) => commands.push(Arc::clone(&proposal.command)),
                 EntryPayload::Membership(membership) => {
-                    self.place.membership =
-                        StoredMembership::new(Some(entry.log_id), membership.clone());
+                    let stored = StoredMembership::new(Some(entry.log_id), membership.clone());
+                    self.place = Place::new(Some(entry.log_id), stored);
                 }
             }
         }
-        let raft = codec::place(&self.place)?;
+        let raft = codec::place(&mut self.place)?;
         let began = UnixNanos::now();
-        let is_long = self.is_long(&group, &commands);
-        let apply = || self.region.apply(&commands, raft);
-        let applied = if is_long {
-            self.work.run_here(apply)
-        } else {
-            apply()
-        };
+        let bytes = group.iter().map(|(entry, _)| log_store::size(entry)).sum();
+        self.published.begin_change();
+        let applied = self.apply_commands(&commands, bytes, raft);
         let applied = applied.map_err(|e| codec::invalid(&e))?;
         let outcomes = self.published.publish(&self.region, applied);
         let ended = UnixNanos::now();
@@ -101,15 +98,20 @@ impl StateMachine {
         Ok(())
     }
 
-    /// Whether applying a group may take long. Where one thread serves everything, Raft's messages would wait for it, and
-    /// the others elect another leader, which is at the same command then.
-    fn is_long(&self, group: &[EntryResponder<TypeConfig>], commands: &[Arc<Command>]) -> bool {
-        let bytes: usize = group.iter().map(|(entry, _)| log_store::size(entry)).sum();
-        let catalog = self.region.catalog();
-        bytes >= LONG_BYTES
-            || !commands
-                .iter()
-                .all(|command| command.names_its_slots(catalog))
+    /// Has another thread serve requests while a long group is applied. Where one thread serves everything, Raft's messages
+    /// would wait for it, and the others elect another leader, which is at the same command then.
+    fn apply_commands(
+        &mut self,
+        commands: &[Arc<Command>],
+        bytes: usize,
+        raft: Bytes,
+    ) -> Result<Group, StoreError> {
+        if bytes < LONG_BYTES
+            && let Some(group) = self.region.apply_if_short(commands, raft.clone())?
+        {
+            return Ok(group);
+        }
+        self.work.run_here(|| self.region.apply(commands, raft))
     }
 }
 
@@ -158,6 +160,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             return Err(io::Error::other("a snapshot that came from nowhere"));
         };
         // Nothing is read here until the new state is there: half of one answers nobody.
+        self.published.begin_change();
         self.published.set_replacing(true);
         let engine = Arc::clone(self.region.engine());
         let install = move || snapshot::install(&spooled, &engine);
@@ -244,6 +247,7 @@ fn snapshot(place: Place, data: SnapshotData) -> SnapshotOf<TypeConfig, Snapshot
     let Place {
         applied,
         membership,
+        ..
     } = place;
     let meta = SnapshotMetaOf::<TypeConfig> {
         last_log_id: applied,

@@ -365,31 +365,3 @@ fn every_command_comes_back() {
         Ok(())
     });
 }
-
-#[test]
-fn a_delete_of_many_slots_does_not_name_them() {
-    let names_them = |data_type, action, precondition| {
-        let spec = CollectionSpec {
-            name: "c".parse().unwrap(),
-            data_type,
-            policy: Policy::LastWriterWins,
-            update_delete: UpdateDelete::UpdateWins,
-        };
-        let catalog = Catalog {
-            collections: [(spec.name.clone(), spec)].into(),
-            ..Catalog::default()
-        };
-        write(action, precondition).names_its_slots(&catalog)
-    };
-    let ops = || Action::Ops(Bytes::from_static(b"{}"));
-    assert!(names_them(DataType::Register, Action::Delete, None));
-    assert!(names_them(DataType::Set, ops(), None));
-    assert!(!names_them(
-        DataType::Set,
-        ops(),
-        Some(Precondition::Absent)
-    ));
-    for data_type in [DataType::Set, DataType::Map, DataType::Document] {
-        assert!(!names_them(data_type, Action::Delete, None));
-    }
-}

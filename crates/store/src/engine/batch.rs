@@ -33,6 +33,11 @@ impl Batch {
 
     /// Gives a key a value.
     pub fn put(&mut self, family: Family, key: &[u8], value: &[u8]) {
+        self.put_parts(family, key, &[value]);
+    }
+
+    /// Gives a key the value that these parts make together.
+    pub fn put_parts(&mut self, family: Family, key: &[u8], value: &[&[u8]]) {
         self.push(Kind::Put, family, key, value);
     }
 
@@ -46,7 +51,7 @@ impl Batch {
     /// Meant for seldom and large: each one costs every later read of the family a little until a compaction.
     pub fn delete_range(&mut self, family: Family, from: &[u8], to: &[u8]) {
         if from < to {
-            self.push(Kind::DeleteRange, family, from, to);
+            self.push(Kind::DeleteRange, family, from, &[to]);
         }
     }
 
@@ -116,10 +121,12 @@ impl Batch {
         self.families & !bit(family) == 0
     }
 
-    fn push(&mut self, kind: Kind, family: Family, key: &[u8], value: &[u8]) {
+    fn push(&mut self, kind: Kind, family: Family, key: &[u8], value: &[&[u8]]) {
         self.bytes.extend_from_slice(key);
         let key_end = self.bytes.len();
-        self.bytes.extend_from_slice(value);
+        for part in value {
+            self.bytes.extend_from_slice(part);
+        }
         self.records.push(Record {
             kind,
             family,

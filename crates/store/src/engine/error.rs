@@ -7,6 +7,9 @@ use thiserror::Error;
 /// A read or a write failed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum EngineError {
+    /// Ends an attempt of [`super::Budgeted`], whose caller never sees it.
+    #[error("the read is over its budget")]
+    OverBudget,
     /// The disk holds something else than was written.
     #[error(
         "{} is damaged: {detail}. Nothing was repaired or thrown away. Check the disk, then put the \

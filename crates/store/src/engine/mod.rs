@@ -12,6 +12,7 @@
 //! families at one instant, so a crash never shows half a batch, nor one family ahead of another.
 
 mod batch;
+mod budget;
 #[cfg(test)]
 mod conformance;
 mod error;
@@ -28,6 +29,7 @@ use bytes::Bytes;
 
 pub use self::{
     batch::{Batch, Change},
+    budget::Budgeted,
     error::{EngineError, OpenError},
     memory::MemoryEngine,
     rocks::{Memory, RocksEngine, Settings},

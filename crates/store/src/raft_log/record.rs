@@ -50,14 +50,14 @@ impl Record {
     }
 
     pub(crate) fn frame(self, payload: &[&[u8]]) -> Vec<u8> {
-        let bytes = payload.iter().map(|part| part.len()).sum::<usize>();
-        let mut frame = Vec::with_capacity(FRAME_HEAD + bytes);
-        frame.push(FRAME_VERSION);
-        frame.extend(self.sum(payload).to_le_bytes());
-        for part in payload {
-            frame.extend_from_slice(part);
-        }
-        frame
+        [&self.head(payload)[..], &payload.concat()].concat()
+    }
+
+    /// A frame's bytes before its payload.
+    pub(super) fn head(self, payload: &[&[u8]]) -> [u8; FRAME_HEAD] {
+        let mut head = [FRAME_VERSION; FRAME_HEAD];
+        head[1..].copy_from_slice(&self.sum(payload).to_le_bytes());
+        head
     }
 
     /// The payload of a frame, once it is known to be what was written under this key.

@@ -33,18 +33,21 @@ pub fn key(index: u64) -> [u8; 8] {
 /// The bytes of an arrival.
 #[must_use]
 pub fn encode(arrival: &Arrival) -> Vec<u8> {
+    [&header(arrival)[..], &arrival.frame].concat()
+}
+
+/// Its bytes before the frame.
+pub(crate) fn header(arrival: &Arrival) -> [u8; HEADER_BYTES] {
     let Arrival {
         index: _,
         dot,
         sender,
-        frame,
+        frame: _,
     } = arrival;
-    let mut out = Vec::with_capacity(HEADER_BYTES + frame.len());
-    out.push(FORMAT);
-    out.extend_from_slice(&dot.replica.0.to_be_bytes());
-    out.extend_from_slice(&dot.seq.to_be_bytes());
-    out.extend_from_slice(&sender.map_or(0, |s| s.0).to_be_bytes());
-    out.extend_from_slice(frame);
+    let mut out = [FORMAT; HEADER_BYTES];
+    out[1..9].copy_from_slice(&dot.replica.0.to_be_bytes());
+    out[9..17].copy_from_slice(&dot.seq.to_be_bytes());
+    out[17..].copy_from_slice(&sender.map_or(0, |s| s.0).to_be_bytes());
     out
 }
 

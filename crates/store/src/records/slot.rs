@@ -7,6 +7,7 @@ use prost::Message;
 use atoll_core::content::{Class, Content, Value};
 use atoll_core::counter::{Contribution, Counter, Discount, Position};
 use atoll_core::slot::{ConflictMark, HistoryEnd, Partner, Slot, Version};
+use atoll_core::wire::read_all;
 use atoll_core::{Dot, ReplicaId, Timestamp};
 
 use super::provenance::{self, DigestPb, ProvenancePb};
@@ -48,7 +49,7 @@ pub fn encode(slot: &Slot) -> Vec<u8> {
 /// [`BadRecord`].
 pub fn decode(bytes: Bytes) -> Result<Slot, BadRecord> {
     let slot: SlotPb = super::decode(KIND, bytes)?;
-    let history = slot.history.into_iter().map(|end| {
+    let history = read_all(slot.history, |end| {
         Ok(HistoryEnd {
             class: class(KIND, end.class)?,
             first: end.first,
@@ -56,18 +57,10 @@ pub fn decode(bytes: Bytes) -> Result<Slot, BadRecord> {
         })
     });
     Ok(Slot {
-        siblings: slot
-            .siblings
-            .into_iter()
-            .map(version_from_pb)
-            .collect::<Result<_, _>>()?,
-        history: history.collect::<Result<_, _>>()?,
+        siblings: read_all(slot.siblings, version_from_pb)?,
+        history: history?,
         counter: Counter {
-            contributions: slot
-                .contributions
-                .into_iter()
-                .map(contribution_from_pb)
-                .collect::<Result<_, _>>()?,
+            contributions: read_all(slot.contributions, contribution_from_pb)?,
             discounts: slot.discounts.iter().map(discount_from_pb).collect(),
         },
     })

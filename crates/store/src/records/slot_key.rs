@@ -16,9 +16,17 @@ const KIND: &str = "slot";
 /// The key of a slot.
 #[must_use]
 pub fn encode(at: &SlotName) -> Vec<u8> {
-    let mut out = key_prefix(&at.collection, &at.key);
-    out.extend_from_slice(at.path.as_bytes());
+    let mut out = Vec::with_capacity(64);
+    write(&mut out, at);
     out
+}
+
+/// Appends the key of a slot.
+pub(crate) fn write(out: &mut Vec<u8>, at: &SlotName) {
+    out.extend_from_slice(at.collection.as_str().as_bytes());
+    out.push(0);
+    write_segment(out, at.key.as_bytes());
+    out.extend_from_slice(at.path.as_bytes());
 }
 
 /// The prefix that all keys of a collection share.
@@ -76,9 +84,13 @@ pub fn decode(bytes: &[u8]) -> Result<SlotName, BadRecord> {
 pub fn decode_in_collection(bytes: &[u8]) -> Result<(Key, Path), BadRecord> {
     let (key, path) = read_segment(bytes).ok_or_else(|| damaged(KIND, "no key in its key"))?;
     let key = Key::new(Bytes::from(key)).map_err(|e| damaged(KIND, e))?;
-    let path = Path::from_encoded(Bytes::copy_from_slice(path))
-        .ok_or_else(|| damaged(KIND, "no path in its key"))?;
-    Ok((key, path))
+    Ok((key, decode_path(path)?))
+}
+
+/// Reads what follows the key's prefix.
+pub(crate) fn decode_path(bytes: &[u8]) -> Result<Path, BadRecord> {
+    Path::from_encoded(Bytes::copy_from_slice(bytes))
+        .ok_or_else(|| damaged(KIND, "no path in its key"))
 }
 
 #[cfg(test)]

@@ -15,7 +15,7 @@ use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{ReadState, SlotName};
 use atoll_core::{Entry, Slot, SlotWrite, VersionVector};
 
-use super::{Cached, Transaction};
+use super::Transaction;
 use crate::error::StoreError;
 use crate::records::{ledger_row, slot_key, superseded};
 
@@ -25,38 +25,39 @@ const LOOK_AT: usize = 4;
 impl Transaction<'_> {
     /// Ends a command: forgets history of the slots that it wrote.
     pub(crate) fn prune(&mut self, stable: &VersionVector) -> Result<(), StoreError> {
-        for (key, times) in std::mem::take(&mut self.touched) {
-            let slots = self.slots.get_mut();
-            let has_history = |c: &&Cached| !c.slot.history.is_empty();
-            if let Some(cached) = slots.get(&key).filter(has_history)
-                && !stable.is_empty()
-            {
-                let slot = cached.slot.clone();
-                self.prune_slot(key, slot, LOOK_AT * times, stable)?;
-            }
+        let overwritten = self.slots.get_mut().take_overwritten();
+        for slot in overwritten.iter().filter(|_| !stable.is_empty()) {
+            self.prune_slot(&slot.key, LOOK_AT * slot.times, stable)?;
         }
         Ok(())
     }
 
     fn prune_slot(
         &mut self,
-        key: Vec<u8>,
-        mut slot: Slot,
+        key: &[u8],
         look_at: usize,
         stable: &VersionVector,
     ) -> Result<(), StoreError> {
-        let at = slot_key::decode(&key)?;
-        let mut oldest: Vec<VecDeque<Superseded>> = Vec::with_capacity(slot.history.len());
-        for end in &slot.history {
+        let at = slot_key::decode(key)?;
+        let ends = self.slots.get_mut().get(self.base, &at)?.history.clone();
+        if ends
+            .iter()
+            .all(|end| end.first > stable.get(end.last.replica))
+        {
+            return Ok(());
+        }
+        let is_stable = |v: &Superseded| stable.covers(v.dot) && stable.covers(v.by);
+        let mut oldest: Vec<VecDeque<Superseded>> = Vec::with_capacity(ends.len());
+        for end in &ends {
             let mut list = VecDeque::new();
             let all = (end.first, end.last.seq);
-            self.history_of(&key, end.class, end.last.replica, all, false, &mut |v| {
+            self.history_of(key, end.class, end.last.replica, all, false, &mut |v| {
+                let may_go = is_stable(&v);
                 list.push_back(v);
-                list.len() < look_at
+                may_go && list.len() < look_at
             })?;
             oldest.push(list);
         }
-        let mut shrunk = false;
         let mut has_below = None;
         let rank = |v: &Superseded| v.as_partner().rank();
         while let Some(list) = oldest
@@ -67,13 +68,11 @@ impl Transaction<'_> {
             let Some(version) = list.pop_front() else {
                 break;
             };
-            let is_stable = stable.covers(version.dot) && stable.covers(version.by);
-            if !is_stable || !self.note_resolution(&at, &version, stable)? {
+            if !is_stable(&version) || !self.note_resolution(&at, &version, stable)? {
                 break;
             }
             let is_last = |end: &HistoryEnd| end.class == version.class && end.last == version.dot;
-            let ends = slot.history.iter().any(is_last);
-            let looked_far_enough = ends || !list.is_empty();
+            let looked_far_enough = ends.iter().any(is_last) || !list.is_empty();
             let tell = match has_below {
                 _ if !version.may_have_cleared() => false,
                 Some(known) => known,
@@ -83,17 +82,13 @@ impl Transaction<'_> {
                 self.tell_below(&at, &version, stable)?;
             }
             self.history
-                .insert(superseded::key(&key, version.class, version.dot), None);
+                .insert(superseded::key(key, version.class, version.dot), None);
+            let slot = self.slots.get_mut().get_mut(self.base, &at)?;
             slot.history.retain(|end| !is_last(end));
-            forget(&mut slot, &version);
-            shrunk = true;
+            forget(slot, &version);
             if !looked_far_enough {
                 break; // what comes next of this origin may be older than what is left of others
             }
-        }
-        if shrunk {
-            let changed = true;
-            self.slots.get_mut().insert(key, Cached { slot, changed });
         }
         Ok(())
     }

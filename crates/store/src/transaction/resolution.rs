@@ -8,11 +8,14 @@ use atoll_core::content::Class;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{LedgerRow, ReadState, SlotName};
 use atoll_core::view::{self, Lens};
-use atoll_core::{Content, Dot, Timestamp};
+use atoll_core::{Content, Dot, Entry, Timestamp};
 
 use super::Transaction;
 use crate::error::StoreError;
 use crate::records::slot_key;
+
+/// Versions of one origin that are looked at in order, before halving begins.
+const SCANNED_MAX: usize = 16;
 
 /// A write, by time.
 pub(crate) type Resolution = (Timestamp, Dot);
@@ -75,9 +78,6 @@ impl Transaction<'_> {
         first: &mut Option<Resolution>,
     ) -> Result<(), StoreError> {
         let slot = self.slot(at)?;
-        for sibling in &slot.siblings {
-            self.offer(row, (sibling.time, sibling.dot), first)?;
-        }
         let key = slot_key::encode(at);
         for end in &slot.history {
             let mut next = self.first_informed(&key, *end, row)?;
@@ -91,6 +91,9 @@ impl Transaction<'_> {
                 }
                 next = self.next_version(&key, end.class, end.last, version.dot.seq + 1)?;
             }
+        }
+        for sibling in &slot.siblings {
+            self.offer(row, (sibling.time, sibling.dot), first)?;
         }
         Ok(())
     }
@@ -122,6 +125,30 @@ impl Transaction<'_> {
     ) -> Result<Option<Superseded>, StoreError> {
         let HistoryEnd { class, first, last } = end;
         let (mut from, mut to) = (first, last.seq + 1);
+        let knew_both = |entry: &Entry| {
+            entry.dependencies.covers(row.first.dot) && entry.dependencies.covers(row.second.dot)
+        };
+        let is_informed = |version: &Superseded| -> Result<bool, StoreError> {
+            Ok(version.time >= row.second.time
+                && self.with_entry(version.dot, knew_both)? == Some(true))
+        };
+        // Pruning asks about the oldest conflicts, which the oldest versions resolve. One scan shows many of those.
+        let (mut oldest, mut left) = (Ok(None), SCANNED_MAX);
+        self.history_of(
+            slot_key,
+            class,
+            last.replica,
+            (first, last.seq),
+            false,
+            &mut |version| {
+                (from, left) = (version.dot.seq + 1, left - 1);
+                oldest = is_informed(&version).map(|is_informed| is_informed.then_some(version));
+                oldest == Ok(None) && left > 0
+            },
+        )?;
+        if oldest != Ok(None) {
+            return oldest;
+        }
         let mut found = None;
         while from < to {
             let middle = from + (to - from) / 2;
@@ -129,11 +156,7 @@ impl Transaction<'_> {
                 to = middle;
                 continue;
             };
-            let knew_both = |entry: &atoll_core::Entry| {
-                entry.dependencies.covers(row.first.dot)
-                    && entry.dependencies.covers(row.second.dot)
-            };
-            if self.with_entry(version.dot, knew_both)?.unwrap_or_default() {
+            if is_informed(&version)? {
                 to = middle;
                 found = Some(version);
             } else {

@@ -9,6 +9,7 @@
     reason = "a test that cannot go on fails"
 )]
 
+mod budget;
 mod commands;
 mod conflicts;
 mod convergence;

@@ -71,8 +71,9 @@ impl RocksEngine {
         if batch.is_empty() {
             return Ok(());
         }
-        let handles = Family::ALL.map(|family| self.handle(family));
-        let handle = |family: Family| handles[family.ordinal()];
+        let mut handles = [None; Family::ALL.len()];
+        let mut handle =
+            |family: Family| *handles[family.ordinal()].get_or_insert_with(|| self.handle(family));
         // RocksDB writes its own 12 bytes, and at most 12 with each change.
         let mut write = WriteBatch::with_capacity_bytes(12 + batch.size_bytes() + 12 * batch.len());
         for change in batch.changes() {

@@ -2,8 +2,8 @@
 
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode,
-    DEFAULT_COLUMN_FAMILY_NAME, LogLevel, LruCacheOptions, Options, WriteBufferManager,
-    WriteOptions,
+    DEFAULT_COLUMN_FAMILY_NAME, DataBlockIndexType, LogLevel, LruCacheOptions, Options,
+    WriteBufferManager, WriteOptions,
 };
 
 use super::super::Family;
@@ -165,6 +165,11 @@ fn table(settings: &Settings, family: Family) -> BlockBasedOptions {
     if is_asked_in_vain(family) {
         table.set_bloom_filter(10.0, false);
         table.set_optimize_filters_for_memory(true);
+    }
+    if family == Family::State {
+        // A lookup finds its place in a block by hash and passes over three records at most, each a cache miss.
+        table.set_data_block_index_type(DataBlockIndexType::BinaryAndHash);
+        table.set_block_restart_interval(4);
     }
     table
 }
