@@ -182,12 +182,32 @@ impl NodeClient {
         S: TryStream<Ok = Bytes> + Send + 'static,
         S::Error: Into<BoxError>,
     {
+        self.stream(address, path, headers, body, timeout)
+            .await?
+            .good()
+            .await
+    }
+
+    /// Posts a body that goes on while the answer is read. Any status is an answer, whose head comes within `timeout`.
+    ///
+    /// # Errors
+    /// [`ClientError`] when there is no answer.
+    pub async fn stream<S>(
+        &self,
+        address: &str,
+        path: &str,
+        headers: HeaderMap,
+        body: S,
+        timeout: Duration,
+    ) -> Result<NodeAnswer, ClientError>
+    where
+        S: TryStream<Ok = Bytes> + Send + 'static,
+        S::Error: Into<BoxError>,
+    {
         let frames = body.map_ok(Frame::data).map_err(Into::into);
         let body = Outgoing::Made(StreamBody::new(frames).boxed_unsync());
-        let answer = self
-            .send(Method::POST, address, path, headers, body, timeout)
-            .await?;
-        answer.good().await
+        self.send(Method::POST, address, path, headers, body, timeout)
+            .await
     }
 
     /// Hands a request on as it is; any status is an answer, whose head comes within `timeout`.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::{StreamExt as _, stream};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
@@ -84,46 +85,37 @@ impl Proposer {
 
 /// Turns pending writes into commands until the queue is closed.
 pub(crate) async fn run(group: Group, clock: Clock, metrics: Arc<Metrics>, waiting: Waiting) {
-    let Waiting {
-        mut queue,
-        under_way,
-    } = waiting;
-    let room = Arc::new(tokio::sync::Semaphore::new(UNDER_WAY_MAX));
-    loop {
-        let Ok(place) = Arc::clone(&room).acquire_owned().await else {
-            return;
-        };
+    let Waiting { queue, under_way } = waiting;
+    let commands = stream::unfold(queue, |mut queue| async {
         let taken = next_command(&mut queue).await;
-        if taken.is_empty() {
-            return;
-        }
-        let (group, metrics) = (group.clone(), Arc::clone(&metrics));
-        let followed = taken.iter().filter_map(|p| p.followed);
-        let followed = metrics.traces().proposed(followed);
-        let (requests, answers): (Vec<_>, Vec<_>) =
-            taken.into_iter().map(|p| (p.request, p.answer)).unzip();
-        let command = Command::Write {
-            now: clock.timestamp(),
-            requests,
-        };
-        under_way.spawn(async move {
-            let began = Instant::now();
-            let proposal = Proposal::new(command);
-            commit(&group, &proposal, answers).await;
-            metrics.committed(began.elapsed());
-            drop(place);
-            if let Some(followed) = followed {
-                let application = proposal.application();
-                metrics.traces().applied(&followed, &application);
-            }
-        });
+        (!taken.is_empty()).then_some((taken, queue))
+    });
+    let commit = |taken| under_way.track_future(propose(&group, &clock, &metrics, taken));
+    commands.for_each_concurrent(UNDER_WAY_MAX, commit).await;
+}
+
+async fn propose(group: &Group, clock: &Clock, metrics: &Metrics, taken: Vec<Pending>) {
+    let followed = taken.iter().filter_map(|p| p.followed);
+    let followed = metrics.traces().proposed(followed);
+    let (requests, answers) = taken.into_iter().map(|p| (p.request, p.answer)).unzip();
+    let began = Instant::now();
+    let proposal = Proposal::new(Command::Write {
+        now: clock.timestamp(),
+        requests,
+    });
+    commit(group, &proposal, answers).await;
+    metrics.committed(began.elapsed());
+    if let Some(followed) = followed {
+        metrics.traces().applied(&followed, &proposal.application());
     }
 }
 
 /// What waits, as much as one command takes; nothing when the queue is closed.
 async fn next_command(queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
-    let (mut taken, mut bytes) = (Vec::new(), 0);
     let mut next = queue.recv().await;
+    // The first write wakes this task ahead of all others. Connections that have a request ready get their turn first.
+    tokio::task::yield_now().await;
+    let (mut taken, mut bytes) = (Vec::with_capacity(REQUESTS_MAX.min(1 + queue.len())), 0);
     while let Some(pending) = next {
         bytes += pending
             .request

@@ -8,6 +8,7 @@ use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio_util::sync::CancellationToken;
 
 use atoll_core::{CollectionName, VersionVector};
+use atoll_store::StoreError;
 
 use super::feed::{Change, Chunk, Feed};
 use super::{Data, DataError, lens};
@@ -35,6 +36,8 @@ pub(crate) struct Changes {
     data: Data,
     /// `None` at the end.
     feed: Option<Feed>,
+    /// The arrival that comes next, once all before it were read.
+    awaited: Option<u64>,
     /// How a change is written.
     write: fn(&Change<'_>, &mut Vec<u8>),
     arrivals: watch::Receiver<u64>,
@@ -57,6 +60,7 @@ impl Data {
         Ok(Changes {
             data: self.clone(),
             feed: Some(Feed::new(filter)),
+            awaited: None,
             write,
             arrivals: self.node().arrivals(),
             follows,
@@ -78,27 +82,37 @@ impl Changes {
     /// What comes next. Without a change for `silent_for` it says so.
     pub(crate) async fn next(&mut self, silent_for: Duration) -> Result<More, DataError> {
         loop {
-            let Some(feed) = self.feed.take() else {
-                return Ok(More::End);
-            };
-            let write = self.write;
-            let read = self.data.run(move |data| {
-                let chunk = feed.read(data.node(), write)?;
-                data.check_whole().map(|()| chunk)
-            });
-            let (feed, Chunk { changes, is_last }) = read.await?;
-            let next = feed.next_index();
-            let goes_on = !feed.is_done() && (self.follows.is_some() || !is_last);
-            self.feed = goes_on.then_some(feed);
-            if !changes.is_empty() {
-                return Ok(More::Changes(changes));
-            }
-            if goes_on && is_last {
+            if let Some(next) = self.awaited {
                 match tokio::time::timeout(silent_for, self.wait_for(next)).await {
                     Ok(true) => {}
                     Ok(false) => return Ok(More::End),
                     Err(_) => return Ok(More::Silence),
                 }
+            }
+            let Some(feed) = self.feed.take() else {
+                return Ok(More::End);
+            };
+            let (feed, Chunk { changes, is_last }) = self.read(feed).await?;
+            let goes_on = !feed.is_done() && (self.follows.is_some() || !is_last);
+            self.awaited = (goes_on && is_last).then(|| feed.next_index());
+            self.feed = goes_on.then_some(feed);
+            if !changes.is_empty() {
+                return Ok(More::Changes(changes));
+            }
+        }
+    }
+
+    async fn read(&self, feed: Feed) -> Result<(Feed, Chunk), DataError> {
+        let (data, write) = (&self.data, self.write);
+        let checked = |data: &Data, read: Result<_, StoreError>| {
+            let read = read?;
+            data.check_whole().map(|()| read)
+        };
+        match feed.read_recent(data.node(), write) {
+            Some(read) => checked(data, read),
+            None => {
+                data.run(move |data| checked(data, feed.read(data.node(), write)))
+                    .await
             }
         }
     }

@@ -98,7 +98,7 @@ impl Data {
         let Some((dot, _)) = written.entry.filter(|_| concern != WriteConcern::Region) else {
             return Ok(None);
         };
-        let (seen_by, is_met) = self.node().confirm(dot, concern, within).await;
+        let (seen_by, is_met) = Box::pin(self.node().confirm(dot, concern, within)).await;
         let seen_by = shown_regions(&self.node().catalog().regions, &seen_by);
         if is_met {
             return Ok(Some(seen_by));

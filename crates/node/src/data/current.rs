@@ -4,11 +4,9 @@
 //! to that index has every write that was acknowledged before it asked. No clock is trusted.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use atoll_store::Catalog;
@@ -67,62 +65,5 @@ impl Data {
         }
         let current = self.node().catalog();
         Ok((!Arc::ptr_eq(known, &current)).then_some(current))
-    }
-}
-
-/// Calls for the read index, one at a time. Readers that arrive during one share the next.
-#[derive(Default)]
-pub(super) struct ReadIndexCalls {
-    begun: AtomicU64,
-    /// The last call that ended: how many had begun before it, and its answer.
-    last: Mutex<Option<(u64, Result<u64, CallError>)>>,
-}
-
-impl ReadIndexCalls {
-    /// The answer of a call that begins from now on. An earlier one could miss a write that was acknowledged since.
-    async fn share(
-        &self,
-        call: impl Future<Output = Result<u64, CallError>>,
-    ) -> Result<u64, CallError> {
-        let first_usable = self.begun.load(Ordering::SeqCst);
-        let mut last = self.last.lock().await;
-        if let Some((number, answer)) = *last
-            && number >= first_usable
-        {
-            return answer;
-        }
-        let number = self.begun.fetch_add(1, Ordering::SeqCst);
-        let answer = call.await;
-        *last = Some((number, answer));
-        answer
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::FutureExt as _;
-    use futures_util::future::{join_all, pending};
-
-    use super::*;
-
-    async fn answers(index: u64) -> Result<u64, CallError> {
-        tokio::task::yield_now().await;
-        Ok(index)
-    }
-
-    #[tokio::test]
-    async fn readers_share_a_call_only_if_it_began_after_they_arrived() {
-        let calls = ReadIndexCalls::default();
-        let readers = (1..=4).map(|index| calls.share(answers(index)));
-        assert_eq!(join_all(readers).await, [Ok(1), Ok(2), Ok(2), Ok(2)]);
-        assert_eq!(calls.share(answers(5)).await, Ok(5));
-    }
-
-    #[tokio::test]
-    async fn a_call_that_is_given_up_leaves_no_old_answer_to_the_next_reader() {
-        let calls = ReadIndexCalls::default();
-        assert_eq!(calls.share(answers(1)).await, Ok(1));
-        assert_eq!(calls.share(pending()).now_or_never(), None);
-        assert_eq!(calls.share(answers(3)).await, Ok(3));
     }
 }

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use atoll_core::{CollectionName, Entry, Operation, StoreId, VersionVector, types, wire};
-use atoll_store::{Catalog, StoreError};
+use atoll_store::engine::{Budgeted, Read};
+use atoll_store::{Arrival, Catalog, StoreError};
 
 use super::ChangeFilter;
 use super::read::slots_of;
@@ -19,6 +20,8 @@ use crate::node::Node;
 const CHUNK_ENTRIES: usize = 1000;
 /// Their bytes, roughly.
 const CHUNK_BYTES: usize = 1 << 20;
+/// Bytes of entries that are read on a thread that serves requests.
+const RECENT_BYTES: usize = 16 << 10;
 
 /// One change of one key.
 pub(crate) struct Change<'a> {
@@ -33,6 +36,7 @@ pub(crate) struct Change<'a> {
 }
 
 /// Where a reader of changes is.
+#[derive(Clone)]
 pub(super) struct Feed {
     delivered: VersionVector,
     collection: Option<CollectionName>,
@@ -90,8 +94,49 @@ impl Feed {
             arrivals.len() < CHUNK_ENTRIES && bytes < CHUNK_BYTES
         })?;
         let is_last = arrivals.len() < CHUNK_ENTRIES && bytes < CHUNK_BYTES;
+        let changes = self.take(node, &**node.engine(), arrivals, write)?;
+        Ok((self, Chunk { changes, is_last }))
+    }
+
+    /// The same from memory, for a reader that keeps up; `None` when there is more to do than that.
+    pub(super) fn read_recent(
+        &self,
+        node: &Node,
+        write: fn(&Change<'_>, &mut Vec<u8>),
+    ) -> Option<Result<(Feed, Chunk), StoreError>> {
+        let arrivals = node.0.published.tail(self.next?, RECENT_BYTES)?;
+        if arrivals
+            .iter()
+            .map(|arrival| arrival.frame.len())
+            .sum::<usize>()
+            > RECENT_BYTES
+        {
+            return None;
+        }
+        Budgeted::attempt(&**node.engine(), |state| {
+            let mut feed = self.clone();
+            let changes = feed.take(node, state, arrivals, write)?;
+            Ok((
+                feed,
+                Chunk {
+                    changes,
+                    is_last: true,
+                },
+            ))
+        })
+    }
+
+    /// Moves past arrivals, and answers with their changes.
+    fn take(
+        &mut self,
+        node: &Node,
+        state: &dyn Read,
+        arrivals: Vec<Arrival>,
+        write: fn(&Change<'_>, &mut Vec<u8>),
+    ) -> Result<Bytes, StoreError> {
         let writer = Writer {
             catalog: node.catalog(),
+            state,
             node,
             write,
         };
@@ -117,8 +162,7 @@ impl Feed {
                 break;
             }
         }
-        let changes = changes.into();
-        Ok((self, Chunk { changes, is_last }))
+        Ok(changes.into())
     }
 
     fn wanted<'a>(&self, entry: &'a Entry) -> Vec<&'a Operation> {
@@ -134,6 +178,7 @@ impl Feed {
 struct Writer<'a> {
     catalog: Arc<Catalog>,
     node: &'a Node,
+    state: &'a dyn Read,
     write: fn(&Change<'_>, &mut Vec<u8>),
 }
 
@@ -173,8 +218,7 @@ impl Writer<'_> {
             return Ok(true);
         };
         // Of a key of several slots only what is left tells.
-        let engine = self.node.engine();
-        let slots = engine.snapshot(|snapshot| slots_of(snapshot, &lens, &operation.key))?;
+        let slots = slots_of(self.state, &lens, &operation.key)?;
         Ok(!types::is_present(&lens, &slots))
     }
 }

@@ -1,8 +1,11 @@
 //! Keys in order, from one snapshot.
 
+use std::sync::Arc;
+
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, VersionVector};
-use atoll_store::query::{self, PageBounds, Slots};
+use atoll_store::engine::Read;
+use atoll_store::query::{self, Page, PageBounds, Slots};
 
 use super::{Data, DataError, lens};
 
@@ -16,11 +19,12 @@ impl Data {
     ) -> Result<(T, VersionVector), DataError> {
         let catalog = self.node().catalog();
         lens(&catalog, &collection)?;
-        self.run(move |data| {
-            let lens = lens(&catalog, &collection)?;
-            let ((keys, next), vector) = data.snapshot(|read| query::page(read, &lens, &bounds))?;
-            Ok((show(&lens, keys, next), vector))
-        })
-        .await
+        let (limit, declared, name) = (bounds.limit, Arc::clone(&catalog), collection.clone());
+        let page = move |read: &dyn Read| match declared.lens(&name) {
+            Some(lens) => query::page(read, &lens, &bounds),
+            None => Ok(Page::default()),
+        };
+        let show = move |(keys, next)| Ok(show(&lens(&catalog, &collection)?, keys, next));
+        self.read_items(limit, page, show).await
     }
 }

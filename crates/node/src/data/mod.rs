@@ -33,21 +33,24 @@ use tokio::sync::Semaphore;
 
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, VersionVector};
-use atoll_store::engine::Read;
+use atoll_store::engine::{Budgeted, Read};
 use atoll_store::{Catalog, StoreError};
 
 pub(crate) use self::changes::{ChangeFilter, Changes, More};
 pub(crate) use self::commit::{Receipt, Write};
 pub(crate) use self::conflicts::{ConflictFilter, KINDS};
-use self::current::ReadIndexCalls;
 pub(crate) use self::error::DataError;
 pub(crate) use self::feed::Change;
+use self::leader::CallError;
 pub(crate) use self::read::Found;
 use crate::node::Node;
 use crate::raft::group::Leader;
+use crate::raft::rounds::Rounds;
 
 /// Reads at once that may be as long as an answer; others wait.
 const READS_MAX: usize = 32;
+/// Keys that are read on a thread that serves requests.
+const FEW_ITEMS: usize = 128;
 /// Followers of changes at once.
 const FOLLOWERS_MAX: usize = 1024;
 
@@ -59,7 +62,7 @@ struct Shared {
     node: Node,
     reads: Semaphore,
     followers: Arc<Semaphore>,
-    read_index: ReadIndexCalls,
+    read_index: Rounds<Result<u64, CallError>>,
     /// The last leader that lacked the calls of followers.
     outdated: Mutex<Option<Leader>>,
 }
@@ -70,7 +73,7 @@ impl Data {
             node,
             reads: Semaphore::new(READS_MAX),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
-            read_index: ReadIndexCalls::default(),
+            read_index: Rounds::default(),
             outdated: Mutex::default(),
         }))
     }
@@ -91,6 +94,41 @@ impl Data {
             let vector = atoll_store::query::applied(snapshot)?.vector;
             Ok((read(snapshot)?, vector))
         })
+    }
+
+    /// The same for a short read, which seldom meets a commit. It is repeated if it does.
+    fn short_read<T>(
+        &self,
+        read: impl Fn(&dyn Read) -> Result<T, StoreError>,
+    ) -> Result<(T, Arc<VersionVector>), DataError> {
+        let node = &self.node().0;
+        match node.published.if_unchanged(|| read(&*node.engine)) {
+            Some((answer, vector)) => Ok((answer?, vector)),
+            None => self
+                .snapshot(read)
+                .map(|(answer, vector)| (answer, Arc::new(vector))),
+        }
+    }
+
+    /// What `show` makes of a snapshot's `items`. Few small ones are read here: going to another thread and back would
+    /// take as long.
+    async fn read_items<R, T: Send + 'static>(
+        &self,
+        items: usize,
+        read: impl Fn(&dyn Read) -> Result<R, StoreError> + Send + 'static,
+        show: impl FnOnce(R) -> Result<T, DataError> + Send + 'static,
+    ) -> Result<(T, VersionVector), DataError> {
+        if items <= FEW_ITEMS
+            && let (Some(found), vector) =
+                self.snapshot(|all| Budgeted::attempt(all, &read).transpose())?
+        {
+            return Ok((show(found)?, vector));
+        }
+        self.run(move |data| {
+            let (found, vector) = data.snapshot(read)?;
+            Ok((show(found)?, vector))
+        })
+        .await
     }
 
     /// Refuses while this node's state is being replaced by the leader's: keys would seem absent.

@@ -31,7 +31,7 @@ impl Data {
         if let Some(answer) = self.read_at_once(&lens(&catalog, &collection)?, &key, &show)? {
             return Ok(answer);
         }
-        self.run(move |data| {
+        Box::pin(self.run(move |data| {
             let lens = lens(&catalog, &collection)?;
             let (slots, vector) = data.snapshot(|read| slots_of(read, &lens, &key))?;
             Ok(show(&Found {
@@ -39,7 +39,7 @@ impl Data {
                 slots: &slots,
                 vector: &vector,
             }))
-        })
+        }))
         .await
     }
 
@@ -51,7 +51,7 @@ impl Data {
         show: &impl Fn(&Found<'_>) -> T,
     ) -> Result<Option<T>, DataError> {
         let (slots, vector) =
-            self.snapshot(|read| slots_within(read, lens, key, READ_AT_ONCE_BYTES))?;
+            self.short_read(|read| slots_within(read, lens, key, READ_AT_ONCE_BYTES))?;
         let answer = slots.map(|slots| {
             show(&Found {
                 lens,
@@ -74,6 +74,7 @@ impl Data {
         for (collection, _) in &keys {
             lens(&catalog, collection)?;
         }
+        let count = keys.len();
         let read_all = move |read: &dyn Read| {
             let (mut items, mut bytes) = (Vec::with_capacity(keys.len()), 0);
             for (collection, key) in &keys {
@@ -89,11 +90,9 @@ impl Data {
             }
             Ok(Some(items))
         };
-        self.run(move |data| match data.snapshot(read_all)? {
-            (Some(items), vector) => Ok((items, vector)),
-            (None, _) => Err(DataError::AnswerTooLarge { limit: bytes_max }),
-        })
-        .await
+        let too_large = DataError::AnswerTooLarge { limit: bytes_max };
+        self.read_items(count, read_all, |items| items.ok_or(too_large))
+            .await
     }
 }
 

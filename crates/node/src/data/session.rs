@@ -19,7 +19,7 @@ impl Data {
             return Ok(());
         }
         let seen = still_counts(&self.node().catalog().regions, seen);
-        let Err(missing) = self.node().reach(&seen, within).await else {
+        let Err(missing) = Box::pin(self.node().reach(&seen, within)).await else {
             return Ok(());
         };
         let missing = shown_vector(&self.node().catalog().regions, &missing);

@@ -20,17 +20,16 @@ use super::{Answer, Http, body, json, query, reply};
 use crate::data::leader::{READ_INDEX_PATH, WRITE_PATH};
 use crate::formation::{self, Introduction};
 use crate::nodes::{Applicant, JOIN_PATH, NotChanged};
-use crate::raft::network;
+use crate::raft::append_stream;
+use crate::raft::network::{self, MESSAGE_BYTES_MAX};
 use crate::raft::serve::{self, Unanswered};
-
-/// A group of commands is bounded well below.
-const MESSAGE_BYTES_MAX: usize = 256 << 20;
 
 /// The routes among the nodes of a region; no part of what is promised to people.
 pub(crate) fn routes() -> Router<Http> {
     Router::new()
         .route(formation::PATH, routing::get(introduce))
         .route(JOIN_PATH, routing::post(join))
+        .route(append_stream::PATH, routing::post(appends))
         .route(WRITE_PATH, routing::post(write))
         .route(READ_INDEX_PATH, routing::post(read_index))
         .route(&format!("{}{{what}}", network::PATH), message())
@@ -53,7 +52,7 @@ async fn raft(State(http): State<Http>, Path(what): Path<String>, request: Reque
         serve::take_snapshot(&inner.group, engine, work, &inner.config.data, body).await
     } else {
         let body = whole(body).await?;
-        serve::answer(&inner.group, &*inner.engine, &what, body).await
+        serve::answer(&inner.group, inner.full_disk(), &what, body).await
     };
     let bytes = answered.map_err(|error| match error {
         Unanswered::Unknown => Refused::new(Reason::NotFound, error.to_string()),
@@ -63,6 +62,16 @@ async fn raft(State(http): State<Http>, Path(what): Path<String>, request: Reque
         Unanswered::Stopped(_) => Refused::new(Reason::StorageFailed, error.to_string()),
     })?;
     Ok(Response::new(Body::from(bytes)))
+}
+
+async fn appends(State(http): State<Http>, request: Request) -> Answer {
+    check_envelope(&http, request.headers())?;
+    let (node, stopping) = (http.node().clone(), http.0.stopping.child_token());
+    Ok(Response::new(append_stream::answer(
+        node,
+        request.into_body(),
+        stopping,
+    )))
 }
 
 /// A follower's write. A problem means that it was not attempted: the outcome of an attempt comes with status 200.

@@ -4,10 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::errors::Fatal;
+use openraft::metrics::RaftServerMetrics;
 use openraft::rt::WatchReceiver as _;
 use openraft::type_config::alias::WatchReceiverOf;
 use openraft::{Config, Instant as _, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use atoll_store::Region;
@@ -15,6 +16,7 @@ use atoll_store::Region;
 use super::member::{RegionNode, RegionNodes};
 use super::network::Network;
 use super::recovery::Recovery;
+use super::rounds::Rounds;
 use super::{Proposal, Raft, StateMachine, TypeConfig, log_store};
 use crate::published::Published;
 use crate::surroundings::Work;
@@ -45,13 +47,7 @@ pub(crate) struct Group {
     /// How many commands stay in the log behind what is flushed.
     pub(super) kept: u64,
     leadership: watch::Receiver<bool>,
-    reads: Arc<Mutex<Reads>>,
-}
-
-/// Reads that must be current share a round of heartbeats: one that began after they came.
-#[derive(Default)]
-struct Reads {
-    next: Option<watch::Receiver<Option<bool>>>,
+    reads: Arc<Rounds<Result<u64, NotCurrent>>>,
 }
 
 /// What a node of a region is doing in its group.
@@ -122,7 +118,11 @@ impl Group {
             .await
             .map_err(|e| e.to_string())?;
         network.follow(raft.server_metrics());
-        tokio::spawn(tell_when_failed(raft.metrics(), published));
+        tokio::spawn(tell_when_failed(
+            raft.server_metrics(),
+            raft.metrics(),
+            published,
+        ));
         let is_begun = raft.is_initialized().await.map_err(|e| e.to_string())?;
         let recovery = Recovery::begin(&raft);
         let is_alone = if is_begun {
@@ -251,43 +251,28 @@ impl Group {
         if alone(&self.raft, self.me) {
             return Ok(());
         }
-        let mut round = {
-            let mut reads = self.reads.lock().await;
-            match &reads.next {
-                Some(next) => next.clone(),
-                None => {
-                    let (done, next) = watch::channel(None);
-                    reads.next = Some(next.clone());
-                    drop(reads);
-                    tokio::spawn(self.clone().read_round(done));
-                    next
-                }
-            }
-        };
-        match round.wait_for(Option::is_some).await {
-            Ok(outcome) if *outcome == Some(true) => Ok(()),
-            _ => Err(NotCurrent),
-        }
-    }
-
-    async fn read_round(self, done: watch::Sender<Option<bool>>) {
-        // From here on, readers join the next round.
-        self.reads.lock().await.next = None;
-        let is_current = self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await;
-        let _ = done.send(Some(is_current.is_ok()));
+        let is_applied = self.applies(self.read_index().await?, RECOVER_WITHIN).await;
+        is_applied.then_some(()).ok_or(NotCurrent)
     }
 
     /// How far a node must apply the log to have all that was acknowledged before the call. Only the leader can tell,
     /// once a majority has confirmed it.
     pub(crate) async fn read_index(&self) -> Result<u64, NotCurrent> {
-        let confirmed = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-        Ok(confirmed.map_err(|_| NotCurrent)?.read_log_id().index())
+        let round = async {
+            let confirmed = Box::pin(self.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await;
+            Ok(confirmed.map_err(|_| NotCurrent)?.read_log_id().index())
+        };
+        self.reads.share(round).await
     }
 
     /// Waits until this node has applied the log up to `index`; `false` when that takes longer.
     pub(crate) async fn applies(&self, index: u64, within: Duration) -> bool {
+        let applied = self.raft.metrics().borrow_watched().last_applied;
+        if applied.is_some_and(|last| last.index >= index) {
+            return true;
+        }
         let wait = self.raft.wait(Some(within));
-        wait.applied_index_at_least(Some(index), "the read index")
+        Box::pin(wait.applied_index_at_least(Some(index), "the read index"))
             .await
             .is_ok()
     }
@@ -337,6 +322,7 @@ impl Group {
         let deadline = Instant::now() + CONFIRMED_WITHIN;
         loop {
             let answer = tokio::select! {
+                biased;
                 answer = self.propose(proposal.clone()) => answer,
                 () = self.cut_off() => Err(WriteError::LeaderLost),
             };
@@ -364,13 +350,13 @@ impl Group {
     pub(super) async fn cut_off(&self) {
         let mut led = Instant::now();
         loop {
+            tokio::time::sleep(LOOKED_AT_EVERY).await;
             if self.leads() {
                 led = Instant::now();
             }
             if self.is_cut_off() || led.elapsed() > CONFIRMED_WITHIN {
                 return;
             }
-            tokio::time::sleep(LOOKED_AT_EVERY).await;
         }
     }
 
@@ -404,19 +390,16 @@ pub(crate) fn refusal(
 
 /// Makes known that Raft has stopped without being told to: this node learns nothing more.
 async fn tell_when_failed(
-    mut metrics: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
+    mut server: WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>,
+    metrics: WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>,
     published: Arc<Published>,
 ) {
-    let why = loop {
-        let state = metrics.borrow_watched().running_state.clone();
-        match state {
-            Ok(()) => {}
-            Err(Fatal::Stopped) => return,
-            Err(fatal) => break fatal,
-        }
-        if metrics.changed().await.is_err() {
-            break Fatal::Panicked;
-        }
+    // Both end with Raft. Only `metrics` tell why, but they change several times with every command.
+    while server.changed().await.is_ok() {}
+    let why = match metrics.borrow_watched().running_state.clone() {
+        Ok(()) => Fatal::Panicked,
+        Err(Fatal::Stopped) => return,
+        Err(fatal) => fatal,
     };
     published.fail(format!("the region's log cannot go on: {why}"));
 }

@@ -1,28 +1,26 @@
 //! Raft's log over the store's: appended at once, synced in groups.
 //!
-//! An append is written and readable when it returns; a thread of its own syncs, one `fdatasync` for all that
-//! was appended meanwhile, and tells Raft. Entries not applied yet are kept decoded, so that apply reads no
-//! disk.
+//! An append is written and readable when it returns; [`syncing`] tells Raft when it is on the disk. Entries not applied
+//! yet are kept decoded, so that apply reads no disk.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::{Stream, TryStreamExt, stream};
 use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use openraft::type_config::alias::{DefaultEntryOf, LogIdOf, VoteOf};
 
-use tokio::sync::Notify;
+use tokio::sync::mpsc;
 
 use atoll_core::Level;
 use atoll_store::engine::Engine;
 use atoll_store::raft_log::{RaftLog, RaftLogError};
 
-use super::{TypeConfig, codec};
+use super::{TypeConfig, codec, syncing};
 use crate::surroundings::Work;
 
 type Entry = DefaultEntryOf<TypeConfig>;
@@ -32,8 +30,6 @@ const RECENT_ENTRIES: usize = 256;
 const RECENT_BYTES: usize = 4 << 20;
 /// Entries read, or sent to a follower, at once.
 const PART_BYTES: usize = 4 << 20;
-/// Appends waiting for a sync.
-const UNSYNCED_APPENDS: usize = 1024;
 
 /// The last entries that were appended, decoded.
 #[derive(Default)]
@@ -47,38 +43,18 @@ pub(super) struct LogStore {
     engine: Arc<dyn Engine>,
     log: Arc<RaftLog>,
     recent: Arc<Mutex<Recent>>,
-    syncs: mpsc::SyncSender<IOFlushed<TypeConfig>>,
-    /// Told of every append where a task syncs, and no thread.
-    told: Arc<Notify>,
+    syncs: mpsc::Sender<IOFlushed<TypeConfig>>,
 }
 
 impl LogStore {
     pub(super) fn open(engine: Arc<dyn Engine>, work: Work) -> Result<Self, RaftLogError> {
         let log = Arc::new(RaftLog::open(Arc::clone(&engine))?);
-        let (syncs, waiting) = mpsc::sync_channel(UNSYNCED_APPENDS);
-        let (syncing, told) = (Arc::clone(&log), Arc::new(Notify::new()));
-        match work {
-            Work::Threads => {
-                std::thread::Builder::new()
-                    .name("raft-log-sync".into())
-                    .spawn(move || sync_groups(&syncing, &waiting))
-                    .expect("a thread can be started");
-            }
-            Work::InLine { sync_after } => {
-                tokio::spawn(sync_now_and_then(
-                    syncing,
-                    waiting,
-                    Arc::downgrade(&told),
-                    sync_after,
-                ));
-            }
-        }
+        let syncs = syncing::start(&log, work);
         Ok(LogStore {
             engine,
             log,
             recent: Arc::default(),
             syncs,
-            told,
         })
     }
 
@@ -118,7 +94,7 @@ impl Recent {
         }
         let at = usize::try_from(from - first).ok()?;
         let count = usize::try_from(to - from).ok()?;
-        Some(self.entries.iter().skip(at).take(count).cloned().collect())
+        Some(self.entries.range(at..at + count).cloned().collect())
     }
 }
 
@@ -135,36 +111,6 @@ fn level(entry: &Entry) -> Level {
     match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.command.level(),
         EntryPayload::Blank | EntryPayload::Membership(_) => Level::FIRST,
-    }
-}
-
-/// Syncs until the log store is gone: all that waits, with one sync.
-fn sync_groups(log: &RaftLog, waiting: &mpsc::Receiver<IOFlushed<TypeConfig>>) {
-    while let Ok(first) = waiting.recv() {
-        sync_group(log, std::iter::once(first).chain(waiting.try_iter()));
-    }
-}
-
-fn sync_group(log: &RaftLog, group: impl Iterator<Item = IOFlushed<TypeConfig>>) {
-    let group: Vec<_> = group.collect();
-    let result = log.sync();
-    for callback in group {
-        callback.io_completed(result.clone().map_err(|e| io_error(&e)));
-    }
-}
-
-/// The same as a task, for an engine whose sync takes no time: each takes `after` instead.
-async fn sync_now_and_then(
-    log: Arc<RaftLog>,
-    waiting: mpsc::Receiver<IOFlushed<TypeConfig>>,
-    told: Weak<Notify>,
-    after: fn() -> Duration,
-) {
-    while let Some(told) = told.upgrade() {
-        told.notified().await;
-        drop(told);
-        tokio::time::sleep(after()).await;
-        sync_group(&log, waiting.try_iter());
     }
 }
 
@@ -299,9 +245,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .append_unsynced(&records)
             .map_err(|e| io_error(&e))?;
         self.recent().remember(entries);
-        let sent = self.syncs.send(callback);
-        self.told.notify_one();
-        sent.map_err(|_| io::Error::other("the log's sync thread is gone"))
+        let sent = self.syncs.send(callback).await;
+        sent.map_err(|_| io::Error::other("the task that syncs the log is gone"))
     }
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<TypeConfig>>) -> Result<(), io::Error> {

@@ -5,10 +5,12 @@
 //!
 //! - `member`: who the nodes are, `changing`: how they change; `group`: this node's part in it, who leads, reads that are
 //!   current; `recovery`: whether it has its state again after a start; `disks`: whether the others have room
-//! - `log_store`, `state_machine`: what Raft keeps, `purging`: for how long; `codec`: its bytes
+//! - `log_store`, `state_machine`: what Raft keeps, `syncing`: when it is durable, `purging`: for how long; `codec`: its bytes
 //! - `snapshot`, `spool`: the state on its way to a node
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
+//! - `append_stream`, `piggyback`, `rounds`: how they say it with fewer messages
 
+pub(crate) mod append_stream;
 pub(crate) mod changing;
 mod codec;
 mod disks;
@@ -18,12 +20,15 @@ mod log_store;
 pub(crate) mod member;
 mod message;
 pub(crate) mod network;
+mod piggyback;
 pub(crate) mod purging;
 mod recovery;
+pub(crate) mod rounds;
 pub(crate) mod serve;
 mod snapshot;
 pub(crate) mod spool;
 mod state_machine;
+mod syncing;
 
 use std::fmt;
 use std::sync::Arc;

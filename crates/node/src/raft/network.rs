@@ -1,4 +1,4 @@
-//! How a node's Raft reaches the others: one call a message, over HTTP/2.
+//! How a node's Raft reaches the others: over HTTP/2, appends in a stream and all else with a call each.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,30 +8,33 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::stream;
+use futures_util::future::BoxFuture;
+use futures_util::stream::{self, BoxStream, Stream};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use openraft::AnyError;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::metrics::RaftServerMetrics;
 use openraft::network::v2::RaftNetworkV2;
-use openraft::network::{Backoff, RPCOption, RaftNetworkFactory};
+use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::rt::WatchReceiver as _;
 use openraft::type_config::alias::{SnapshotOf, VoteOf, WatchReceiverOf};
+use tokio::time::Instant;
 
 use atoll_client::{ClientError, NodeClient};
 use atoll_store::Identity;
 
+use super::append_stream::AppendStream;
 use super::disks::Disks;
 use super::levels::NodeLevels;
 use super::member::RegionNode;
 use super::message::Head;
 use super::purging::CatchingUp;
 use super::snapshot::{self, SnapshotData};
-use super::{TypeConfig, message};
+use super::{TypeConfig, message, piggyback};
 use crate::tls::{NodeTls, Side};
 
 /// Where the nodes of a region take each other's messages.
@@ -41,6 +44,10 @@ pub(crate) const STORE: HeaderName = HeaderName::from_static("atoll-store");
 pub(crate) const REPLICA: HeaderName = HeaderName::from_static("atoll-replica");
 pub(crate) const NODE: HeaderName = HeaderName::from_static("atoll-node");
 
+/// A group of commands is bounded well below.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 256 << 20;
+/// For how long appends are calls after a stream has failed.
+const CALLS_FOR: Duration = Duration::from_secs(5);
 /// What a follower takes of the log in a second, at least; Raft's own limit is a heartbeat, whatever the size.
 const APPENDED_BYTES_PER_SECOND: u32 = 1 << 20;
 /// A whole snapshot is on its way for at most this long.
@@ -63,6 +70,7 @@ pub(crate) struct Network {
     pub(super) levels: Arc<NodeLevels>,
 }
 
+type Called<T> = Result<T, RPCError<TypeConfig>>;
 type Members = WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>;
 
 impl Network {
@@ -125,6 +133,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
             envelope: envelope(&self.identity, target),
             target,
             pause: None,
+            appends: None,
+            calls_until: Instant::now(),
         }
     }
 
@@ -145,6 +155,8 @@ pub(crate) struct Neighbour {
     target: u64,
     /// How long nothing is sent after it was not reached; absent: as Raft has it, a moment.
     pause: Option<Duration>,
+    appends: Option<AppendStream>,
+    calls_until: Instant,
 }
 
 impl Neighbour {
@@ -168,6 +180,42 @@ impl Neighbour {
             .call(&address, &path, headers, body, timeout)
             .await
             .map_err(|error| self.failed(&address, &error))
+    }
+
+    /// A follower may get an append twice, which changes nothing.
+    async fn append(
+        &mut self,
+        body: Bytes,
+        within: Duration,
+    ) -> Result<Bytes, RPCError<TypeConfig>> {
+        let now = Instant::now();
+        if now >= self.calls_until {
+            // Set beforehand, since Raft may give up this future.
+            self.calls_until = now + CALLS_FOR;
+            let streamed = tokio::time::timeout(within, self.append_in_stream(body.clone())).await;
+            if let Some((answer, stream)) = streamed.map_err(|late| NetworkError::new(&late))? {
+                (self.appends, self.calls_until) = (Some(stream), now);
+                return Ok(answer);
+            }
+        }
+        Box::pin(self.call("append", body, within)).await
+    }
+
+    async fn append_in_stream(&mut self, body: Bytes) -> Option<(Bytes, AppendStream)> {
+        let stream = match self.appends.take().filter(AppendStream::is_usable) {
+            Some(stream) => stream.send(body),
+            None => {
+                let (address, envelope) = (self.address(), self.envelope.clone());
+                Box::pin(AppendStream::open(
+                    &self.network.peers,
+                    &address,
+                    envelope,
+                    body,
+                ))
+                .await
+            }
+        };
+        stream?.answer().await
     }
 
     fn failed(&self, address: &str, error: &ClientError) -> RPCError<TypeConfig> {
@@ -216,11 +264,23 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
         let body =
             message::append(&request, self.network.levels.note()).map_err(|e| unreadable(&e))?;
         let within = option.hard_ttl() + time_for(body.len());
-        let answer = self.call("append", body, within).await?;
+        let answer = self.append(body, within).await?;
         let (answer, full, level) = message::read_appended(answer).map_err(|e| unreadable(&e))?;
         self.network.disks.said(self.target, full);
         self.network.levels.answered(self.target, level);
         Ok(answer)
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Called<BoxStream<'s, Called<StreamAppendResult<TypeConfig>>>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
+    {
+        let merged = piggyback::merge(input, |request| request.entries.is_empty());
+        stream_append_sequential(self, Box::pin(merged), option)
     }
 
     async fn vote(

@@ -40,26 +40,16 @@ fn stopped(error: impl std::fmt::Display) -> Unanswered {
     Unanswered::Stopped(error.to_string())
 }
 
-/// Answers the message `what`.
+/// Answers the message `what`. `full` says why this node's disk should get nothing new.
 pub(crate) async fn answer(
     group: &Group,
-    engine: &dyn Engine,
+    full: Option<String>,
     what: &str,
     body: Bytes,
 ) -> Result<Bytes, Unanswered> {
     let raft = &group.raft;
     Ok(match what {
-        "append" => {
-            let (request, level) = message::read_append(body)?;
-            group.levels().learn(level);
-            let answer = raft.append_entries(request).await;
-            let full = engine.writable().err();
-            message::appended(
-                &answer.map_err(stopped)?,
-                full.map(|full| full.to_string()),
-                group.levels().note(),
-            )
-        }
+        "append" => append(group, full, body).await?,
         "vote" => {
             let answer = raft.vote(message::read_ask_vote(body)?).await;
             message::voted(&answer.map_err(stopped)?)
@@ -79,6 +69,17 @@ pub(crate) async fn answer(
         }
         _ => return Err(Unanswered::Unknown),
     })
+}
+
+pub(super) async fn append(
+    group: &Group,
+    full: Option<String>,
+    body: Bytes,
+) -> Result<Bytes, Unanswered> {
+    let (request, level) = message::read_append(body)?;
+    group.levels().learn(level);
+    let answer = group.raft.append_entries(request).await.map_err(stopped)?;
+    Ok(message::appended(&answer, full, group.levels().note()))
 }
 
 fn not_received(error: NotReceived) -> Unanswered {

@@ -1,0 +1,135 @@
+//! Appends and their answers by turns in one HTTP/2 stream, each behind its length (4 bytes, big-endian).
+//!
+//! The messages are those of the call `append`, without the cost of a request each. Whatever goes wrong ends the stream.
+//! The leader then makes that call, which names the error, and which a follower of the first release understands.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use axum::body::Body;
+use bytes::{Bytes, BytesMut};
+use futures_util::{StreamExt as _, stream};
+use http::{HeaderMap, StatusCode};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+use tokio_util::codec::{Decoder as _, Encoder as _, LengthDelimitedCodec};
+use tokio_util::sync::CancellationToken;
+
+use atoll_client::{NodeAnswer, NodeClient};
+
+use super::network::MESSAGE_BYTES_MAX;
+use super::serve;
+use crate::node::Node;
+
+/// Not below the path of the calls: the first release would wait for the body's end there before it answers 404.
+pub(crate) const PATH: &str = "/internal/v1/raft-appends";
+/// A leader uses a stream for so long, so that new addresses and certificates take effect.
+const USED_FOR: Duration = Duration::from_secs(2);
+/// A follower ends a stream that is silent for so long.
+const IDLE_AFTER: Duration = Duration::from_secs(3);
+
+/// The leader's end.
+pub(super) struct AppendStream {
+    messages: mpsc::Sender<Bytes>,
+    answers: NodeAnswer,
+    frames: Frames,
+    opened: Instant,
+}
+
+impl AppendStream {
+    /// Opens a stream with its first message.
+    pub(super) async fn open(
+        client: &NodeClient,
+        address: &str,
+        envelope: HeaderMap,
+        message: Bytes,
+    ) -> Option<Self> {
+        let (messages, mut queued) = mpsc::channel(1);
+        let (mut frames, opened) = (Frames::new(), Instant::now());
+        messages.try_send(frames.frame(message)?).ok()?;
+        let body = stream::poll_fn(move |cx| queued.poll_recv(cx)).map(Ok::<_, Infallible>);
+        let answers = client
+            .stream(address, PATH, envelope, body, USED_FOR)
+            .await
+            .ok()?;
+        (answers.status == StatusCode::OK).then_some(AppendStream {
+            messages,
+            answers,
+            frames,
+            opened,
+        })
+    }
+
+    pub(super) fn is_usable(&self) -> bool {
+        self.opened.elapsed() < USED_FOR
+    }
+
+    /// Sends the next message, once the last one was answered.
+    pub(super) fn send(mut self, message: Bytes) -> Option<Self> {
+        self.messages.try_send(self.frames.frame(message)?).ok()?;
+        Some(self)
+    }
+
+    /// Takes the stream along: if the wait is given up, the answer cannot be taken for that of a later message.
+    pub(super) async fn answer(mut self) -> Option<(Bytes, Self)> {
+        loop {
+            let chunk = self.answers.next().await?.ok()?;
+            if let Some(answer) = self.frames.push(&chunk).ok()? {
+                return Some((answer, self));
+            }
+        }
+    }
+}
+
+/// The follower's end: the answers to `messages`.
+pub(crate) fn answer(node: Node, messages: Body, stopping: CancellationToken) -> Body {
+    let state = (node, messages.into_data_stream(), Frames::new());
+    let answers = stream::unfold(state, |(node, mut messages, mut frames)| async move {
+        let message = loop {
+            let chunk = tokio::time::timeout(IDLE_AFTER, messages.next()).await;
+            if let Some(message) = frames.push(&chunk.ok()??.ok()?).ok()? {
+                break message;
+            }
+        };
+        let answer = serve::append(&node.0.group, node.0.full_disk(), message).await;
+        Some((frames.frame(answer.ok()?)?, (node, messages, frames)))
+    });
+    Body::from_stream(
+        answers
+            .take_until(stopping.cancelled_owned())
+            .map(Ok::<_, Infallible>),
+    )
+}
+
+struct Frames {
+    codec: LengthDelimitedCodec,
+    received: BytesMut,
+}
+
+impl Frames {
+    fn new() -> Self {
+        let mut codec = LengthDelimitedCodec::new();
+        codec.set_max_frame_length(MESSAGE_BYTES_MAX);
+        Frames {
+            codec,
+            received: BytesMut::new(),
+        }
+    }
+
+    fn frame(&mut self, message: Bytes) -> Option<Bytes> {
+        let mut frame = BytesMut::new();
+        self.codec.encode(message, &mut frame).ok()?;
+        Some(frame.freeze())
+    }
+
+    /// The message that `chunk` completes. Nothing follows a message before it is answered.
+    fn push(&mut self, chunk: &[u8]) -> std::io::Result<Option<Bytes>> {
+        self.received.extend_from_slice(chunk);
+        let message = self.codec.decode(&mut self.received)?;
+        if message.is_some() {
+            // A follower keeps recent entries, and with them all of the buffer that they lie in.
+            self.received = BytesMut::new();
+        }
+        Ok(message.map(BytesMut::freeze))
+    }
+}
