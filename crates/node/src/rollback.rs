@@ -96,8 +96,8 @@ impl Inner {
             let within = within.map_or(HEARS_WITHIN, Duration::from_millis);
             let left = within.saturating_sub(self.rollback.has_led(true));
             let heard = revision.wait_for(|_| self.peers.knowledge().hears_of_others());
-            let _ = tokio::time::timeout(left, heard).await;
-            self.look_back().await;
+            let _ = Box::pin(tokio::time::timeout(left, heard)).await;
+            Box::pin(self.look_back()).await;
         }
         // Another leader may have come in between, and this one again after it.
         let is_known = self.group.leads();

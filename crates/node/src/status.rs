@@ -201,25 +201,26 @@ fn open_conflicts(inner: &Inner) -> Result<u64, StoreError> {
     let keeps_several = |spec: &&CollectionSpec| {
         spec.policy == Policy::KeepSiblings || spec.update_delete == UpdateDelete::KeepBoth
     };
-    let mut open = 0;
-    for spec in catalog.collections.values().filter(keeps_several) {
-        inner.engine.snapshot(|read| {
-            let from = Timestamp::default();
-            let mut count = |_: &Verdict, resolved: Option<Timestamp>| {
-                open += u64::from(resolved.is_none());
-                false
-            };
-            query::wanted_conflicts(
-                read,
-                &catalog,
-                from,
-                None,
-                Some(&spec.name),
-                &mut count,
-                &mut |_| true,
-            )
-        })?;
+    // Rows of other collections are passed over as if they were not declared.
+    let kept = catalog.collections.values().filter(keeps_several);
+    let catalog = Catalog {
+        collections: kept.map(|spec| (spec.name.clone(), spec.clone())).collect(),
+        regions: catalog.regions.clone(),
+        level: catalog.level,
+        declared_topology: None,
+    };
+    if catalog.collections.is_empty() {
+        return Ok(0);
     }
+    let mut open = 0;
+    let mut count = |_: &Verdict, resolved: Option<Timestamp>| {
+        open += u64::from(resolved.is_none());
+        false
+    };
+    let from = Timestamp::default();
+    inner.engine.snapshot(|read| {
+        query::wanted_conflicts(read, &catalog, from, None, None, &mut count, &mut |_| true)
+    })?;
     Ok(open)
 }
 

@@ -76,6 +76,12 @@ fn check_count(operations: usize) -> Result<(), Refused> {
 
 /// What is done to one key becomes one operation, which has seen one thing.
 fn check_contexts(intents: &[Intent]) -> Result<(), Refused> {
+    if intents
+        .windows(2)
+        .all(|pair| pair[0].context == pair[1].context)
+    {
+        return Ok(());
+    }
     let mut seen = HashMap::new();
     for (index, intent) in intents.iter().enumerate() {
         let context = intent.context.as_ref();

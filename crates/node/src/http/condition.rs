@@ -20,12 +20,25 @@ pub(crate) fn tag(lens: &Lens<'_>, slots: &Slots) -> u128 {
 
 /// The tag as text: 32 hexadecimal digits.
 pub(crate) fn tag_text(tag: u128) -> String {
-    format!("{tag:032x}")
+    String::from_utf8_lossy(&digits(tag)).into_owned()
 }
 
 /// The tag as `ETag` has it.
 pub(crate) fn tag_header(tag: u128) -> Option<HeaderValue> {
-    HeaderValue::try_from(format!("\"{tag:032x}\"")).ok()
+    let mut quoted = [b'"'; 34];
+    quoted[1..33].copy_from_slice(&digits(tag));
+    HeaderValue::from_bytes(&quoted).ok()
+}
+
+/// As `{tag:032x}`, at a fraction of its cost: every read has a tag.
+fn digits(tag: u128) -> [u8; 32] {
+    let mut digits = [0; 32];
+    for (pair, byte) in digits.chunks_exact_mut(2).zip(tag.to_be_bytes()) {
+        pair.copy_from_slice(
+            &[byte >> 4, byte & 15].map(|half| b"0123456789abcdef"[usize::from(half)]),
+        );
+    }
+    digits
 }
 
 /// What a write demands of its key.

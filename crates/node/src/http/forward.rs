@@ -20,7 +20,7 @@ use axum::body::Body;
 use axum::extract::{MatchedPath, Request};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, Either};
 use http::{HeaderMap, HeaderName, StatusCode};
 use openraft::rt::WatchReceiver as _;
 use tokio::time::Instant;
@@ -69,7 +69,7 @@ where
 {
     type Response = Response;
     type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Response, Infallible>>;
+    type Future = Either<S::Future, BoxFuture<'static, Result<Response, Infallible>>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         self.inner.poll_ready(cx)
@@ -77,23 +77,23 @@ where
 
     fn call(&mut self, request: Request) -> Self::Future {
         if self.http.node().0.group.leads_alone() {
-            return Box::pin(self.inner.call(request));
+            return Either::Left(self.inner.call(request));
         }
         let node = &self.http.node().0;
         let need = match need(&request) {
             // What is here is half a state: the leader answers.
             Ok(Need::LocalState) if node.published.is_replacing() => Ok(Need::Leader),
             Ok(Need::LocalState) if status::has_its_state(node) => {
-                return Box::pin(self.inner.call(request));
+                return Either::Left(self.inner.call(request));
             }
-            Ok(Need::Nothing) => return Box::pin(self.inner.call(request)),
+            Ok(Need::Nothing) => return Either::Left(self.inner.call(request)),
             need => need,
         };
         let ready = self.inner.clone();
         let mut inner = std::mem::replace(&mut self.inner, ready);
         let http = self.http.clone();
         let was_forwarded = request.headers().contains_key(FORWARDED);
-        Box::pin(async move {
+        Either::Right(Box::pin(async move {
             let answered = async {
                 let need = need?;
                 let (parts, body) = request.into_parts();
@@ -109,7 +109,7 @@ where
                 handling.answer(&mut inner, parts, &body).await
             };
             Ok(answered.await.unwrap_or_else(IntoResponse::into_response))
-        })
+        }))
     }
 }
 
@@ -212,10 +212,12 @@ impl Handling<'_> {
                     self.failed_here = true;
                     lost
                 }
-                Place::At(leader) => match replay(self.http, &leader, &parts, body.clone()).await {
-                    Ok(response) => return Ok(response),
-                    Err(lost) => lost,
-                },
+                Place::At(leader) => {
+                    match Box::pin(replay(self.http, &leader, &parts, body.clone())).await {
+                        Ok(response) => return Ok(response),
+                        Err(lost) => lost,
+                    }
+                }
             };
             may_stand |= matches!(lost, Lost::Sent) && !is_safe;
             if (may_stand && !is_repeatable) || !pause_before_retry(self.until).await {

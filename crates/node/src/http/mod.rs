@@ -81,6 +81,7 @@ struct Shared {
     answers: Arc<Semaphore>,
     /// Cancelled when the node is about to stop: streams without an end then end.
     stopping: CancellationToken,
+    last_read: session::LastRead,
 }
 
 impl Http {
@@ -93,6 +94,7 @@ impl Http {
             bodies,
             answers,
             stopping,
+            last_read: session::LastRead::default(),
         }))
     }
 

@@ -21,7 +21,8 @@ const CONFLICTS: &str = "/v1/conflicts/";
 pub(crate) fn key(path: &str) -> Result<(CollectionName, Key), Refused> {
     let (collection, key) = path
         .strip_prefix(COLLECTIONS)
-        .and_then(|rest| rest.split_once("/keys/"))
+        .and_then(|rest| rest.split_once('/'))
+        .and_then(|(collection, rest)| Some((collection, rest.strip_prefix("keys/")?)))
         .ok_or_else(|| nothing_at(path))?;
     Ok((collection_in_path(collection)?, key_of(key)?))
 }
@@ -111,6 +112,9 @@ fn invalid_key(detail: &str) -> Refused {
 
 /// `None` when a percent sign is not followed by two hexadecimal digits, or the result is not UTF-8.
 pub(crate) fn decode(text: &str) -> Option<Cow<'_, str>> {
+    if !text.contains('%') {
+        return Some(Cow::Borrowed(text));
+    }
     let mut rest = text.as_bytes();
     while let Some(at) = rest.iter().position(|b| *b == b'%') {
         let digits = rest.get(at + 1..at + 3)?;

@@ -11,7 +11,6 @@ use serde::Serialize;
 
 use atoll_api::http::{Reason, header, media_type};
 use atoll_core::VersionVector;
-use atoll_core::token::TokenKind;
 
 use super::problem::Refused;
 use super::{Answer, Http, condition, session};
@@ -76,15 +75,10 @@ pub(crate) fn value(value: atoll_core::Value) -> Response {
 
 /// Says what a read saw: everything up to `vector`.
 pub(crate) fn saw(http: &Http, response: &mut Response, vector: &VersionVector) {
+    let [session, context] = session::of_read(http, vector);
     let headers = response.headers_mut();
-    headers.insert(
-        SESSION,
-        session::token_header(http, TokenKind::Session, vector),
-    );
-    headers.insert(
-        CONTEXT,
-        session::token_header(http, TokenKind::Context, vector),
-    );
+    headers.insert(SESSION, session);
+    headers.insert(CONTEXT, context);
 }
 
 /// Names what a read of one key saw.

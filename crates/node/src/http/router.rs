@@ -43,17 +43,16 @@ pub(crate) fn router(http: Http, door: &Door) -> Router {
             router.route(path, handler)
         })
         .method_not_allowed_fallback(method_not_allowed)
-        .fallback(nothing_there)
-        .layer(Forward(http.clone()));
+        .fallback(nothing_there);
+    // As one layer: axum boxes each, and copies all below it for every request.
+    let (observe, forward) = (Observe(http.clone()), Forward(http.clone()));
     let router = if door.is_open() {
-        router
+        router.layer((observe, forward))
     } else {
-        router.layer(middleware::from_fn_with_state(
-            http.clone(),
-            authorize::check,
-        ))
+        let authorize = middleware::from_fn_with_state(http.clone(), authorize::check);
+        router.layer((observe, authorize, forward))
     };
-    router.layer(Observe(http.clone())).with_state(http)
+    router.with_state(http)
 }
 
 /// What answers a route; `None` for one that was declared and not written.

@@ -1,5 +1,7 @@
 //! Tokens: what a client has seen, as it is told and tells it.
 
+use std::sync::{Mutex, PoisonError};
+
 use http::HeaderValue;
 
 use atoll_core::VersionVector;
@@ -37,6 +39,25 @@ pub(crate) fn going_on(
         vector.merge(applied);
     }
     token_header(http, TokenKind::Session, &vector)
+}
+
+/// The vector that the last read saw, and its tokens: they hold until the next commit.
+#[derive(Default)]
+pub(crate) struct LastRead(Mutex<Option<(VersionVector, [HeaderValue; 2])>>);
+
+/// The session and the context of a read that saw `vector`.
+pub(crate) fn of_read(http: &Http, vector: &VersionVector) -> [HeaderValue; 2] {
+    let LastRead(last) = &http.0.last_read;
+    let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
+    last.take_if(|(seen, _)| seen != vector);
+    let (_, tokens) = last.get_or_insert_with(|| {
+        let kinds = [TokenKind::Session, TokenKind::Context];
+        (
+            vector.clone(),
+            kinds.map(|kind| token_header(http, kind, vector)),
+        )
+    });
+    tokens.clone()
 }
 
 /// A token of this store.
