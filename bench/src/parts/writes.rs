@@ -1,10 +1,12 @@
 //! Durable writes: what they cost, how long they take, and when another region shows them.
 
+use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
+use futures_util::future::{try_join, try_join_all};
 
-use crate::load::{BATCH_ITEMS, CONNECTIONS, Length, Load, cost};
+use crate::load::{BATCH_ITEMS, CONNECTIONS, Length, Load, cost, drive};
 use crate::options::{Options, Program};
 use crate::report::{Goal, Report, spread};
 use crate::systems::atoll::{Atoll, REGIONS, Shape};
@@ -111,8 +113,10 @@ async fn puts(
         report.add(LATENCY, spread(cost.latencies_ms)[1]);
     }
     if options.wants("visible") && load.system.servers().len() > 1 {
-        let cost = cost(load.system, visible(load, options.seconds / 2)).await?;
-        report.add(VISIBLE, spread(cost.latencies_ms)[1]);
+        for (figure, writers) in [(VISIBLE, 0), ("visible beside a busy writer, p50, ms", 1)] {
+            let cost = cost(load.system, visible(load, writers, options.seconds / 2)).await?;
+            report.add(figure, spread(cost.latencies_ms)[1]);
+        }
     }
     if options.wants("many") {
         let cost = load
@@ -126,18 +130,31 @@ async fn puts(
 
 /// Milliseconds from sending a write until a read of another copy returns it.
 /// Reading starts at the acknowledgement, so it takes no CPU from the write itself.
-async fn visible(load: &mut Load<'_, impl System>, time: Duration) -> Result<Vec<f64>> {
-    let (began, mut latencies) = (Instant::now(), Vec::new());
-    while began.elapsed() < time {
-        let sent = Instant::now();
-        load.connections[0].put(load.keys).await?;
-        while !load.connections[1].has(load.keys).await? {
-            ensure!(sent.elapsed().as_secs() < 30, "a write does not arrive");
+/// So many other `writers` write to the same copy meanwhile, without a pause.
+async fn visible(
+    load: &mut Load<'_, impl System>,
+    writers: usize,
+    time: Duration,
+) -> Result<Vec<f64>> {
+    let keys = Cell::from_mut(&mut load.keys);
+    let new_key = || keys.replace(keys.get() + 1);
+    let mut others = try_join_all((0..writers).map(|_| load.system.connect(0))).await?;
+    let beside = drive(&mut others, Length::Time(time), async |to, _| {
+        to.put(new_key()).await
+    });
+    let watched = async {
+        let (began, mut latencies) = (Instant::now(), Vec::new());
+        while began.elapsed() < time {
+            let (sent, key) = (Instant::now(), new_key());
+            load.connections[0].put(key).await?;
+            while !load.connections[1].has(key).await? {
+                ensure!(sent.elapsed().as_secs() < 30, "a write does not arrive");
+            }
+            latencies.push(sent.elapsed().as_secs_f64() * 1e3);
+            // All copies are done with this write before the next one.
+            tokio::time::sleep(Duration::from_millis(2)).await;
         }
-        latencies.push(sent.elapsed().as_secs_f64() * 1e3);
-        load.keys += 1;
-        // The next write finds all copies at rest.
-        tokio::time::sleep(Duration::from_millis(2)).await;
-    }
-    Ok(latencies)
+        Ok(latencies)
+    };
+    Ok(try_join(watched, beside).await?.0)
 }
