@@ -21,6 +21,8 @@ const REQUESTS_MAX: usize = 1024;
 const COMMAND_BYTES: usize = 1 << 20;
 /// Commands being committed at once: the next is appended while the last is synced.
 const UNDER_WAY_MAX: usize = 2;
+/// How often other tasks get a turn to add to a command.
+const TURNS_MAX: usize = 4;
 
 type Answer = Result<Written, WriteError>;
 
@@ -113,8 +115,7 @@ async fn propose(group: &Group, clock: &Clock, metrics: &Metrics, taken: Vec<Pen
 /// What waits, as much as one command takes; nothing when the queue is closed.
 async fn next_command(queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
     let mut next = queue.recv().await;
-    // The first write wakes this task ahead of all others. Connections that have a request ready get their turn first.
-    tokio::task::yield_now().await;
+    gather(queue).await;
     let (mut taken, mut bytes) = (Vec::with_capacity(REQUESTS_MAX.min(1 + queue.len())), 0);
     while let Some(pending) = next {
         bytes += pending
@@ -128,6 +129,19 @@ async fn next_command(queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
         next = if is_full { None } else { queue.try_recv().ok() };
     }
     taken
+}
+
+/// The first write wakes the proposer ahead of all other tasks. This lets connections go first for as long as they add
+/// writes, and never waits for one. The first turn only polls the sockets.
+async fn gather(queue: &mpsc::Receiver<Pending>) {
+    tokio::task::yield_now().await;
+    for _ in 0..TURNS_MAX {
+        let before = queue.len();
+        tokio::task::yield_now().await;
+        if queue.len() == before {
+            return;
+        }
+    }
 }
 
 async fn commit(group: &Group, proposal: &Proposal, answers: Vec<oneshot::Sender<Answer>>) {
