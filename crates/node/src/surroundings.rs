@@ -6,7 +6,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use tokio::net::TcpListener;
 use tokio::runtime::{Handle, RuntimeFlavor};
@@ -121,6 +121,12 @@ impl Listener {
 }
 
 impl Work {
+    /// Until when work that begins now may keep a thread from serving requests.
+    pub(crate) fn deadline(self) -> Option<Instant> {
+        const SHORT: Duration = Duration::from_millis(10);
+        matches!(self, Work::Threads).then(|| Instant::now() + SHORT)
+    }
+
     /// Does `work` where it is asked for, and has another thread serve requests meanwhile where there are several. That
     /// takes some microseconds.
     pub(crate) fn run_here<T>(self, work: impl FnOnce() -> T) -> T {

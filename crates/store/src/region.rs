@@ -8,6 +8,7 @@ use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 
@@ -195,8 +196,11 @@ impl Region {
         &mut self,
         commands: &[C],
         raft: Bytes,
+        deadline: Option<Instant>,
     ) -> Result<Option<Group>, StoreError> {
-        let prepared = Budgeted::attempt(&*self.engine, |read| self.prepare(read, commands, raft));
+        let prepared = Budgeted::attempt(&*self.engine, deadline, |read| {
+            self.prepare(read, commands, raft)
+        });
         prepared.map(|prepared| self.commit(prepared?)).transpose()
     }
 

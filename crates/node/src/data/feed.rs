@@ -113,17 +113,21 @@ impl Feed {
         {
             return None;
         }
-        Budgeted::attempt(&**node.engine(), |state| {
-            let mut feed = self.clone();
-            let changes = feed.take(node, state, arrivals, write)?;
-            Ok((
-                feed,
-                Chunk {
-                    changes,
-                    is_last: true,
-                },
-            ))
-        })
+        Budgeted::attempt(
+            &**node.engine(),
+            node.0.surroundings.work.deadline(),
+            |state| {
+                let mut feed = self.clone();
+                let changes = feed.take(node, state, arrivals, write)?;
+                Ok((
+                    feed,
+                    Chunk {
+                        changes,
+                        is_last: true,
+                    },
+                ))
+            },
+        )
     }
 
     /// Moves past arrivals, and answers with their changes.

@@ -118,9 +118,10 @@ impl Data {
         read: impl Fn(&dyn Read) -> Result<R, StoreError> + Send + 'static,
         show: impl FnOnce(R) -> Result<T, DataError> + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
+        let deadline = self.node().0.surroundings.work.deadline();
         if items <= FEW_ITEMS
             && let (Some(found), vector) =
-                self.snapshot(|all| Budgeted::attempt(all, &read).transpose())?
+                self.snapshot(|all| Budgeted::attempt(all, deadline, &read).transpose())?
         {
             return Ok((show(found)?, vector));
         }

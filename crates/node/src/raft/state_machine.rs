@@ -107,7 +107,9 @@ impl StateMachine {
         raft: Bytes,
     ) -> Result<Group, StoreError> {
         if bytes < LONG_BYTES
-            && let Some(group) = self.region.apply_if_short(commands, raft.clone())?
+            && let Some(group) =
+                self.region
+                    .apply_if_short(commands, raft.clone(), self.work.deadline())?
         {
             return Ok(group);
         }

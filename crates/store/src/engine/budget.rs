@@ -2,6 +2,7 @@
 
 use std::ops::{Bound, ControlFlow};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
 
 use bytes::Bytes;
 
@@ -18,22 +19,39 @@ const BUDGET: usize = 4096 * RECORD;
 pub struct Budgeted<'a> {
     read: &'a dyn Read,
     spent: AtomicUsize,
+    deadline: Option<Instant>,
 }
 
 impl<'a> Budgeted<'a> {
-    /// What `work` makes of `read`; `None` if it would have read too much.
-    pub fn attempt<T>(read: &'a dyn Read, work: impl FnOnce(&dyn Read) -> T) -> Option<T> {
+    /// What `work` makes of `read`; `None` if it would have read too much, or beyond `deadline`, as on a slow disk.
+    pub fn attempt<T>(
+        read: &'a dyn Read,
+        deadline: Option<Instant>,
+        work: impl FnOnce(&dyn Read) -> T,
+    ) -> Option<T> {
         let spent = AtomicUsize::new(0);
-        let budgeted = Budgeted { read, spent };
+        let budgeted = Budgeted {
+            read,
+            spent,
+            deadline,
+        };
         let made = work(&budgeted);
-        budgeted.spend(0).ok().map(|()| made)
+        (budgeted.spent.into_inner() <= BUDGET).then_some(made)
     }
 
     fn spend(&self, cost: usize) -> Result<(), EngineError> {
-        if self.spent.fetch_add(cost, Ordering::Relaxed) + cost > BUDGET {
-            return Err(EngineError::OverBudget);
+        let is_late = self
+            .deadline
+            .is_some_and(|deadline| Instant::now() >= deadline);
+        if is_late || self.spent.fetch_add(cost, Ordering::Relaxed) + cost > BUDGET {
+            return self.give_up();
         }
         Ok(())
+    }
+
+    fn give_up(&self) -> Result<(), EngineError> {
+        self.spent.store(BUDGET + 1, Ordering::Relaxed);
+        Err(EngineError::OverBudget)
     }
 }
 
@@ -57,7 +75,42 @@ impl Read for Budgeted<'_> {
                 Ok(()) => visit(key, value),
                 Err(_) => ControlFlow::Break(()),
             };
-        self.read.scan(family, from, to, direction, &mut paying)?;
-        self.spend(SEEK)
+        match self
+            .read
+            .short_scan(family, from, to, direction, &mut paying)
+        {
+            Err(EngineError::OverBudget) => self.give_up(),
+            scanned => scanned.and_then(|()| self.spend(SEEK)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{Batch, Engine as _, RocksEngine, Settings};
+    use super::*;
+
+    #[test]
+    fn an_attempt_ends_at_many_records_at_many_deleted_ones_and_at_its_deadline() {
+        let directory = tempfile::tempdir().unwrap();
+        let engine = RocksEngine::open(directory.path(), &Settings::default()).unwrap();
+        let mut batch = Batch::new();
+        batch.put(Family::State, b"one", b"");
+        for number in 0..5000 {
+            batch.put(Family::State, format!("many{number}").as_bytes(), b"");
+            batch.delete(Family::State, format!("deleted{number}").as_bytes());
+        }
+        engine.commit(&batch).unwrap();
+        let scan = |prefix: &[u8], deadline| {
+            Budgeted::attempt(&engine, deadline, |read| {
+                read.scan_prefix(Family::State, prefix, Direction::Forward, &mut |_, _| {
+                    ControlFlow::Continue(())
+                })
+            })
+        };
+        assert_eq!(scan(b"one", None), Some(Ok(())));
+        assert_eq!(scan(b"many", None), None);
+        assert_eq!(scan(b"deleted", None), None);
+        assert_eq!(scan(b"one", Some(Instant::now())), None);
     }
 }

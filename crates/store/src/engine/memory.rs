@@ -107,6 +107,17 @@ impl Read for MemoryEngine {
         let families = self.read().families.clone();
         families.scan(family, from, to, direction, visit)
     }
+
+    fn short_scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.scan(family, from, to, direction, visit)
+    }
 }
 
 impl Engine for MemoryEngine {
@@ -283,5 +294,16 @@ impl Read for Families {
             Direction::Backward => range.rev().try_for_each(&mut show),
         };
         Ok(())
+    }
+
+    fn short_scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.scan(family, from, to, direction, visit)
     }
 }

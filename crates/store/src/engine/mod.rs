@@ -59,6 +59,21 @@ pub trait Read: Send + Sync {
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError>;
 
+    /// As [`Read::scan`], without long work between two pairs, such as passing over many deleted keys.
+    ///
+    /// # Errors
+    /// Also [`EngineError::OverBudget`] in place of such work, and where an engine cannot tell.
+    fn short_scan(
+        &self,
+        _family: Family,
+        _from: Bound<&[u8]>,
+        _to: Bound<&[u8]>,
+        _direction: Direction,
+        _visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        Err(EngineError::OverBudget)
+    }
+
     /// [`Read::scan`] over all keys that begin with `prefix`.
     ///
     /// # Errors

@@ -37,14 +37,19 @@ fn a_short_command_that_reads_much_is_given_up_whole() {
 
     assert!(
         region
-            .apply_if_short(&commands, Bytes::new())
+            .apply_if_short(&commands, Bytes::new(), None)
             .unwrap()
             .is_none()
     );
     assert_eq!(region.applied(), plain.applied());
     assert!(seat.everything() == twin.everything());
 
-    assert!(region.apply_if_short(add, Bytes::new()).unwrap().is_some());
+    assert!(
+        region
+            .apply_if_short(add, Bytes::new(), None)
+            .unwrap()
+            .is_some()
+    );
     region.apply(delete, Bytes::new()).unwrap();
     plain.apply(&commands, Bytes::new()).unwrap();
     assert!(seat.everything() == twin.everything());

@@ -124,6 +124,24 @@ impl Read for RocksEngine {
             visit,
         )
     }
+
+    fn short_scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        scan(
+            &self.database,
+            family,
+            (from, to),
+            direction,
+            options::short_scan(),
+            visit,
+        )
+    }
 }
 
 impl Engine for RocksEngine {
@@ -259,6 +277,19 @@ impl Read for View<'_> {
         options.set_snapshot(self.snapshot);
         scan(self.database, family, (from, to), direction, options, visit)
     }
+
+    fn short_scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let mut options = options::short_scan();
+        options.set_snapshot(self.snapshot);
+        scan(self.database, family, (from, to), direction, options, visit)
+    }
 }
 
 fn handle(database: &Database, family: Family) -> &ColumnFamily {
@@ -314,9 +345,10 @@ fn scan(
             Direction::Backward => pairs.prev(),
         }
     }
-    pairs
-        .status()
-        .map_err(|error| engine_error(database.path(), "read", error))
+    pairs.status().map_err(|error| match error.kind() {
+        ErrorKind::Incomplete => EngineError::OverBudget,
+        _ => engine_error(database.path(), "read", error),
+    })
 }
 
 /// The smallest key above `key`.

@@ -3,7 +3,7 @@
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode,
     DEFAULT_COLUMN_FAMILY_NAME, DataBlockIndexType, LogLevel, LruCacheOptions, Options,
-    WriteBufferManager, WriteOptions,
+    ReadOptions, WriteBufferManager, WriteOptions,
 };
 
 use super::super::Family;
@@ -122,6 +122,13 @@ pub(super) fn families(settings: &Settings) -> Vec<ColumnFamilyDescriptor> {
 pub(super) fn unlogged() -> WriteOptions {
     let mut options = WriteOptions::default();
     options.disable_wal(true);
+    options
+}
+
+/// For [`super::super::Read::short_scan`]: it ends as incomplete after so many deleted or replaced records in a row.
+pub(super) fn short_scan() -> ReadOptions {
+    let mut options = ReadOptions::default();
+    options.set_max_skippable_internal_keys(1024);
     options
 }
 
