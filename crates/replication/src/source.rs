@@ -22,6 +22,9 @@ use crate::message::{
     Ack, Batch, Carries, Downstream, Heartbeat, Hello, LINK_VERSION, Pong, Upstream, Want, Welcome,
 };
 
+/// A large mesh spaces heartbeats no further. Failover wants one in every third of `failoverAfter`, which may be 1 s.
+const PACED_HEARTBEAT_MAX: Duration = Duration::from_millis(200);
+
 /// Bounds of a [`Source`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceLimits {
@@ -341,9 +344,9 @@ impl Source {
     }
 
     fn beat_earliest(&self) -> Duration {
-        self.beat.at.map_or(Duration::ZERO, |at| {
-            at + self.limits.heartbeat_min * self.pace
-        })
+        let least = self.limits.heartbeat_min;
+        let pause = (least * self.pace).min(PACED_HEARTBEAT_MAX).max(least);
+        self.beat.at.map_or(Duration::ZERO, |at| at + pause)
     }
 
     fn heartbeat(&mut self, vector: VersionVector, knowledge: &Knowledge, now: Now) -> Downstream {
