@@ -90,9 +90,8 @@ pub(crate) enum StoreCommand {
 impl Command {
     /// Worker threads to run on; `None` leaves it to the runtime: one a CPU, or `TOKIO_WORKER_THREADS`.
     ///
-    /// A node takes half the CPUs: syncing the log, flushing and compacting run on threads of their own, and
-    /// with fewer workers a request's hops between tasks wake nobody (measured on 2 CPUs: one worker puts in
-    /// 0.37 ms and 9,300 writes per core-second, two in 0.50 ms and 8,000).
+    /// A node takes half the CPUs: flushing and compacting run on threads of their own, and with fewer workers a
+    /// request's hops between tasks wake nobody.
     pub(crate) fn worker_threads(&self) -> Option<usize> {
         let is_set = std::env::var_os("TOKIO_WORKER_THREADS").is_some();
         if is_set || !matches!(self, Command::Node(_)) {
