@@ -34,6 +34,8 @@ pub(super) struct Slot<'a> {
     by_text: HashMap<&'a str, usize>,
     all: Ordered<'a>,
     removals: Ordered<'a>,
+    /// All but the deletes of a document that met a concurrent update, which keeps the whole document.
+    lasting: Ordered<'a>,
 }
 
 /// A write of one slot.
@@ -60,7 +62,7 @@ impl<'a> Book<'a> {
             slots: BTreeMap::new(),
             unanswered: unanswered(events, end),
         };
-        let fields = fields(events);
+        let (fields, listed) = (fields(events), end.listed());
         for event in events {
             let Did::Write {
                 changes, answer, ..
@@ -70,8 +72,10 @@ impl<'a> Book<'a> {
             };
             for Change { name, action } in changes {
                 for (field, text) in said(name, action, &fields) {
+                    let only_hides = matches!(action, Action::Delete) && !field.is_empty();
+                    let lasts = |dot| !(only_hides && listed.contains(&(name, "", dot)));
                     let slot = book.slots.entry((name, field)).or_default();
-                    slot.add(event, text, answer);
+                    slot.add(event, text, answer, lasts);
                 }
             }
         }
@@ -168,7 +172,13 @@ impl<'a> Book<'a> {
 }
 
 impl<'a> Slot<'a> {
-    fn add(&mut self, event: &'a Event, text: Option<&'a str>, answer: &'a Answer<Stands>) {
+    fn add(
+        &mut self,
+        event: &'a Event,
+        text: Option<&'a str>,
+        answer: &'a Answer<Stands>,
+        lasts: impl Fn(Dot) -> bool,
+    ) {
         let zero = Dot {
             replica: ReplicaId(0),
             seq: 0,
@@ -187,6 +197,9 @@ impl<'a> Slot<'a> {
             }) => {
                 self.stands.push(write(*dot, Some(&seen.0)));
                 self.all.add(*dot, &seen.0);
+                if lasts(*dot) {
+                    self.lasting.add(*dot, &seen.0);
+                }
                 if text.is_none() {
                     self.removals.add(*dot, &seen.0);
                 }
@@ -199,6 +212,7 @@ impl<'a> Slot<'a> {
     fn sort(&mut self) {
         self.all.sort();
         self.removals.sort();
+        self.lasting.sort();
         let texts = self.stands.iter().enumerate();
         self.by_text = texts
             .filter_map(|(i, write)| Some((write.text?, i)))
@@ -217,6 +231,11 @@ impl<'a> Slot<'a> {
     /// Whether an acknowledged write had seen this one. `within`: one of these entries.
     pub(super) fn is_replaced(&self, dot: Dot, within: Option<&VersionVector>) -> bool {
         self.all.any_saw(dot, within)
+    }
+
+    /// Whether it is replaced by a write that no conflict can undo.
+    pub(super) fn is_gone(&self, dot: Dot, within: Option<&VersionVector>) -> bool {
+        self.lasting.any_saw(dot, within)
     }
 
     /// Whether an acknowledged removal had seen it.

@@ -1,5 +1,5 @@
 //! No value comes back that a write had seen and replaced or deleted: not in the end, and not to a reader
-//! whose answer covers that write.
+//! whose answer covers that write. A document's delete can lose against a concurrent update: then the ledger must say so.
 //!
 //! Caught, by histories below: a deleted value in the end; an overwritten one in a read.
 
@@ -37,7 +37,7 @@ fn of_value<'a>(
             let Some(write) = slot.saying(text) else {
                 continue;
             };
-            if slot.is_replaced(write.dot, within) {
+            if slot.is_gone(write.dot, within) {
                 faults.push(format!(
                     "{who} shows {text} of {} at {name:?} {field}, which a later write had seen",
                     write.dot
@@ -50,7 +50,7 @@ fn of_value<'a>(
 
 #[cfg(test)]
 mod tests {
-    use crate::check::sample::{Sample, put};
+    use crate::check::sample::{Sample, dot, put};
     use crate::history::Action;
 
     #[test]
@@ -61,6 +61,28 @@ mod tests {
         sample.is_fine();
         sample.holds("own/a", "x".into());
         sample.fails(&["unexplained", "returned"]);
+    }
+
+    #[test]
+    fn a_deleted_document_stands_only_with_a_row_for_the_delete() {
+        let patch =
+            |field: &str, text: &str| Action::Patch([(field.into(), Some(text.into()))].into());
+        let mut sample = Sample::default();
+        sample.done(1, "pages/a", patch("f", "old"), [1, 0]);
+        sample.done(1, "pages/a", patch("f", "x"), [2, 0]);
+        sample.done(1, "pages/a", Action::Delete, [3, 0]);
+        sample.done(2, "pages/a", patch("g", "y"), [2, 1]);
+        sample.holds("pages/a", serde_json::json!({"f": "x", "g": "y"}));
+        sample.fails(&["unexplained", "returned"]);
+        sample.row("pages/a", "", [dot(1, 3), dot(2, 1)]);
+        sample.is_fine();
+        sample.read(
+            2,
+            "pages/a",
+            serde_json::json!({"f": "old", "g": "y"}),
+            [3, 1],
+        );
+        sample.fails(&["returned"]);
     }
 
     #[test]
