@@ -44,6 +44,8 @@ pub(crate) enum MembersRefused {
     },
     #[error("{0} is this node's own region: ask another one")]
     Own(String),
+    #[error("this region is joining, and no member knows of it yet: ask another region")]
+    NotKnownYet,
     #[error("{0} is a member; drain it, or say force=true when it is dead for good")]
     NeedsForce(String),
     #[error("{region} is alive: {by} heard of it {ago_ms} ms ago; drain it instead")]

@@ -159,6 +159,16 @@ impl Standing<'_> {
         unaware
     }
 
+    /// Whether those that stay would hear of it if this region removed `dead`. Nobody may pull from a region that joins:
+    /// the topology that names it may have died with `dead`.
+    #[must_use]
+    pub fn can_remove(&self, dead: ReplicaId) -> bool {
+        let stay = || self.others().filter(|member| member.replica != dead);
+        self.members.member(self.me).is_some_and(is_admitted)
+            || stay().next().is_none()
+            || stay().any(|member| self.durable(member.replica).get(self.me) > 0)
+    }
+
     /// The replica ids of which entries may still come; `None` while this region cannot know: it joins, or some
     /// region of its configuration or of its topology has not announced itself. One that is retired counts until its
     /// last entry is here, one that was removed until it is known which one that is.

@@ -65,9 +65,9 @@ impl From<MembersRefused> for Refused {
     fn from(refused: MembersRefused) -> Refused {
         let reason = match &refused {
             MembersRefused::NoSuchRegion(_) => Reason::NotFound,
-            MembersRefused::NotChanged(NotChanged::Retired) | MembersRefused::Own(_) => {
-                Reason::WrongState
-            }
+            MembersRefused::NotChanged(NotChanged::Retired)
+            | MembersRefused::Own(_)
+            | MembersRefused::NotKnownYet => Reason::WrongState,
             MembersRefused::NotChanged(NotChanged::RolledBack(_)) => Reason::RolledBack,
             MembersRefused::NotChanged(NotChanged::Member(refused)) => match refused {
                 ChangeRefused::Unknown(_) => Reason::NotFound,

@@ -113,6 +113,9 @@ impl Inner {
         }
         let regions = &self.published.catalog().regions;
         regions.change(replica, MemberState::Retired, 0)?;
+        if !self.standing(|standing| standing.can_remove(replica)) {
+            return Err(MembersRefused::NotKnownYet);
+        }
         let found = self.find_out(&member).await;
         found.check(&region, lost)?;
         self.change_member(replica, MemberState::Retired, found.remains.held)

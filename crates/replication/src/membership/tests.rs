@@ -349,3 +349,18 @@ fn a_region_misses_what_it_has_told_to_have_and_others_still_have() {
     assert_eq!(forgotten(&knowledge, &[(1, 4), (2, 1)]), 2 + 2);
     assert_eq!(forgotten(&knowledge, &[(1, 6), (2, 3)]), 0);
 }
+
+/// Region 1 declared the topology that names 9, and died before 2 had it.
+#[test]
+fn a_region_that_nobody_hears_removes_nobody() {
+    use MemberState::{Active, Joining as Joins, Retired};
+    let can = |mine, other, others_vector: &[(u64, u64)]| {
+        let members = members(&[(1, Active), (2, other), (9, mine)]);
+        let knowledge = knowing(&[(1, &[(9, 1)]), (2, others_vector)]);
+        standing(&members, &vector(&[(9, 1)]), &knowledge).can_remove(ReplicaId(1))
+    };
+    assert!(!can(Joins, Active, &[(2, 1)]));
+    assert!(can(Joins, Active, &[(2, 1), (9, 1)]));
+    assert!(can(Active, Active, &[]));
+    assert!(can(Joins, Retired, &[]), "nobody else could");
+}
