@@ -334,6 +334,13 @@ spec:
                 description: What the store is expected to keep to.
                 nullable: true
                 properties:
+                  catchUpRate:
+                    description: 'Bytes a second that a region gives to those that
+                      copy its state. Default: 50Mi.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                    type: string
                   maxClockSkew:
                     default: 500ms
                     description: 'Clock offset beyond which a region stops originating
@@ -358,6 +365,9 @@ spec:
                 - message: 'maxClockSkew of zero is no limit: write more, such as
                     500ms, or leave it out'
                   rule: '!has(self.maxClockSkew) || !self.maxClockSkew.matches(''^(0+(h|m|s|ms))+$'')'
+                - message: 'catchUpRate of zero gives nothing: write more, such as
+                    50Mi, or leave it out'
+                  rule: '!has(self.catchUpRate) || !self.catchUpRate.matches(''^0+([.]0+)?[A-Za-z]*$'')'
               regions:
                 description: The regions, each with its own leader.
                 items:
@@ -1257,6 +1267,13 @@ spec:
                   past conflicts.
                 nullable: true
                 properties:
+                  changes:
+                    description: 'How long every single change and delete is remembered;
+                      at most maxAge. Default: 1h.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    type: string
                   conflicts:
                     description: How much of the conflict ledger is kept.
                     nullable: true
@@ -1281,16 +1298,16 @@ spec:
                       rule: '!has(self.maxAge) || !self.maxAge.matches(''^(0+(h|m|s|ms))+$'')'
                   maxAge:
                     default: 72h
-                    description: 'How long log is kept for a silent region. Default:
-                      72h.'
+                    description: 'How long log is kept for a silent region; then it
+                      is let go. Default: 72h.'
                     maxLength: 40
                     nullable: true
                     pattern: ^([0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   maxSize:
                     default: 8Gi
-                    description: 'How much log is kept for a silent region. Default:
-                      8Gi.'
+                    description: 'How much log is kept; never more than half of the
+                      disk. Default: 8Gi.'
                     maxLength: 40
                     nullable: true
                     pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
@@ -1303,6 +1320,13 @@ spec:
                 - message: 'maxSize of zero keeps nothing: write more, such as 8Gi,
                     or leave it out'
                   rule: '!has(self.maxSize) || !self.maxSize.matches(''^0+([.]0+)?[A-Za-z]*$'')'
+                - message: 'changes of zero keeps nothing: write more, such as 1h,
+                    or leave it out'
+                  rule: '!has(self.changes) || !self.changes.matches(''^(0+(h|m|s|ms))+$'')'
+                - message: 'changes is longer than maxAge: shorten it, or lengthen
+                    maxAge'
+                  rule: '!has(self.changes) || !has(self.maxAge) || duration(self.changes)
+                    <= duration(self.maxAge)'
               storeId:
                 description: |-
                   The store's id, 16 hexadecimal digits, equal in every cluster. Default: made from namespace and name.

@@ -133,6 +133,8 @@ NODES = Board("atoll-node", "Atoll: Node", "One node: requests, its part in the 
         Panel("Compactions and stops", "Under way; 1: writes wait.", "timeseries", "short", [(f"sum by (instance) (atoll_rocksdb_compactions{{{N}}})", "{{instance}} compactions"), (f"max by (instance) (atoll_rocksdb_writes_stopped{{{N}}})", "{{instance}} stopped")], 8),
         Panel("Disk", "Taken, and left.", "timeseries", "bytes", [(f"sum by (instance) (atoll_disk_used_bytes{{{N}}})", "{{instance}} used"), (f"sum by (instance) (atoll_disk_free_bytes{{{N}}})", "{{instance}} free")], 8),
         Panel("Log", "Kept, in bytes.", "timeseries", "bytes", [(f"max by (instance) (atoll_log_retained_bytes{{{N}}})", "{{instance}}")], 8),
+        Panel("State copied", "From other regions, in the last recovery.", "timeseries", "bytes", [(f"max by (instance) (atoll_recovery_copied_bytes{{{N}}})", "{{instance}}")], 12),
+        Panel("Entries returned", "That only this region had, in the last recovery.", "timeseries", "short", [(f"max by (instance) (atoll_recovery_returned{{{N}}})", "{{instance}}")], 12),
     ]),
     Row("The process", [
         Panel("CPU", "Cores.", "timeseries", "short", [(f"sum by (instance) (rate(process_cpu_time_seconds_total{{{N}}}[{WINDOW}]))", "{{instance}}")], 8),

@@ -273,6 +273,27 @@ fn store_cases() -> Vec<Case> {
             with(store(), &[("/spec/retention", json!({ "maxAge": "0h0s" }))]),
         ),
         case(
+            "catchUpRate of zero",
+            with(
+                store(),
+                &[("/spec/objectives", json!({ "catchUpRate": "0" }))],
+            ),
+        ),
+        case(
+            "changes of zero",
+            with(store(), &[("/spec/retention", json!({ "changes": "0s" }))]),
+        ),
+        case(
+            "changes is longer than maxAge",
+            with(
+                store(),
+                &[(
+                    "/spec/retention",
+                    json!({ "changes": "2h", "maxAge": "90m" }),
+                )],
+            ),
+        ),
+        case(
             "maxSize of zero keeps nothing",
             with(store(), &[("/spec/retention", json!({ "maxSize": "0Gi" }))]),
         ),

@@ -15,6 +15,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+const SETTINGS: &str = r#"{"changes": "1h", "maxAge": "72h", "catchUpRate": "50Mi"}"#;
+
 fn text(word: &str) -> Option<String> {
     Some(word.to_owned())
 }
@@ -152,6 +154,15 @@ fn status() -> Status {
         update_delete: Some(UpdateDelete::KeepBoth),
     };
     Status {
+        retention: Some(RegionSettings::default().retention()),
+        recovery: Some(RecoveryStatus {
+            phase: RecoveryPhase::Done,
+            source: Some("us".into()),
+            bytes: 4096,
+            keys: 20,
+            returned: 2,
+            conflicts: 1,
+        }),
         node: "eu-0".into(),
         store: "shop".into(),
         region: "eu".into(),
@@ -431,8 +442,10 @@ fn every_shape_is_on_the_wire_as_promised() {
         "WritesStopped": check("WritesStopped", &writes_stopped()),
         "DiskStatus": check("DiskStatus", &status().disk.unwrap()),
         "LogStatus": check("LogStatus", &status().log.unwrap()),
+        "RetentionStatus": check("RetentionStatus", &status().retention.unwrap()),
+        "RecoveryStatus": check("RecoveryStatus", &status().recovery.unwrap()),
         "LevelStatus": check("LevelStatus", &status().level.unwrap()),
-        "RegionSettings": check("RegionSettings", &RegionSettings::default()),
+        "RegionSettings": check("RegionSettings", &serde_json::from_str::<RegionSettings>(SETTINGS).unwrap()),
         "Recent": check("Recent", &recent()),
         "ConflictRate": check("ConflictRate", &recent().conflicts["pages"]),
         "Health": check("Health", &Health { alive: true }),

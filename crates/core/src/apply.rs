@@ -4,13 +4,13 @@
 //! the entry itself is not.
 
 use crate::conflict::{self, Seen};
-use crate::content::Content;
+use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Position};
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
 use crate::path::Path;
 use crate::provenance::{Births, Provenance};
-use crate::slot::{ConflictMark, Slot, Version};
+use crate::slot::{ConflictMark, Slot, Superseded, Version};
 use crate::state::{SlotName, WriteState};
 use crate::version_vector::VersionVector;
 
@@ -55,9 +55,9 @@ pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Er
             };
             let mut slot = state.slot(&at)?;
             slot.counter.discount(Discount {
-                replica: entry.dot.replica,
+                replica: entry.version_dot().replica,
                 position: Position {
-                    seq: entry.dot.seq,
+                    seq: entry.version_dot().seq,
                     index,
                 },
                 delta: *delta,
@@ -86,7 +86,7 @@ impl EntryWrite<'_> {
     pub fn apply<S: WriteState>(&self, state: &mut S, index: &mut u32) -> Result<usize, S::Error> {
         let mut conflicts = 0;
         for write in &self.operation.writes {
-            let at = self.slot_name(write.path());
+            let at = self.operation.slot(write.path());
             match write {
                 SlotWrite::Assign {
                     content,
@@ -105,23 +105,16 @@ impl EntryWrite<'_> {
                 SlotWrite::Add { delta, .. } => {
                     *index += 1;
                     let position = Position {
-                        seq: self.entry.dot.seq,
+                        seq: self.entry.version_dot().seq,
                         index: *index,
                     };
                     self.count(state, &at, position, *delta)?;
                 }
                 SlotWrite::Reset { floors, .. } => self.reset(state, &at, floors)?,
+                SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
             }
         }
         Ok(conflicts)
-    }
-
-    fn slot_name(&self, path: &Path) -> SlotName {
-        SlotName {
-            collection: self.operation.collection.clone(),
-            key: self.operation.key.clone(),
-            path: path.clone(),
-        }
     }
 
     fn context(&self) -> &VersionVector {
@@ -133,7 +126,7 @@ impl EntryWrite<'_> {
 
     /// Whether this write has seen the version `dot`. A later write of the same entry has.
     fn has_seen(&self, dot: Dot) -> bool {
-        dot == self.entry.dot || self.context().covers(dot)
+        dot == self.entry.version_dot() || self.context().covers(dot)
     }
 
     fn assign<S: WriteState>(
@@ -147,12 +140,12 @@ impl EntryWrite<'_> {
         let mut slot = state.slot(at)?;
         self.supersede(state, at, &mut slot);
         let mut version = Version {
-            dot: self.entry.dot,
+            dot: self.entry.version_dot(),
             time: self.entry.time,
             content: content.clone(),
             creates,
             provenance: Provenance {
-                level: self.entry.level,
+                level: self.entry.version_level(),
                 written: self.entry.written,
                 lineage: self.operation.lineage.clone(),
                 births: births.clone(),
@@ -177,10 +170,10 @@ impl EntryWrite<'_> {
     fn supersede<S: WriteState>(&self, state: &mut S, at: &SlotName, slot: &mut Slot) {
         let mut siblings = std::mem::take(&mut slot.siblings);
         for version in siblings.extract_if(.., |v| self.has_seen(v.dot)) {
-            if version.dot == self.entry.dot {
+            if version.dot == self.entry.version_dot() {
                 continue; // replaced within its own entry: no other region ever sees it
             }
-            let past = version.superseded(self.entry.dot);
+            let past = version.superseded(self.entry.version_dot());
             slot.note_history(&past);
             state.put_history(at, &past);
         }
@@ -190,7 +183,7 @@ impl EntryWrite<'_> {
     fn clear_below<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
         for (path, mut slot) in state.below(at)? {
             if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
-                let below = self.slot_name(&path);
+                let below = self.operation.slot(&path);
                 self.supersede(state, &below, &mut slot);
                 state.put_slot(&below, slot);
             }
@@ -198,11 +191,45 @@ impl EntryWrite<'_> {
         Ok(())
     }
 
+    /// Without the trace, a narrowed context would take a swept tombstone for one that stood.
+    fn sweep<S: WriteState>(
+        &self,
+        state: &mut S,
+        at: &SlotName,
+        tombstones: &VersionVector,
+    ) -> Result<(), S::Error> {
+        let mut slot = state.slot(at)?;
+        self.supersede(state, at, &mut slot);
+        let trace = Superseded {
+            dot: self.entry.dot,
+            time: self.entry.time,
+            class: Class::Swept,
+            creates: false,
+            conflict: ConflictMark::default(),
+            provenance: Provenance {
+                level: self.entry.level,
+                ..Provenance::default()
+            },
+            digest: None,
+            by: self.entry.dot,
+        };
+        slot.note_history(&trace);
+        state.put_history(at, &trace);
+        state.put_slot(at, slot);
+        if !at.path.is_root() {
+            let root = self.operation.slot(&Path::root());
+            let mut slot = state.slot(&root)?;
+            slot.swept.merge(tombstones);
+            state.put_slot(&root, slot);
+        }
+        self.clear_below(state, at)
+    }
+
     fn mark<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
         let mut slot = state.slot(at)?;
         slot.siblings.retain(|v| !self.has_seen(v.dot));
         slot.insert(Version {
-            dot: self.entry.dot,
+            dot: self.entry.version_dot(),
             time: self.entry.time,
             content: Content::Object,
             creates: false,
@@ -228,7 +255,8 @@ impl EntryWrite<'_> {
         delta: i64,
     ) -> Result<(), S::Error> {
         let mut slot = state.slot(at)?;
-        slot.counter.add(self.entry.dot.replica, position, delta);
+        slot.counter
+            .add(self.entry.version_dot().replica, position, delta);
         state.put_slot(at, slot);
         Ok(())
     }

@@ -61,19 +61,22 @@ pub enum Class {
     Object,
     /// A tombstone.
     Tombstone,
+    /// The trace of a sweep. It is only ever in history, and agrees with everything.
+    Swept,
 }
 
 impl Class {
     /// All classes, in their stored order.
-    pub const ALL: [Class; 3] = [Class::Value, Class::Object, Class::Tombstone];
+    pub const ALL: [Class; 4] = [Class::Value, Class::Object, Class::Tombstone, Class::Swept];
 
-    /// The stored form: 1 value, 2 object, 3 tombstone.
+    /// The stored form: 1 value, 2 object, 3 tombstone, 4 swept.
     #[must_use]
     pub fn ordinal(self) -> u8 {
         match self {
             Class::Value => 1,
             Class::Object => 2,
             Class::Tombstone => 3,
+            Class::Swept => 4,
         }
     }
 

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::content::Content;
+use crate::content::{Content, Value};
 use crate::counter::Floor;
 use crate::hlc::Timestamp;
 use crate::idempotency::Idempotency;
@@ -15,7 +15,8 @@ use crate::level::Level;
 use crate::member::MemberChange;
 use crate::path::Path;
 use crate::provenance::{Births, Lineage};
-use crate::state::SlotName;
+use crate::returning::Returned;
+use crate::state::{ConflictId, SlotName};
 use crate::topology::DeclaredTopology;
 use crate::trace::TraceContext;
 use crate::version_vector::VersionVector;
@@ -45,6 +46,20 @@ pub struct Entry {
     pub declared_topology: Option<DeclaredTopology>,
     /// The key that its client gave the request, if any.
     pub idempotency: Option<Idempotency>,
+    /// The earlier versions that it is in conflict with; from level 3 on.
+    pub quotes: Vec<Quote>,
+    /// Set if it brings back an entry that never reached the store; from level 3 on.
+    pub returns: Option<Returned>,
+}
+
+/// A version that a narrowed context passed over. Another region needs its value for the ledger, and may have replaced it
+/// and dropped its entry.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Quote {
+    /// The conflict between that version and this entry's.
+    pub conflict: ConflictId,
+    /// As [`Entry::said`].
+    pub value: Value,
 }
 
 /// What an entry does to one key.
@@ -102,6 +117,13 @@ pub enum SlotWrite {
         /// What it had seen, by origin.
         floors: Vec<Floor>,
     },
+    /// Takes what the context covers out of the slot and those below, and leaves a trace in history: see [`crate::sweep`].
+    Sweep {
+        /// Where.
+        path: Path,
+        /// The dots of the tombstones there.
+        tombstones: VersionVector,
+    },
 }
 
 impl Entry {
@@ -129,7 +151,28 @@ impl Entry {
             member: None,
             declared_topology: None,
             idempotency: None,
+            quotes: Vec::new(),
+            returns: None,
         }
+    }
+
+    /// The dot of the versions that it writes: its own, or that of the entry which it returns.
+    #[must_use]
+    pub fn version_dot(&self) -> Dot {
+        self.returns.map_or(self.dot, |returned| returned.dot)
+    }
+
+    /// The level whose meaning those versions have.
+    #[must_use]
+    pub fn version_level(&self) -> Level {
+        self.returns.map_or(self.level, |returned| returned.level)
+    }
+
+    /// Whether a client wrote it, and not the store itself.
+    #[must_use]
+    pub fn changes_data(&self) -> bool {
+        let first = self.operations.first().and_then(|o| o.writes.first());
+        first.is_some_and(|write| !matches!(write, SlotWrite::Sweep { .. }))
     }
 
     /// Makes an entry whose operations repeat a key put one version into each slot: only the last one
@@ -261,7 +304,8 @@ impl SlotWrite {
             | SlotWrite::Mark { path }
             | SlotWrite::Drop { path }
             | SlotWrite::Add { path, .. }
-            | SlotWrite::Reset { path, .. } => path,
+            | SlotWrite::Reset { path, .. }
+            | SlotWrite::Sweep { path, .. } => path,
         }
     }
 
@@ -272,6 +316,7 @@ impl SlotWrite {
                 path: here, clear, ..
             } => here == path || *clear && path.as_bytes().starts_with(here.as_bytes()),
             SlotWrite::Mark { path: here } | SlotWrite::Drop { path: here } => here == path,
+            SlotWrite::Sweep { path: here, .. } => path.as_bytes().starts_with(here.as_bytes()),
             SlotWrite::Add { .. } | SlotWrite::Reset { .. } => false,
         }
     }
@@ -281,13 +326,23 @@ impl SlotWrite {
     pub fn deletes(&self) -> bool {
         match self {
             SlotWrite::Assign { content, .. } => !content.is_live(),
-            SlotWrite::Drop { .. } | SlotWrite::Reset { .. } => true,
+            SlotWrite::Drop { .. } | SlotWrite::Reset { .. } | SlotWrite::Sweep { .. } => true,
             SlotWrite::Mark { .. } | SlotWrite::Add { .. } => false,
         }
     }
 }
 
 impl Operation {
+    /// The name of one of its key's slots.
+    #[must_use]
+    pub fn slot(&self, path: &Path) -> SlotName {
+        SlotName {
+            collection: self.collection.clone(),
+            key: self.key.clone(),
+            path: path.clone(),
+        }
+    }
+
     /// Whether it deletes the whole value: every write of it deletes.
     #[must_use]
     pub fn deletes(&self) -> bool {
@@ -336,6 +391,8 @@ mod tests {
 
     fn entry(operations: &[Operation]) -> Entry {
         Entry {
+            quotes: Vec::new(),
+            returns: None,
             dot: Dot::new(ReplicaId(1), 1),
             time: Timestamp(1),
             dependencies: [(ReplicaId(2), 5)].into_iter().collect(),

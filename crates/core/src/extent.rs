@@ -130,6 +130,7 @@ fn size(operation: &Operation) -> usize {
             SlotWrite::Assign { .. }
             | SlotWrite::Mark { .. }
             | SlotWrite::Drop { .. }
+            | SlotWrite::Sweep { .. }
             | SlotWrite::Add { .. } => 0,
         };
         let births = match write {

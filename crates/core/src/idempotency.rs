@@ -121,6 +121,12 @@ pub struct Application {
 }
 
 impl Application {
+    /// Whether it has counted for the same request, unknown to `entry`.
+    #[must_use]
+    pub fn is_twin_of(&self, entry: &Entry, request: u128) -> bool {
+        self.counts && self.request == request && !entry.dependencies.covers(self.dot)
+    }
+
     /// The order in which twins are chosen from: the smallest one counts.
     #[must_use]
     pub fn rank(&self) -> (Timestamp, ReplicaId, u64) {
@@ -155,17 +161,16 @@ impl Applications {
     /// from now on: this one, or twins that had arrived before it.
     pub fn admit(&mut self, entry: &Entry, request: u128) -> Vec<Dot> {
         let mut new = Application {
-            dot: entry.dot,
+            dot: entry.version_dot(),
             time: entry.time,
             request,
             counts: adds(entry),
             repeats: false,
         };
         let mut repeats = Vec::new();
-        let is_twin = |a: &&mut Application| {
-            new.counts && a.counts && a.request == request && !entry.dependencies.covers(a.dot)
-        };
-        let (mut is_repeat, rank) = (false, new.rank());
+        let is_twin = |a: &&mut Application| new.counts && a.is_twin_of(entry, request);
+        let mut is_repeat = entry.returns.is_some_and(|returned| returned.repeats);
+        let rank = new.rank();
         for twin in self.0.iter_mut().filter(is_twin) {
             if twin.rank() < rank {
                 is_repeat = true;
@@ -197,6 +202,8 @@ mod tests {
 
     fn entry(replica: u64, time: u64, seen: &[u64]) -> Entry {
         Entry {
+            quotes: Vec::new(),
+            returns: None,
             dot: Dot::new(ReplicaId(replica), 1),
             time: Timestamp(time),
             dependencies: seen.iter().map(|r| (ReplicaId(*r), 1)).collect(),

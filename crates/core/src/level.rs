@@ -13,8 +13,10 @@ impl Level {
     pub const FIRST: Level = Level(1);
     /// Versions keep their region's time, equal values agree, and Documents stay whole.
     pub const SECOND: Level = Level(2);
+    /// The log is truncated, tombstones are swept, and regions copy state and return writes.
+    pub const THIRD: Level = Level(3);
     /// The greatest that this program knows.
-    pub const NEWEST: Level = Level::SECOND;
+    pub const NEWEST: Level = Level::THIRD;
 
     /// The level of that number, if this program knows it.
     #[must_use]

@@ -114,7 +114,8 @@ pub enum ChangeRefused {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "others hold this region's entries up to {held}, and it has them up to {has}: its data was put back to an \
-     older state. It goes on reading and writes nothing more under this replica id: stop it, remove it with \
+     older state. It goes on reading and writes nothing more under this replica id. From level 3 on it joins again \
+     by itself. Before that, stop it, remove it with \
      `atoll region remove --force` elsewhere, and let it join again: with an empty data directory and `join: true`"
 )]
 pub struct RolledBack {
@@ -310,6 +311,12 @@ impl Regions {
     #[must_use]
     pub fn is_retired(&self, replica: ReplicaId) -> bool {
         self.member(replica).is_some_and(Member::is_retired)
+    }
+
+    /// How many are retired.
+    #[must_use]
+    pub fn retired(&self) -> u64 {
+        self.0.iter().filter(|member| member.is_retired()).count() as u64
     }
 
     /// All that were ever admitted, in their order.

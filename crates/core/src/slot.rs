@@ -8,6 +8,7 @@ use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
 use crate::provenance::Provenance;
+use crate::version_vector::VersionVector;
 
 /// The smallest version that is concurrent with another one: what its ledger row names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,6 +101,10 @@ pub struct Slot {
     pub history: Vec<HistoryEnd>,
     /// The sums of a counter; empty for every other type.
     pub counter: Counter,
+    /// At the root of a Document: covers the swept tombstones of its fields.
+    pub swept: VersionVector,
+    /// Whether it is on its region's due list.
+    pub is_due: bool,
 }
 
 impl Slot {
@@ -113,6 +118,12 @@ impl Slot {
     #[must_use]
     pub fn has_live_sibling(&self) -> bool {
         self.siblings.iter().any(|v| v.content.is_live())
+    }
+
+    /// Whether it has tombstones and no other siblings.
+    #[must_use]
+    pub fn is_deleted(&self) -> bool {
+        !self.siblings.is_empty() && !self.has_live_sibling()
     }
 
     /// The siblings of the greatest exclusive creation. No policy shows the others.
@@ -219,11 +230,13 @@ impl Version {
 }
 
 impl Superseded {
-    /// Whether its write may have cleared slots below. From level 2 on only an entry that makes an object does.
+    /// Whether its write may have cleared slots below. From level 2 on only a sweep does, or an entry that makes an object.
     #[must_use]
     pub fn may_have_cleared(&self) -> bool {
         let Provenance { level, lineage, .. } = &self.provenance;
-        *level == Level::FIRST || lineage.as_ref().is_some_and(|l| l.known.covers(self.dot))
+        *level == Level::FIRST
+            || self.class == Class::Swept
+            || lineage.as_ref().is_some_and(|l| l.known.covers(self.dot))
     }
 
     /// This version as another one's partner.

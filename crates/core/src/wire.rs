@@ -19,9 +19,11 @@ mod frame;
 mod intents;
 mod lineage;
 pub mod membership;
+mod returning;
 mod writes;
 
 pub use frame::EntryFrame;
+pub use returning::decode_stamp;
 
 /// The newest format version of entry frames. A frame's version is its entry's level.
 pub const ENTRY_VERSION: u8 = Level::NEWEST.0;
@@ -214,6 +216,7 @@ pub mod pb {
     pub use super::membership::{
         DeclaredTopology, DeclaredTopologyLink, LinkedRegion, MemberChange,
     };
+    pub use super::returning::pb::*;
     pub use super::writes::pb::*;
 
     /// A version vector: two lists of equal length.
@@ -311,6 +314,12 @@ pub mod pb {
         /// Its region's clock, where the HLC is ahead of it.
         #[prost(fixed64, optional, tag = "13")]
         pub written: Option<u64>,
+        /// Values for the ledger.
+        #[prost(message, repeated, tag = "14")]
+        pub quotes: Vec<Quote>,
+        /// The entry that it brings back.
+        #[prost(message, optional, tag = "15")]
+        pub returns: Option<Returned>,
     }
 
     /// The request that an entry was made of.
@@ -407,6 +416,8 @@ impl From<&Entry> for pb::Entry {
             member,
             declared_topology,
             idempotency,
+            quotes,
+            returns,
         } = entry;
         pb::Entry {
             replica: dot.replica.0,
@@ -424,6 +435,8 @@ impl From<&Entry> for pb::Entry {
             member: member.as_ref().map(Into::into),
             declared_topology: declared_topology.as_ref().map(Into::into),
             idempotency: idempotency.as_ref().map(Into::into),
+            quotes: quotes.iter().map(Into::into).collect(),
+            returns: returns.map(Into::into),
         }
     }
 }
@@ -490,6 +503,8 @@ impl TryFrom<pb::Entry> for Entry {
             member,
             declared_topology,
             idempotency,
+            quotes,
+            returns,
         } = entry;
         let time = Timestamp(time);
         if time > Timestamp::LATEST {
@@ -525,6 +540,8 @@ impl TryFrom<pb::Entry> for Entry {
             member: member.map(TryInto::try_into).transpose()?,
             declared_topology: declared_topology.map(TryInto::try_into).transpose()?,
             idempotency: idempotency.map(TryInto::try_into).transpose()?,
+            quotes: quotes.into_iter().map(Into::into).collect(),
+            returns: returns.map(TryInto::try_into).transpose()?,
         })
     }
 }

@@ -196,6 +196,8 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                     .chain(own)
                     .collect();
                 Entry {
+                    quotes: Vec::new(),
+                    returns: None,
                     dot,
                     time: Timestamp(time),
                     dependencies,
@@ -313,7 +315,7 @@ proptest! {
             let problem = decode_entry(&changed.into());
             let named = match at {
                 0..2 => matches!(problem, Err(BadFrame::NotAnEntry)),
-                2 if 1 ^ change == 2 => matches!(problem, Err(BadFrame::Malformed(_))),
+                2 if Level::known((1 ^ change).into()).is_some() => matches!(problem, Err(BadFrame::Malformed(_))),
                 2 => matches!(problem, Err(BadFrame::UnknownVersion(v)) if v == 1 ^ change),
                 3 => matches!(problem, Err(BadFrame::UnknownCodec(c)) if c == change),
                 4..8 => matches!(problem, Err(BadFrame::Cut { .. } | BadFrame::Checksum)),
@@ -369,6 +371,8 @@ fn frames_that_follow_each_other_come_apart() {
 
 fn small_entry(seq: u64) -> Entry {
     Entry {
+        quotes: Vec::new(),
+        returns: None,
         dot: Dot::new(ReplicaId(7), seq),
         time: Timestamp(seq),
         dependencies: [(ReplicaId(7), seq - 1)].into_iter().collect(),
@@ -601,11 +605,11 @@ fn impossible_intents_are_named() {
 #[test]
 fn a_newer_version_and_an_unknown_codec_are_named() {
     let mut newer = encode_entry(&small_entry(1)).to_vec();
-    newer[2] = 3;
+    newer[2] = 4;
     let problem = decode_entry(&newer.into()).unwrap_err().to_string();
     assert_eq!(
         problem,
-        "an entry of format version 3; this node knows 2: upgrade it"
+        "an entry of format version 4; this node knows 3: upgrade it"
     );
     let mut packed = encode_entry(&small_entry(1)).to_vec();
     packed[3] = 9;
@@ -637,6 +641,8 @@ fn golden_entry() -> Entry {
         data: Bytes::from_static(b"\x89PNG"),
     };
     Entry {
+        quotes: Vec::new(),
+        returns: None,
         dot: Dot::new(ReplicaId(0x0102_0304_0506_0708), 3),
         time: Timestamp(0x018f_3158_0000_0001),
         dependencies: [(ReplicaId(0x0102_0304_0506_0708), 2), (ReplicaId(9), 300)]

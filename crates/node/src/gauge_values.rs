@@ -6,9 +6,10 @@ use std::time::Duration;
 use openraft::rt::WatchReceiver as _;
 
 use atoll_api::http::ConnectivityState;
-use atoll_core::{ReplicaId, VersionVector};
+use atoll_core::{Level, ReplicaId, VersionVector};
 use atoll_replication::healing::Role;
 use atoll_store::engine::{Family, Figures};
+use atoll_store::query;
 
 use crate::link::overview::Measured;
 use crate::node::Inner;
@@ -39,6 +40,8 @@ impl Inner {
                 .rolled_back()
                 .map_or(0, |found| found.held.saturating_sub(found.has)),
             level: catalog.level.0,
+            copied_bytes: self.published.recovery().bytes,
+            returned: self.published.recovery().returned,
             converged_ages: equal.map(|(r, since)| (shown(*r), age(since))).collect(),
             topology: self.board.topology().map(|topology| TopologyGauge {
                 connected: topology.state != ConnectivityState::Partitioned,
@@ -49,7 +52,7 @@ impl Inner {
             objectives: ObjectivesGauge {
                 lag_seconds: objectives.max_lag.as_duration().as_secs_f64(),
                 clock_skew_seconds: objectives.max_clock_skew.as_duration().as_secs_f64(),
-                log_bytes: self.config.log_retention.max_size.as_bytes(),
+                log_bytes: self.log_bytes_max(),
             },
             open_conflicts: self.open_conflicts.load(Ordering::Relaxed),
             machine: MachineGauge {
@@ -103,12 +106,22 @@ impl Inner {
             due.ahead_of(has)
         };
         let others = catalog.regions.iter().map(|(replica, _)| replica);
-        let others = others.filter(|replica| *replica != self.identity.replica);
+        let others = others.filter(|replica| *replica != self.replica());
         let others = others.filter(|replica| !catalog.regions.is_retired(*replica));
         let most = others.map(|replica| (lacks(replica), replica)).max();
+        // What `retention.maxSize` is compared with; before level 3 nobody counts that.
+        let counted = query::applied(&*self.engine)
+            .ok()
+            .filter(|_| catalog.level >= Level::THIRD);
         LogGauge {
-            entries: self.published.arrival(),
-            bytes: storage.of(Family::Log) + storage.of(Family::Arrival),
+            entries: self
+                .published
+                .arrival()
+                .saturating_sub(self.published.retained().dropped),
+            bytes: counted.map_or(
+                storage.of(Family::Log) + storage.of(Family::Arrival),
+                |applied| applied.log_bytes,
+            ),
             blocked_by: most
                 .filter(|(lacks, _)| *lacks > 0)
                 .map(|(_, replica)| catalog.regions.shown(replica)),

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::{LevelStatus, RegionSettings};
-use atoll_api::manifest::TimeSpan;
 use atoll_core::Level;
 use atoll_replication::level::{self, Next};
 use atoll_store::Command;
@@ -36,11 +35,10 @@ impl Node {
     /// # Errors
     /// [`WriteError::Failed`] when they cannot be written to the disk; they are as they were then.
     pub fn set_settings(&self, settings: &RegionSettings) -> Result<(), WriteError> {
-        let window_ms = settings.rollback_window.as_millis();
         self.0
             .group
             .levels()
-            .set_window(window_ms)
+            .set(settings)
             .map_err(WriteError::Failed)
     }
 }
@@ -69,13 +67,12 @@ impl Inner {
             Some(Next::Raise(_)) => (Vec::new(), Some(Duration::ZERO)),
             None => (Vec::new(), None),
         };
-        let window_ms = u64::try_from(self.group.levels().window().as_millis());
         LevelStatus {
             now: now.0,
             next: (now < Level::NEWEST).then_some(Level::NEWEST.0),
             waiting_for,
             seconds_left: left.map(|left| left.as_secs_f64()),
-            rollback_window: TimeSpan::from_millis(window_ms.unwrap_or(u64::MAX)),
+            rollback_window: self.group.levels().settings().rollback_window,
         }
     }
 
@@ -107,11 +104,7 @@ impl Inner {
     async fn propose_level(&self, level: Level) -> Result<(), WriteError> {
         self.ask_for_the_past().await;
         self.check_rollback()?;
-        // A wrong clock neither holds the level nor gets into the log.
-        let now = match self.clock_off_by() {
-            Some(_) => self.published.time(),
-            None => self.clock.timestamp(),
-        };
+        let now = self.trusted_time();
         let proposal = Proposal::new(Command::Level { now, level });
         self.group.propose_as_leader(&proposal).await.map(drop)
     }

@@ -6,6 +6,7 @@
 //! - `raft`: the region's replicated log and state machine; `published`: what is known after each commit
 //! - `link`: pulling from and serving other regions
 //! - `members`: regions that join and leave, and the topology; `collections`: their types, which are the store's
+//! - `retention`: truncates the log; `recovery`: copies the state between regions, and returns what only one had
 //! - `level`: raises the store's level; `clock`, `clock_check`: the time, and whether it can be trusted
 //! - `status`: what a node says of itself, `wellbeing`: since when; `overview`: what all say, and what is wrong
 //! - [`surroundings`]: network, disk, wall clock and threads, which a simulator replaces
@@ -36,6 +37,8 @@ mod proposer;
 mod published;
 mod raft;
 mod rates;
+mod recovery;
+mod retention;
 mod rollback;
 mod start;
 mod status;

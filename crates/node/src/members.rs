@@ -4,6 +4,7 @@
 //! What may follow is decided by [`atoll_replication::membership`]. Every change is an entry that is decided upon
 //! the catalog and refused when the catalog has changed meanwhile. [`removal`] takes dead regions out, [`topology`] declares how regions are linked.
 
+pub(crate) mod letting_go;
 pub(crate) mod removal;
 pub(crate) mod topology;
 
@@ -108,14 +109,14 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
         if !inner.group.leads() {
             continue;
         }
-        let Some(next) = inner.next_state() else {
-            let regions = &inner.published.catalog().regions;
-            if regions.is_retired(inner.identity.replica) {
-                return;
-            }
+        let me = inner.replica();
+        let Some(next) = inner
+            .next_state()
+            .filter(|_| !inner.published.is_recovering())
+        else {
             continue;
         };
-        match inner.change_member(inner.identity.replica, next, 0).await {
+        match inner.change_member(me, next, 0).await {
             Ok(_) => tracing::info!(region = %inner.identity.region, state = next.name(), "member"),
             Err(refused) => tracing::debug!(%refused, "the member's state did not change"),
         }
@@ -132,7 +133,8 @@ impl Inner {
             .filter_map(|peer| peer.region.parse().ok())
             .collect();
         ask(&Standing {
-            me: self.identity.replica,
+            me: self.replica(),
+            level: catalog.level,
             configured: &configured,
             declared_topology: catalog.declared_topology.as_ref(),
             members: &catalog.regions,
@@ -142,14 +144,14 @@ impl Inner {
     }
 
     /// The state to which this region may go on by itself.
-    fn next_state(&self) -> Option<MemberState> {
+    pub(crate) fn next_state(&self) -> Option<MemberState> {
         let lag_max = self.config.objectives.max_lag.as_duration();
         let now = self.clock.elapsed();
         let mut joining = self.joining();
         self.standing(|standing| standing.next(&mut joining, lag_max, now))
     }
 
-    fn joining(&self) -> MutexGuard<'_, membership::Joining> {
+    pub(crate) fn joining(&self) -> MutexGuard<'_, membership::Joining> {
         let joining = self.joining.lock();
         joining.unwrap_or_else(PoisonError::into_inner)
     }
@@ -175,16 +177,18 @@ impl Inner {
         self.check_rollback()?;
         match self.group.propose(Proposal::new(command)).await? {
             Outcome::Changed(result) => Ok(result?),
-            Outcome::Written(_) | Outcome::Merged(_) | Outcome::Configured(_) | Outcome::Done => {
-                Err(WriteError::Failed("a change had no outcome".into()).into())
-            }
+            Outcome::Written(_)
+            | Outcome::Merged(_)
+            | Outcome::Configured(_)
+            | Outcome::Unfinished
+            | Outcome::Done => Err(WriteError::Failed("a change had no outcome".into()).into()),
         }
     }
 
     /// While this region joins: how far it is.
     pub(crate) fn join_progress(&self) -> Option<JoinProgress> {
         let catalog = self.published.catalog();
-        if catalog.regions.state(self.identity.replica) != Some(MemberState::Joining) {
+        if catalog.regions.state(self.replica()) != Some(MemberState::Joining) {
             return None;
         }
         let applied = self.published.vector();
@@ -268,7 +272,7 @@ impl Inner {
         MemberList {
             store: self.identity.store.to_string(),
             region: self.identity.region.to_string(),
-            replica: self.identity.replica.to_string(),
+            replica: self.replica().to_string(),
             revision: catalog
                 .declared_topology
                 .as_ref()
@@ -282,7 +286,7 @@ impl Inner {
 
     fn member_status(&self, catalog: &Catalog, member: &Member) -> MemberStatus {
         let replica = member.replica;
-        let is_me = replica == self.identity.replica;
+        let is_me = replica == self.replica();
         let vector = self.durable_at(replica);
         let mut known = self.known_elsewhere().unwrap_or_default();
         known.merge(&self.published.vector());

@@ -10,12 +10,14 @@ use tokio_util::sync::CancellationToken;
 use atoll_api::http::{LinkStatus, WriteConcern};
 use atoll_client::{Dialer, NodeClient};
 use atoll_core::intent::Rejection;
-use atoll_core::{CollectionSpec, Dot, MemberState, RegionName, ReplicaId, VersionVector};
+use atoll_core::{
+    CollectionSpec, Dot, MemberState, RegionName, ReplicaId, Timestamp, VersionVector,
+};
 use atoll_replication::membership::Joining;
 use atoll_replication::topology::CheckedTopology;
 use atoll_store::engine::Engine;
 use atoll_store::log::LogReader;
-use atoll_store::{Catalog, Command, Identity, Outcome, Request, Written};
+use atoll_store::{Catalog, Command, Identity, Outcome, Request, Upkeep, Written};
 
 use crate::clock::Clock;
 use crate::config::{NodeConfig, PeerConfig};
@@ -27,6 +29,7 @@ use crate::proposer::Proposer;
 use crate::published::Published;
 use crate::raft::member::RegionNode;
 use crate::raft::{Group, Proposal};
+use crate::recovery::give::Checkpoints;
 use crate::rollback::RollbackCheck;
 use crate::surroundings::Surroundings;
 use crate::tasks::Tasks;
@@ -41,6 +44,7 @@ pub struct Node(pub(crate) Arc<Inner>);
 
 pub(crate) struct Inner {
     pub(crate) config: NodeConfig,
+    /// Its replica id is the region's first, and names the Raft group. Entries go by [`Inner::replica`].
     pub(crate) identity: Identity,
     pub(crate) clock: Clock,
     pub(crate) surroundings: Surroundings,
@@ -71,6 +75,7 @@ pub(crate) struct Inner {
     /// Set once the region's log was seen to have what every region's begins with.
     pub(crate) begun: OnceLock<()>,
     pub(crate) rollback: RollbackCheck,
+    pub(crate) checkpoints: Checkpoints,
     pub(crate) wellbeing: Wellbeing,
     /// How the store is asked as a whole.
     pub(crate) asking: Asking,
@@ -178,8 +183,8 @@ impl Node {
         let inner = &self.0;
         let judged = || {
             let mut holders = inner.peers.confirmed_by(dot);
-            if !holders.contains(&inner.identity.replica) {
-                holders.push(inner.identity.replica);
+            if !holders.contains(&inner.replica()) {
+                holders.push(inner.replica());
             }
             inner.counted().judge(concern, holders)
         };
@@ -207,6 +212,7 @@ impl Node {
         match self.0.group.propose_as_leader(&command).await? {
             Outcome::Configured(Err(problem)) => Err(Rejection::TypeMismatch(problem).into()),
             Outcome::Configured(Ok(()))
+            | Outcome::Unfinished
             | Outcome::Done
             | Outcome::Written(_)
             | Outcome::Changed(_)
@@ -235,16 +241,31 @@ impl Node {
 }
 
 impl Inner {
+    /// The replica id that the region has now.
+    pub(crate) fn replica(&self) -> ReplicaId {
+        self.published.incarnation().replica
+    }
+
+    /// Commits a step of upkeep. Answers whether the same again would do more.
+    pub(crate) async fn propose_upkeep(&self, upkeep: Upkeep) -> Result<bool, WriteError> {
+        let proposal = Proposal::new(Command::Upkeep(upkeep));
+        Ok(Box::pin(self.group.propose_as_leader(&proposal)).await? == Outcome::Unfinished)
+    }
+
+    /// The time for an entry that the store writes by itself. A wrong clock neither holds it up nor gets into the log.
+    pub(crate) fn trusted_time(&self) -> Timestamp {
+        match self.clock_off_by() {
+            Some(_) => self.published.time(),
+            None => self.clock.timestamp(),
+        }
+    }
+
     /// Whether the region may originate entries now.
     pub(crate) fn may_originate(&self) -> Result<(), WriteError> {
         if self.draining.load(Ordering::Relaxed) {
             return Err(WriteError::Draining);
         }
-        let state = self
-            .published
-            .catalog()
-            .regions
-            .state(self.identity.replica);
+        let state = self.published.catalog().regions.state(self.replica());
         match state {
             Some(MemberState::Draining) => return Err(Rejection::Leaving.into()),
             Some(MemberState::Retired) => return Err(Rejection::Retired.into()),

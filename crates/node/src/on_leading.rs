@@ -107,17 +107,13 @@ impl Inner {
     /// from before its data was lost. It must not write then before it has seen what they have: values that it had
     /// deleted would come back.
     pub(crate) async fn joins(&self) -> bool {
-        let is_new = self.published.vector().get(self.identity.replica) == 0;
+        let is_new = self.published.vector().get(self.replica()) == 0;
         self.is_joiner() || is_new && self.had_a_former_life().await
     }
 
     /// Whether its file says that it joins, or the log does.
     pub(crate) fn is_joiner(&self) -> bool {
-        let state = self
-            .published
-            .catalog()
-            .regions
-            .state(self.identity.replica);
+        let state = self.published.catalog().regions.state(self.replica());
         self.config.join || state == Some(atoll_core::MemberState::Joining)
     }
 
@@ -148,10 +144,7 @@ impl Inner {
     }
 
     fn former_life<'a>(&self, list: &'a MemberList) -> Option<&'a MemberStatus> {
-        let (store, me) = (
-            self.identity.store.to_string(),
-            self.identity.replica.to_string(),
-        );
+        let (store, me) = (self.identity.store.to_string(), self.replica().to_string());
         let is_it = |member: &&MemberStatus| {
             member.region == self.identity.region.as_str() && member.replica != me
         };

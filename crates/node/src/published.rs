@@ -11,8 +11,9 @@ use tokio::time::Instant;
 
 use atoll_api::http::ConflictRate;
 use atoll_core::member::RolledBack;
-use atoll_core::{Timestamp, VersionVector};
-use atoll_store::records::applied::Applied;
+use atoll_core::{ReplicaId, Timestamp, VersionVector};
+use atoll_store::records::recovery::Recovery;
+use atoll_store::records::retained::Retained;
 use atoll_store::region::Resolution;
 use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
@@ -23,7 +24,7 @@ use crate::telemetry::Metrics;
 const TAIL_BYTES: usize = 8 << 20;
 
 /// How far the state is.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub(crate) struct Progress {
     /// The entries in it.
     pub(crate) vector: Arc<VersionVector>,
@@ -33,14 +34,47 @@ pub(crate) struct Progress {
     pub(crate) arrival: u64,
     /// Whether the region was found to be behind its own past.
     pub(crate) rolled_back: Option<RolledBack>,
+    incarnation: Incarnation,
+    retained: Arc<Retained>,
+    recovery: Arc<Recovery>,
+}
+
+/// Links, and all that they have learned, are of one of these.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Incarnation {
+    pub(crate) replica: ReplicaId,
+    /// Whether the region is copying another's state.
+    pub(crate) is_copying: bool,
+}
+
+impl Incarnation {
+    fn of(region: &Region) -> Self {
+        Incarnation {
+            replica: region.replica(),
+            is_copying: region.recovery().copying.is_some(),
+        }
+    }
 }
 
 impl Progress {
-    fn reaches(&mut self, applied: &Applied) {
-        self.vector = Arc::new(applied.vector.clone());
-        self.time = applied.time;
-        self.arrival = applied.arrival;
-        self.rolled_back = applied.rolled_back;
+    fn of(region: &Region) -> Self {
+        let applied = region.applied();
+        Progress {
+            vector: Arc::new(applied.vector.clone()),
+            time: applied.time,
+            arrival: applied.arrival,
+            rolled_back: applied.rolled_back,
+            incarnation: Incarnation::of(region),
+            retained: Arc::clone(region.retained()),
+            recovery: Arc::clone(region.recovery()),
+        }
+    }
+
+    /// Whether the region has changed in another way than by entries.
+    fn is_outdated(&self, region: &Region) -> bool {
+        self.rolled_back != region.applied().rolled_back
+            || !Arc::ptr_eq(&self.retained, region.retained())
+            || !Arc::ptr_eq(&self.recovery, region.recovery())
     }
 }
 
@@ -69,8 +103,7 @@ struct Tail {
 impl Published {
     /// The state of `region` as it is; `metrics` counts conflicts from now on.
     pub(crate) fn new(region: &Region, metrics: Arc<Metrics>) -> Self {
-        let mut progress = Progress::default();
-        progress.reaches(region.applied());
+        let progress = Progress::of(region);
         Published {
             arrivals: watch::channel(progress.arrival).0,
             progress: watch::channel(progress).0,
@@ -134,12 +167,14 @@ impl Published {
                 .resolved(collection.as_str(), kind, Duration::from_millis(*after_ms));
         }
         let applied = region.applied();
-        if !arrivals.is_empty() || applied.rolled_back != self.rolled_back() {
-            self.tail
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .extend(arrivals);
-            self.progress.send_modify(|p| p.reaches(applied));
+        if !arrivals.is_empty() || self.progress.borrow().is_outdated(region) {
+            let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
+            if self.incarnation() != Incarnation::of(region) {
+                *tail = Tail::default();
+            }
+            tail.extend(arrivals);
+            drop(tail);
+            self.progress.send_replace(Progress::of(region));
             self.arrivals.send_replace(applied.arrival);
         }
         self.end_change();
@@ -163,7 +198,7 @@ impl Published {
         // Before anybody is woken: those who wait for progress read at once.
         self.set_replacing(false);
         let applied = region.applied();
-        self.progress.send_modify(|p| p.reaches(applied));
+        self.progress.send_replace(Progress::of(region));
         self.arrivals.send_replace(applied.arrival);
         self.end_change();
     }
@@ -193,6 +228,28 @@ impl Published {
 
     pub(crate) fn vector(&self) -> Arc<VersionVector> {
         Arc::clone(&self.progress.borrow().vector)
+    }
+
+    pub(crate) fn incarnation(&self) -> Incarnation {
+        self.progress.borrow().incarnation
+    }
+
+    /// The vector, unless the region is another incarnation by now.
+    pub(crate) fn vector_of(&self, incarnation: Incarnation) -> Option<Arc<VersionVector>> {
+        let progress = self.progress.borrow();
+        (progress.incarnation == incarnation).then(|| Arc::clone(&progress.vector))
+    }
+
+    pub(crate) fn retained(&self) -> Arc<Retained> {
+        Arc::clone(&self.progress.borrow().retained)
+    }
+
+    pub(crate) fn recovery(&self) -> Arc<Recovery> {
+        Arc::clone(&self.progress.borrow().recovery)
+    }
+
+    pub(crate) fn is_recovering(&self) -> bool {
+        self.progress.borrow().recovery.is_under_way()
     }
 
     pub(crate) fn time(&self) -> Timestamp {

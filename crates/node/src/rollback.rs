@@ -2,7 +2,7 @@
 //!
 //! When others hold **entries of its own** that it lacks, its next writes would get dots that others know from other
 //! entries; they would be dropped there as duplicates, and the regions would stay different for ever. So it
-//! originates nothing any more, and says so; its log remembers it, since nothing shows it any more once the others
+//! originates nothing until it has begun anew ([`crate::recovery`]); its log remembers it, since nothing shows it any more once the others
 //! have sent back what was lost. When it lacks **entries of others** that it had confirmed, it writes nothing until it
 //! has them again: write concerns were met with it, and others have forgotten what such writes would not have seen.
 //!
@@ -10,11 +10,12 @@
 //! late; a region whose peers are all gone goes on after that moment.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use atoll_core::ReplicaId;
 use atoll_core::intent::Rejection;
 use atoll_core::member::RolledBack;
 use atoll_store::Command;
@@ -33,13 +34,17 @@ pub(crate) struct RollbackCheck {
     was_asked_for: AtomicBool,
     /// Since when this node leads, as far as noticed.
     leads_since: Mutex<Option<Instant>>,
-    /// What this node has found; the region's log is told.
-    found: OnceLock<RolledBack>,
+    /// What this node has found, and of which incarnation; the region's log is told.
+    found: Mutex<Option<(ReplicaId, RolledBack)>>,
     /// Whether the region lacked entries of others that it had confirmed, when this node last looked.
     is_behind: AtomicBool,
 }
 
 impl RollbackCheck {
+    fn found(&self) -> MutexGuard<'_, Option<(ReplicaId, RolledBack)>> {
+        self.found.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Notes whether this node leads. Answers how long it has done so.
     fn has_led(&self, leads: bool) -> Duration {
         let mut since = self
@@ -64,7 +69,8 @@ impl RollbackCheck {
 impl Inner {
     /// What was found to be missing of this region's own entries, if something was.
     pub(crate) fn rolled_back(&self) -> Option<RolledBack> {
-        let found = self.rollback.found.get().copied();
+        let found = *self.rollback.found();
+        let found = found.and_then(|(of, found)| (of == self.replica()).then_some(found));
         found.or_else(|| self.published.rolled_back())
     }
 
@@ -82,13 +88,24 @@ impl Inner {
         Ok(())
     }
 
+    /// Whether the store may write an entry of its own accord. Unlike a client's write, that can wait until it is certain
+    /// that no dot is used again: until some other member was heard.
+    pub(crate) fn is_sure_of_its_past(&self) -> bool {
+        let is_alone = self.published.catalog().regions.present().count() == 1;
+        let has_heard = self.peers.knowledge().hears_of_others();
+        (is_alone || has_heard)
+            && self.missing_of_its_own().is_none()
+            && self.forgotten() == 0
+            && self.rolled_back().is_none()
+    }
+
     /// Before the first write: waits a moment for a peer, if there ever were any, and for what it holds.
     pub(crate) async fn ask_for_the_past(&self) {
         if self.rollback.was_asked_for.load(Ordering::Relaxed) || !self.group.leads() {
             return;
         }
         let catalog = self.published.catalog();
-        let me = self.identity.replica;
+        let me = self.replica();
         if catalog.regions.present().any(|member| member.replica != me) {
             let mut revision = self.peers.revision();
             let testing = self.config.testing.as_ref();
@@ -106,10 +123,12 @@ impl Inner {
             .store(is_known, Ordering::Relaxed);
     }
 
-    fn missing_of_its_own(&self) -> Option<RolledBack> {
-        let held = self.peers.knowledge().held_elsewhere();
-        let has = self.published.vector().get(self.identity.replica);
-        (held > has).then_some(RolledBack { has, held })
+    fn missing_of_its_own(&self) -> Option<(ReplicaId, RolledBack)> {
+        let knowledge = self.peers.knowledge();
+        let (me, held) = (knowledge.me(), knowledge.held_elsewhere());
+        drop(knowledge);
+        let has = self.published.vector().get(me);
+        (held > has && me == self.replica()).then_some((me, RolledBack { has, held }))
     }
 
     /// How many entries of others are missing that this region had confirmed.
@@ -137,9 +156,10 @@ impl Inner {
     /// Where all that was acknowledged is applied.
     fn note_what_is_missing(&self) {
         let region = &self.identity.region;
-        if let Some(found) = self.missing_of_its_own()
-            && self.rollback.found.set(found).is_ok()
+        if let Some((of, found)) = self.missing_of_its_own()
+            && self.rolled_back().is_none()
         {
+            *self.rollback.found() = Some((of, found));
             tracing::error!(%region, "rolled back: {found}");
         }
         let missing = self.forgotten();
@@ -158,10 +178,10 @@ impl Inner {
             // Only now: a leader that is new had not applied all of its log yet.
             self.note_what_is_missing();
         }
-        if let Some(found) = self.rollback.found.get()
+        if let Some(found) = self.rolled_back()
             && self.published.rolled_back().is_none()
         {
-            let remember = Proposal::new(Command::RolledBack(*found));
+            let remember = Proposal::new(Command::RolledBack(found));
             if let Err(error) = self.group.propose_as_leader(&remember).await {
                 tracing::warn!(%error, "the log does not know yet that this region is rolled back");
             }
@@ -171,11 +191,11 @@ impl Inner {
 
 /// Looks again while the node runs: a peer that was away may know more than those that were asked.
 pub(crate) async fn watch(inner: std::sync::Arc<Inner>) {
-    while inner.published.rolled_back().is_none() {
+    loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
         let leads = inner.group.leads();
         inner.rollback.has_led(leads);
-        if leads {
+        if leads && inner.published.rolled_back().is_none() {
             inner.look_back().await;
         }
     }

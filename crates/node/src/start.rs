@@ -34,6 +34,8 @@ use crate::proposer::{self, Proposer};
 use crate::published::Published;
 use crate::raft::Group;
 use crate::raft::{self, levels::NodeLevels, network::Network, purging};
+use crate::recovery::{self, give::Checkpoints};
+use crate::retention;
 use crate::rollback::{self, RollbackCheck};
 use crate::status;
 use crate::surroundings::{Listener, Surroundings};
@@ -260,7 +262,7 @@ impl Node {
                 config.objectives.max_lag.as_duration(),
             )),
             declared: Declared::by(&config).map_err(StartError::Config)?,
-            peers: Peers::new(identity.replica),
+            peers: Peers::new(published.incarnation().replica),
             log: LogReader::new(Arc::clone(&engine)),
             clock: clock.clone(),
             surroundings,
@@ -280,6 +282,7 @@ impl Node {
             draining: AtomicBool::new(false),
             begun: OnceLock::new(),
             rollback: RollbackCheck::default(),
+            checkpoints: Checkpoints::default(),
             wellbeing: Wellbeing::default(),
             asking: Asking::default(),
             open_conflicts: AtomicU64::new(0),
@@ -331,6 +334,11 @@ impl Node {
         inner
             .tasks
             .spawn_until_stopped(level::drive(Arc::clone(&inner)));
+        let tasks = &inner.tasks;
+        tasks.spawn_until_stopped(retention::truncate(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(retention::reclaim(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(recovery::drive(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(members::letting_go::drive(Arc::clone(&inner)));
         if let Some(tls) = tls {
             inner.tasks.spawn_until_stopped(tls.watch());
         }
@@ -365,6 +373,7 @@ async fn watch_disk(inner: Arc<Inner>) {
         let full = inner.engine.writable().err().map(|error| error.to_string());
         let full = full.or_else(|| inner.group.lacks_room());
         *inner.disk.lock().unwrap_or_else(PoisonError::into_inner) = full;
+        inner.release_checkpoints();
         tokio::time::sleep(DISK_LOOKED_AT_EVERY).await;
     }
 }

@@ -41,7 +41,7 @@ pub(crate) fn of(inner: &Inner) -> Status {
     let regions = &catalog.regions;
     let mine = inner.published.vector();
     let now = inner.clock.elapsed();
-    let me = inner.identity.replica;
+    let me = inner.replica();
 
     let peers: Vec<PeerStatus> = regions
         .iter()
@@ -129,6 +129,8 @@ pub(crate) fn of(inner: &Inner) -> Status {
         emptied: inner.emptied(),
         uptime_seconds: Some(now.as_secs_f64()),
         level: Some(inner.level_status()),
+        retention: Some(inner.retention()),
+        recovery: inner.recovery_status(&catalog),
         version: env!("CARGO_PKG_VERSION").into(),
     }
 }
@@ -145,7 +147,7 @@ fn is_begun(inner: &Inner) -> bool {
         return true;
     }
     let catalog = inner.published.catalog();
-    let is_announced = catalog.regions.name(inner.identity.replica).is_some();
+    let is_announced = catalog.regions.name(inner.replica()).is_some();
     let declares = inner
         .config
         .collections
@@ -160,7 +162,7 @@ fn is_begun(inner: &Inner) -> bool {
 
 /// While this region leaves: who lacks entries of it still.
 fn drain(inner: &Inner, catalog: &Catalog) -> Option<DrainProgress> {
-    let me = inner.identity.replica;
+    let me = inner.replica();
     let drains = catalog.regions.state(me) == Some(MemberState::Draining);
     drains.then(|| inner.drain_progress(catalog, me))
 }
@@ -265,7 +267,7 @@ fn clock(inner: &Inner, regions: &Regions) -> ClockStatus {
         .map(|(replica, ms)| (regions.shown(replica), seconds(-ms)));
     let jump = inner
         .clock_jump(now)
-        .map(|ms| (regions.shown(inner.identity.replica), seconds(ms)));
+        .map(|ms| (regions.shown(inner.replica()), seconds(ms)));
     ClockStatus {
         state,
         offset_seconds: ahead.chain(jump).collect::<BTreeMap<_, _>>(),

@@ -1,4 +1,4 @@
-//! A region whose data directory is an older copy, or empty: it sees so before it writes, and says so.
+//! A region whose data directory is an older copy, or empty: it sees so before it writes, says so, and comes back.
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use std::fs;
@@ -150,9 +150,9 @@ fn copy(from: &Path, to: &Path) {
 /// Caught: with `ask_for_the_past` left out, the first write gets a dot that us knows from another entry, is
 /// acknowledged, and never arrives in us.
 ///
-/// Caught: forgotten at a restart. What was lost had come back from us by then, and nothing showed it any more.
+/// At first us reaches eu, and eu does not reach us, so that it cannot come back.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_region_with_an_older_copy_of_its_data_writes_nothing_and_says_why() {
+async fn a_region_with_an_older_copy_of_its_data_writes_nothing_until_it_has_joined_again() {
     let (store, running, running_us) = Store::start("newer").await;
     let Store { eu, us, .. } = &store;
     assert_eq!(eu.put("first").await.status(), 200);
@@ -167,7 +167,7 @@ async fn a_region_with_an_older_copy_of_its_data_writes_nothing_and_says_why() {
     running.stop().await;
 
     running_us.stop().await;
-    let running = store.start_eu("older").await;
+    let running = store.start_eu_where_us_is_at("older", "127.0.0.1:1").await;
     let ((reason, detail), running_us) = tokio::join!(eu.refusal("third"), async {
         // The write comes while no peer has been heard of.
         tokio::time::sleep(Duration::from_millis(300)).await;
@@ -177,16 +177,20 @@ async fn a_region_with_an_older_copy_of_its_data_writes_nothing_and_says_why() {
     assert!(detail.contains("let it join again"), "{detail}");
     assert!(eu.shows("first").await, "it reads");
     assert_eq!(us.put("later").await.status(), 200);
-    eu.comes_to_show("later").await;
     let metrics = eu.client.get(format!("http://{}/metrics", eu.address));
     let metrics = metrics.send().await.unwrap().text().await.unwrap();
     let is_told = |line: &str| line.starts_with("atoll_log_own_missing{") && line.ends_with("} 1");
     assert!(metrics.lines().any(is_told), "{metrics}");
-    assert!(eu.shows("second").await, "what was lost is there again");
     running.stop().await;
-    let running = store.start_eu("older").await;
+    let running = store.start_eu_where_us_is_at("older", "127.0.0.1:1").await;
     let (reason, detail) = eu.refusal("fourth").await;
     assert_eq!(reason, "RolledBack", "{detail}");
+    running.stop().await;
+
+    let running = store.start_eu("older").await;
+    comes_true("it writes", async || eu.put("fifth").await.status() == 200).await;
+    assert!(eu.shows("second").await && eu.shows("later").await);
+    us.comes_to_show("fifth").await;
     running.stop().await;
     running_us.stop().await;
 }
@@ -240,10 +244,6 @@ async fn a_region_that_comes_back_with_an_empty_directory_joins_before_it_writes
     let (reason, detail) = eu.refusal("second").await;
     assert_eq!(reason, "Joining", "{detail}");
 
-    // Its former life counts as alive for some seconds.
-    let removal = format!("http://{}/v1/regions/eu~1?force=true&lost=0", us.address);
-    let removed = async || us.client.delete(&removal).send().await.unwrap().status() == 200;
-    comes_true("its former life is removed", removed).await;
     let writes = async || eu.put("second").await.status() == 200;
     comes_true("it writes", writes).await;
     assert!(eu.shows("first").await, "it has what the others had");

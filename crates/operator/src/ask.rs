@@ -336,6 +336,9 @@ fn said(status: Status) -> NodeReport {
         sides,
         clock: Some(status.clock.state),
         tls: status.tls,
+        level: status.level.as_ref().map_or(0, |level| level.now),
+        retention: status.retention,
+        recovery: status.recovery,
         rollback_window: status.level.map(|level| level.rollback_window),
         collections: collections.collect(),
         ..NodeReport::default()

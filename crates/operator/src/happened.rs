@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use atoll_api::http::Finding;
+use atoll_api::http::{Finding, MemberState, RecoveryPhase};
 use atoll_api::manifest::RegionName;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::observe::{Fate, Observed, PodSeen};
+use crate::observe::{Fate, Observed, PodSeen, RECOVERS_FROM_LEVEL};
 use crate::plan::{Next, Plan};
 use crate::validate::Declared;
 
@@ -88,6 +88,11 @@ pub(crate) fn all(
     let findings = findings.map(found);
     let mut all: Vec<Happening> = findings.collect();
     all.extend(on_machines(declared, observed));
+    all.extend(
+        declared
+            .here()
+            .filter_map(|region| away_or_back(observed, &region.name)),
+    );
     all.extend(of_pods(declared, observed, now));
     let passed_over = declared.manifest.passed_over.iter();
     all.extend(passed_over.map(|what| warning("PassedOver", what.clone(), [what.clone()])));
@@ -113,6 +118,32 @@ fn found(finding: &Finding) -> Happening {
         is_undated: finding.seconds.is_none(),
         ..warning(&finding.name, note, [finding.subject.clone()])
     }
+}
+
+/// A declared region that the store has gone on without, or that has brought back what only it had.
+fn away_or_back(observed: &Observed, region: &RegionName) -> Option<Happening> {
+    let (member, said) = (observed.member(region)?, observed.said(region));
+    let about = [member.replica.clone()];
+    let recovers = observed
+        .answering()
+        .any(|(_, said)| said.level >= RECOVERS_FROM_LEVEL);
+    if recovers
+        && member.state == MemberState::Retired
+        && said.is_none_or(|said| said.state == Some(MemberState::Active))
+    {
+        let note = format!(
+            "the store goes on without region {region}; keep its volumes: it comes back by itself, with what only it has"
+        );
+        return Some(warning("RegionLetGo", note, about));
+    }
+    let recovery = said?.recovery.as_ref()?;
+    (recovery.phase == RecoveryPhase::Done && recovery.returned > 0).then(|| {
+        warning(
+            "RegionReturned",
+            format!("region {region} is back: {recovery}"),
+            about,
+        )
+    })
 }
 
 /// All pods of this cluster, with what happened to each.
@@ -225,6 +256,25 @@ mod tests {
             text = text.replacen(&uid, &format!("{uid} machine: m1, fates: [{fate}],"), 1);
         }
         text
+    }
+
+    #[test]
+    fn a_region_that_is_let_go_and_returns_is_told_once_each() {
+        let eu_says = |more: &str| {
+            at_rest().replacen(
+                "isConverged: true",
+                &format!("isConverged: true\n      {more}"),
+                1,
+            )
+        };
+        let away = eu_says("level: 3").replacen("r-us, state: Active", "r-us, state: Retired", 1);
+        let back = eu_says(
+            "recovery: { phase: Done, source: us, bytes: 9, keys: 1, returned: 2, conflicts: 1 }",
+        );
+        let told = told(&[away.clone(), away, back.clone(), back]);
+        assert_eq!(told.len(), 2, "{told:?}");
+        assert!(told[0].starts_with("RegionLetGo: the store goes on without region us"));
+        assert!(told[1].starts_with("RegionReturned") && told[1].contains("2 entries returned"));
     }
 
     /// Caught: a drain that took two regions, of which no event told; and others that were counted under its text.

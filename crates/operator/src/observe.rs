@@ -10,12 +10,15 @@ use std::collections::BTreeMap;
 use atoll_api::diagnosis::has_lost_its_majority;
 use atoll_api::http::{
     ClockState, ConnectivityState, Finding, JoinProgress, LinkStatus, MemberState, MemberStatus,
-    NodeStatus, TlsStatus, TopologyStatus,
+    NodeStatus, RecoveryStatus, RetentionStatus, TlsStatus, TopologyStatus,
 };
 use atoll_api::manifest::{
     ByteSize, CollectionName, CollectionSettings, NodeTemplate, RegionName, TimeSpan,
 };
 use serde::{Deserialize, Serialize};
+
+/// From this level on, a store lets regions go and takes them back by itself.
+pub(crate) const RECOVERS_FROM_LEVEL: u8 = 3;
 
 /// All that was seen of one store.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -189,6 +192,12 @@ pub struct NodeReport {
     pub sides: Vec<Vec<String>>,
     /// Its roll-back window; absent in a version that has none.
     pub rollback_window: Option<TimeSpan>,
+    /// The store's level; 0 in a version that has none.
+    pub level: u8,
+    /// What it keeps; absent in a version that keeps everything.
+    pub retention: Option<RetentionStatus>,
+    /// Its last recovery.
+    pub recovery: Option<RecoveryStatus>,
     /// Its clock.
     pub clock: Option<ClockState>,
     /// Its certificates.

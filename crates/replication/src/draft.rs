@@ -64,6 +64,8 @@ mod tests {
         let mut draft = Draft::new(usize::MAX, usize::MAX);
         for &level in levels {
             draft.add(&wire::encode_entry(&Entry {
+                quotes: Vec::new(),
+                returns: None,
                 dot: Dot::new(ReplicaId(1), 1),
                 time: Timestamp::from_millis(1),
                 dependencies: VersionVector::new(),

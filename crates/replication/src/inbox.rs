@@ -157,6 +157,7 @@ impl Inbox {
             })?;
             let Header {
                 dot,
+                returns,
                 time,
                 trace,
                 dependencies,
@@ -164,6 +165,7 @@ impl Inbox {
             self.arrivals += 1;
             let item = Item {
                 dot,
+                returns,
                 time,
                 trace,
                 frame,
@@ -206,11 +208,12 @@ impl Inbox {
         match first_missing(dot, &dependencies, &self.scheduled) {
             None => {
                 received.ready += 1;
-                self.scheduled.raise(dot);
+                let mut origins = Vec::new();
+                item.schedule(&mut self.scheduled, &mut origins);
                 let (now, before) = (item.since, self.ready.len());
                 self.ready_bytes += item.frame.size();
                 self.ready.push_back(item);
-                self.wake(vec![dot.replica], now, before + 1);
+                self.wake(origins, now, before + 1);
             }
             Some(_) if self.is_behind(link) => {
                 received.dropped += 1;
@@ -475,6 +478,7 @@ impl Inbox {
 /// What is looked at of an entry before it is applied.
 struct Header {
     dot: Dot,
+    returns: Option<Dot>,
     time: Timestamp,
     trace: Option<TraceContext>,
     dependencies: VersionVector,
@@ -484,6 +488,7 @@ struct Header {
 fn header(link: LinkId, frame: &mut EntryFrame) -> Result<Header, Poison> {
     let look = |entry: &Entry| Header {
         dot: entry.dot,
+        returns: entry.returns.map(|returned| returned.dot),
         time: entry.time,
         trace: entry.trace,
         dependencies: entry.dependencies.clone(),

@@ -139,6 +139,21 @@ impl Knowledge {
         self.hearing.values().cloned().collect()
     }
 
+    /// Whose knowledge it is.
+    #[must_use]
+    pub fn me(&self) -> ReplicaId {
+        self.me
+    }
+
+    /// The region has begun anew under another replica id: who has what is learned again.
+    pub fn begin_anew(&mut self, me: ReplicaId) {
+        *self = Knowledge {
+            revision: self.revision + 1,
+            hearing: std::mem::take(&mut self.hearing),
+            ..Knowledge::new(me)
+        };
+    }
+
     /// Forgets a retired replica.
     pub fn forget(&mut self, replica: ReplicaId) {
         self.rows.remove(&replica);

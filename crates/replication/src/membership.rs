@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use atoll_core::member::{Member, Regions};
 use atoll_core::topology::AgreedTopology;
-use atoll_core::{Dot, MemberState, RegionName, ReplicaId, VersionVector};
+use atoll_core::{Dot, Level, MemberState, RegionName, ReplicaId, VersionVector};
 
 use crate::knowledge::Knowledge;
 
@@ -39,6 +39,8 @@ const NOTES_MAX: usize = 64;
 pub struct Standing<'a> {
     /// This region.
     pub me: ReplicaId,
+    /// Its level.
+    pub level: Level,
     /// The regions that this one was configured with.
     pub configured: &'a [RegionName],
     /// The topology that it goes by, when one was declared.
@@ -140,7 +142,17 @@ impl Standing<'_> {
             .regions
             .iter()
             .any(|r| r.name == *name);
-        all_know(Dot::new(target, 1)) || names_it && all_know(agreed.dot)
+        all_know(Dot::new(target, 1))
+            || names_it && !self.rejoins(name, target) && all_know(agreed.dot)
+    }
+
+    /// Whether a region had another incarnation. Its name in the topology then holds nothing back: it may never come.
+    fn rejoins(&self, name: &RegionName, now: ReplicaId) -> bool {
+        self.level >= Level::THIRD
+            && self
+                .members
+                .iter()
+                .any(|(replica, region)| region == name && replica != now)
     }
 
     /// Who was not heard to know of this region, which joins. It is admitted when all members do, and may be sent
@@ -178,14 +190,17 @@ impl Standing<'_> {
         if joins || !self.knows_all_configured() || !self.knows_all_declared() {
             return None;
         }
+        Some(self.still_to_come().map(|member| member.replica).collect())
+    }
+
+    pub(crate) fn still_to_come(&self) -> impl Iterator<Item = &Member> {
         let is_removal_known = self.is_every_removal_known();
-        let may_come = |m: &&Member| match m.removed_by {
+        let may_come = move |m: &&Member| match m.removed_by {
             _ if !m.is_retired() => true,
             None => self.applied.get(m.replica) < m.last,
             Some(_) => !is_removal_known || !self.has_all_of(m.replica),
         };
-        let writers = self.members.members().filter(may_come);
-        Some(writers.map(|member| member.replica).collect())
+        self.members.members().filter(may_come)
     }
 
     /// Whether all that stay were heard to know of every removal: of what they pass on, too, nothing is new then.
@@ -206,17 +221,19 @@ impl Standing<'_> {
         self.configured.iter().all(is_known)
     }
 
-    /// One that left and is to come back in another life has not announced that one.
+    /// Before level 3, one that left and is to come back in another life must have announced that one.
     fn knows_all_declared(&self) -> bool {
-        let is_there =
-            |name: &RegionName| self.members.present().any(|member| member.region == *name);
+        let is_there = |name: &RegionName| {
+            self.members.present().any(|member| member.region == *name)
+                || self.rejoins(name, self.me)
+        };
         let regions = self
             .declared_topology
             .map(|agreed| &agreed.declared_topology.regions);
         regions.is_none_or(|regions| regions.iter().all(|region| is_there(&region.name)))
     }
 
-    fn others(&self) -> impl Iterator<Item = &Member> {
+    pub(crate) fn others(&self) -> impl Iterator<Item = &Member> {
         self.members.present().filter(|m| m.replica != self.me)
     }
 
@@ -258,7 +275,7 @@ impl Standing<'_> {
     }
 }
 
-fn is_admitted(member: &Member) -> bool {
+pub(crate) fn is_admitted(member: &Member) -> bool {
     member.state != MemberState::Joining
 }
 

@@ -13,6 +13,8 @@ use crate::delivery::LinkId;
 #[derive(Debug, Clone)]
 pub(crate) struct Item {
     pub(crate) dot: Dot,
+    /// The dot that it returns: later entries depend on that one, too.
+    pub(crate) returns: Option<Dot>,
     pub(crate) time: Timestamp,
     pub(crate) trace: Option<TraceContext>,
     pub(crate) frame: EntryFrame,
@@ -57,6 +59,16 @@ pub(crate) struct Room {
     by_link: BTreeMap<(LinkId, u64), Dot>,
     bytes_by_link: BTreeMap<LinkId, usize>,
     bytes: usize,
+}
+
+impl Item {
+    /// Adds it to what is scheduled, and notes whose entries others may be waiting for.
+    pub(crate) fn schedule(&self, scheduled: &mut VersionVector, origins: &mut Vec<ReplicaId>) {
+        for dot in [self.dot].into_iter().chain(self.returns) {
+            scheduled.raise(dot);
+            origins.push(dot.replica);
+        }
+    }
 }
 
 impl Room {
@@ -124,8 +136,7 @@ impl Room {
                         self.file(&item, missing);
                     } else if let Some(mut item) = self.take(dot) {
                         item.waited = now.saturating_sub(item.since);
-                        scheduled.raise(dot);
-                        origins.push(dot.replica);
+                        item.schedule(scheduled, &mut origins);
                         ready.push_back(item);
                     }
                 }

@@ -191,6 +191,12 @@ impl Source {
         self.lingers_until = Duration::ZERO;
     }
 
+    /// What the target is known to have.
+    #[must_use]
+    pub fn target_has(&self) -> &VersionVector {
+        &self.known
+    }
+
     /// The target's replica id.
     #[must_use]
     pub fn target(&self) -> ReplicaId {

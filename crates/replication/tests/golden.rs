@@ -229,7 +229,7 @@ fn what_cannot_be_read_is_refused_by_name() {
 #[test]
 fn a_batch_for_newer_readers_is_refused() {
     let batch = Batch {
-        min_reader: 3,
+        min_reader: 4,
         count: 1,
         entries: Bytes::from_static(b"?"),
     };
@@ -237,7 +237,7 @@ fn a_batch_for_newer_readers_is_refused() {
     decoder.push(&Encoder::new().encode(&Downstream::Batch(batch)));
     assert_eq!(
         decoder.next(),
-        Err(BadLinkFrame::NewerEntries { needed: 3 })
+        Err(BadLinkFrame::NewerEntries { needed: 4 })
     );
 }
 

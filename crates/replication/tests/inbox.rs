@@ -25,6 +25,8 @@ fn entry(replica: ReplicaId, seq: u64, dependencies: &[(ReplicaId, u64)]) -> Byt
     let mut known = vector(dependencies);
     known.raise(Dot::new(replica, seq - 1));
     encode_entry(&Entry {
+        quotes: Vec::new(),
+        returns: None,
         dot: Dot::new(replica, seq),
         time: Timestamp::from_millis(1),
         dependencies: known,

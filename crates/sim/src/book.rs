@@ -366,6 +366,10 @@ impl KeyBook {
                 slot.versions.push(written(&Content::Object, false, true));
                 slot.takings.push(taking(false));
             }
+            SlotWrite::Sweep { path, .. } => {
+                slot.takings.push(taking(false));
+                self.clears.push((path.clone(), taking(false)));
+            }
             SlotWrite::Drop { .. } => slot.takings.push(taking(true)),
             SlotWrite::Add { delta, .. } => slot.additions.push(Addition {
                 dot,

@@ -161,7 +161,10 @@ impl World {
                     ),
                 )) => {}
                 Outcome::Changed(Err(why)) => return Err(Violation::broken(why)),
-                Outcome::Configured(Ok(())) | Outcome::Changed(Ok(_)) | Outcome::Done => {}
+                Outcome::Configured(Ok(()))
+                | Outcome::Changed(Ok(_))
+                | Outcome::Done
+                | Outcome::Unfinished => {}
             }
         }
         Ok(())

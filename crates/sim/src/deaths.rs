@@ -141,6 +141,7 @@ impl World {
         let node = here.node.as_ref()?;
         Some(ask(&Standing {
             me: here.replica,
+            level: node.region.catalog().level,
             configured: here.configured.regions(),
             declared_topology: node.region.catalog().declared_topology.as_ref(),
             members: &node.region.catalog().regions,

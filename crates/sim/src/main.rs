@@ -24,8 +24,8 @@ struct Arguments {
     /// A fault put in by hand, to see it caught
     #[arg(long, hide = true, requires = "whole")]
     mischief: Option<String>,
-    /// Something else than what the seed chooses
-    #[arg(long, hide = true, requires = "whole")]
+    /// Another kind of schedule: in `absence`, logs end and regions are let go and come back
+    #[arg(long, requires = "whole")]
     scenario: Option<String>,
     /// Print everything that happens in it
     #[arg(long, requires = "seed")]
@@ -56,6 +56,7 @@ fn main() -> anyhow::Result<ExitCode> {
         Some(seed) => Ok(replay(seed, arguments.trace)),
         None if arguments.whole => play_whole(
             &arguments,
+            arguments.scenario.as_deref().unwrap_or("seeded"),
             arguments.schedules.unwrap_or(SCHEDULES / WHOLE_ONE_IN),
         ),
         None => play_many(&arguments),
@@ -109,11 +110,11 @@ fn replay_whole(seed: u64, arguments: &Arguments) -> anyhow::Result<ExitCode> {
 }
 
 /// Plays schedules of whole nodes.
-fn play_whole(arguments: &Arguments, schedules: u64) -> anyhow::Result<ExitCode> {
+fn play_whole(arguments: &Arguments, scenario: &str, schedules: u64) -> anyhow::Result<ExitCode> {
     let (program, begun) = (std::env::current_exe()?, Instant::now());
     let seeds = arguments.first_seed..arguments.first_seed.saturating_add(schedules);
     let shows_progress = std::io::stderr().is_terminal();
-    let played = process::play_many(&program, seeds, threads(arguments)?, |report| {
+    let played = process::play_many(&program, scenario, seeds, threads(arguments)?, |report| {
         if shows_progress {
             let _ = write!(
                 std::io::stderr(),
@@ -129,7 +130,7 @@ fn play_whole(arguments: &Arguments, schedules: u64) -> anyhow::Result<ExitCode>
         Ok(report) => {
             let (schedules, seconds) = (report.schedules, begun.elapsed().as_secs_f64());
             say(&format!(
-                "{schedules} schedules of whole nodes in {seconds:.1} s, 0 violations"
+                "{schedules} schedules of whole nodes ({scenario}) in {seconds:.1} s, 0 violations"
             ));
             say(&whole_summary(&report));
             ExitCode::SUCCESS
@@ -137,10 +138,10 @@ fn play_whole(arguments: &Arguments, schedules: u64) -> anyhow::Result<ExitCode>
         Err(Failed { seed, violation }) => {
             say(&format!("seed {seed} of whole nodes breaks {violation}"));
             say(&format!(
-                "replay it: atoll-sim --whole --seed {seed} --trace"
+                "replay it: atoll-sim --whole --scenario {scenario} --seed {seed} --trace"
             ));
             say(&format!(
-                "       or: make sim SEED={seed} SIM_ARGS='--whole --trace'"
+                "       or: make sim SEED={seed} SIM_ARGS='--whole --scenario {scenario} --trace'"
             ));
             ExitCode::FAILURE
         }
@@ -163,13 +164,17 @@ fn whole_summary(report: &whole::Report) -> String {
         removed,
         rolled,
         leaders,
+        long_cuts,
+        recovered,
+        returned,
     } = report;
     format!(
         "{} simulated seconds: {operations} requests ({acknowledged} writes acknowledged, {retries} asked \
          again, {unknown} never answered), {kills} kills\n({kills_at_writes} in the middle of a write), \
          {faults} other faults, \
          {changes} changes of topology and nodes, {drained} regions left, {removed} died for good, \
-         {rolled} rolling restarts, {leaders} times a leader",
+         {rolled} rolling restarts, {leaders} times a leader,\n{long_cuts} cuts outlasted maxAge, \
+         {recovered} regions copied the state and returned {returned} entries",
         simulated_ms / 1000
     )
 }
@@ -206,7 +211,11 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Ok(progress) => {
             say(&line(&progress));
             say(&summary(&progress.report));
-            play_whole(arguments, (progress.schedules / WHOLE_ONE_IN).max(1))?
+            let whole = (progress.schedules / WHOLE_ONE_IN).max(1);
+            match play_whole(arguments, "seeded", whole)? {
+                code if code == ExitCode::SUCCESS => play_whole(arguments, "absence", whole)?,
+                failure => failure,
+            }
         }
         Err(Failed { seed, violation }) => {
             say(&format!("seed {seed} breaks {violation}"));

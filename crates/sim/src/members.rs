@@ -100,6 +100,7 @@ impl World {
         let (me, members) = (node.region.replica(), &node.region.catalog().regions);
         let standing = Standing {
             me,
+            level: node.region.catalog().level,
             configured: here.configured.regions(),
             declared_topology: node.region.catalog().declared_topology.as_ref(),
             members,

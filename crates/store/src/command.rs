@@ -3,6 +3,8 @@
 //! Bytes: format byte, now [`FORMAT`], then a Protocol Buffers message. Everything that apply may not find
 //! out for itself (the time above all) is in the command.
 
+mod upkeep;
+
 use bytes::Bytes;
 use prost::Message;
 
@@ -14,6 +16,7 @@ use atoll_core::{
     TraceContext, VersionVector,
 };
 
+pub use self::upkeep::Upkeep;
 use crate::error::StoreError;
 use crate::records::collections::{self, CollectionsPb};
 use crate::records::{BadRecord, damaged};
@@ -98,6 +101,8 @@ pub enum Command {
     },
     /// The region has lost entries that others hold; the first such finding stays.
     RolledBack(RolledBack),
+    /// A step of truncating the log or of recovering. It is applied as a group of its own.
+    Upkeep(Upkeep),
 }
 
 /// One atomic write of a client.
@@ -129,6 +134,7 @@ impl Command {
     pub fn level(&self) -> Level {
         match self {
             Command::Level { level, .. } => *level,
+            Command::Upkeep(upkeep) => upkeep.level(),
             Command::Remote { frames, .. } => {
                 let levels = frames.iter().map(|frame| wire::frame_level(frame.bytes()));
                 levels.max().unwrap_or_default()
@@ -144,6 +150,12 @@ impl Command {
             | Command::Forget { .. }
             | Command::RolledBack(_) => Level::FIRST,
         }
+    }
+
+    /// Whether it must be a group of its own: it reads and deletes ranges, past what other commands of a group change.
+    #[must_use]
+    pub fn stands_alone(&self) -> bool {
+        matches!(self, Command::Upkeep(_))
     }
 
     /// How many entries with data it may add.
@@ -218,6 +230,7 @@ impl Command {
             Command::Configure { collections } => {
                 KindPb::Configure(collections::to_pb(collections))
             }
+            Command::Upkeep(upkeep) => KindPb::Upkeep(upkeep.into()),
             Command::Stable { vector } => KindPb::Stable(vector.into()),
             Command::Trim { before, rows_max } => KindPb::Trim(TrimPb {
                 before: before.0,
@@ -285,6 +298,7 @@ fn from_pb(kind: KindPb) -> Result<Command, StoreError> {
         KindPb::Configure(message) => Command::Configure {
             collections: collections::from_pb(message)?,
         },
+        KindPb::Upkeep(upkeep) => Command::Upkeep(upkeep.try_into()?),
         KindPb::Stable(vector) => Command::Stable {
             vector: vector.try_into()?,
         },
@@ -312,7 +326,7 @@ fn idempotency_key(bytes: Bytes) -> Result<Option<IdempotencyKey>, BadRecord> {
 
 #[derive(Clone, PartialEq, Message)]
 struct CommandPb {
-    #[prost(oneof = "KindPb", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
+    #[prost(oneof = "KindPb", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
     kind: Option<KindPb>,
 }
 
@@ -342,6 +356,8 @@ enum KindPb {
     RolledBack(RolledBackPb),
     #[prost(message, tag = "12")]
     Level(LevelPb),
+    #[prost(message, tag = "13")]
+    Upkeep(upkeep::UpkeepPb),
 }
 
 #[derive(Clone, PartialEq, Message)]

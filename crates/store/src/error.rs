@@ -20,6 +20,9 @@ pub enum StoreError {
          the region has no other, put the directory back from a copy"
     )]
     BeingReplaced,
+    /// Somebody lacks entries that the log has dropped.
+    #[error("the log no longer reaches back that far")]
+    Truncated,
     /// An entry in the log.
     #[error(transparent)]
     Frame(#[from] BadFrame),

@@ -175,7 +175,7 @@ mod tests {
             "{error}"
         );
         assert!(
-            error.to_string().contains("data format 7") && error.to_string().contains("up to 2")
+            error.to_string().contains("data format 7") && error.to_string().contains("up to 3")
         );
     }
 

@@ -6,14 +6,18 @@
 //! - [`records`]: one file per stored record kind
 //! - [`command`]: what the Raft log carries → [`region`]: what it does to the state
 //! - [`transfer`]: the whole state on its way to another node of the region
-//! - [`query`], [`log`]: reading keys, the ledger, and entries in order of arrival
+//! - [`copy`]: the state on its way to another region
+//! - [`query`], [`listing`], [`log`]: reading keys, the ledger, and entries in order of arrival
 
 mod catalog;
 pub mod command;
+pub mod copy;
 pub mod engine;
 mod error;
 pub mod format;
+pub mod listing;
 pub mod log;
+mod part;
 pub mod query;
 pub mod raft_log;
 pub mod records;
@@ -22,7 +26,7 @@ mod transaction;
 pub mod transfer;
 
 pub use catalog::Catalog;
-pub use command::{Command, Request};
+pub use command::{Command, Request, Upkeep};
 pub use error::StoreError;
 pub use records::arrival::Arrival;
 pub use records::identity::Identity;

@@ -7,11 +7,11 @@ use bytes::Bytes;
 
 use atoll_core::{Dot, VersionVector};
 
-use crate::engine::{Direction, Engine, Family};
+use crate::engine::{Direction, Engine, Family, Read};
 use crate::error::StoreError;
 use crate::query;
 use crate::records::arrival::{self, Arrival};
-use crate::records::log_index;
+use crate::records::{log_index, retained};
 
 /// Reads the log of one region.
 #[derive(Clone)]
@@ -30,24 +30,12 @@ impl LogReader {
     /// all.
     ///
     /// # Errors
-    /// When the log cannot be read.
+    /// When the log cannot be read; [`StoreError::Truncated`] when that entry has left it.
     pub fn start_for(&self, vector: &VersionVector) -> Result<u64, StoreError> {
-        self.engine.snapshot(|read| {
-            let applied = query::applied(read)?;
-            let mut start = applied.arrival + 1;
-            for (replica, seq) in applied.vector.iter() {
-                let first = Dot::new(replica, vector.get(replica) + 1);
-                if first.seq <= seq
-                    && let Some(index) = read.get(Family::Log, &log_index::key(first))?
-                {
-                    start = start.min(log_index::decode(&index)?);
-                }
-            }
-            Ok(start)
-        })
+        self.engine.snapshot(|read| start_for(read, vector))
     }
 
-    /// Shows the entries from `from` on until `visit` answers `false`.
+    /// Shows the entries from `from` on, as far as the log still has them, until `visit` answers `false`.
     ///
     /// # Errors
     /// When the log cannot be read.
@@ -56,21 +44,7 @@ impl LogReader {
         from: u64,
         visit: &mut dyn FnMut(Arrival) -> bool,
     ) -> Result<(), StoreError> {
-        let mut failed = None;
-        self.engine.scan(
-            Family::Arrival,
-            Bound::Included(&arrival::key(from)),
-            Bound::Unbounded,
-            Direction::Forward,
-            &mut |key, value| match arrival::decode(key, &Bytes::copy_from_slice(value)) {
-                Ok(arrival) => query::flow(visit(arrival)),
-                Err(error) => {
-                    failed = Some(error);
-                    ControlFlow::Break(())
-                }
-            },
-        )?;
-        failed.map_or(Ok(()), |error| Err(error.into()))
+        self.engine.snapshot(|snapshot| read(snapshot, from, visit))
     }
 
     /// The entry of a dot.
@@ -80,4 +54,53 @@ impl LogReader {
     pub fn entry(&self, dot: Dot) -> Result<Option<Arrival>, StoreError> {
         query::arrival_of(&*self.engine, dot)
     }
+}
+
+/// As [`LogReader::start_for`], in one snapshot.
+///
+/// # Errors
+/// As there.
+pub fn start_for(read: &dyn Read, vector: &VersionVector) -> Result<u64, StoreError> {
+    if !vector.covers_all(&retained::read(read)?.gone) {
+        return Err(StoreError::Truncated);
+    }
+    let applied = query::applied(read)?;
+    let mut start = applied.arrival + 1;
+    for (replica, seq) in applied.vector.iter() {
+        let first = Dot::new(replica, vector.get(replica) + 1);
+        // Returned dots have gaps. The entries that carry them have none.
+        if first.seq <= seq
+            && let Some(index) = read.get(Family::Log, &log_index::key(first))?
+        {
+            start = start.min(log_index::decode(&index)?);
+        }
+    }
+    Ok(start)
+}
+
+/// As [`LogReader::read`], in one snapshot.
+///
+/// # Errors
+/// As there.
+pub fn read(
+    read: &dyn Read,
+    from: u64,
+    visit: &mut dyn FnMut(Arrival) -> bool,
+) -> Result<(), StoreError> {
+    let from = from.max(retained::read(read)?.dropped + 1);
+    let mut failed = None;
+    read.scan(
+        Family::Arrival,
+        Bound::Included(&arrival::key(from)),
+        Bound::Unbounded,
+        Direction::Forward,
+        &mut |key, value| match arrival::decode(key, &Bytes::copy_from_slice(value)) {
+            Ok(arrival) => query::flow(visit(arrival)),
+            Err(error) => {
+                failed = Some(error);
+                ControlFlow::Break(())
+            }
+        },
+    )?;
+    failed.map_or(Ok(()), |error| Err(error.into()))
 }

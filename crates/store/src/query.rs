@@ -15,7 +15,7 @@ use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival::{self, Arrival};
 use crate::records::ledger_row::{self, KeptRow};
-use crate::records::{idempotency, log_index, slot, slot_key};
+use crate::records::{idempotency, ledger_values, log_index, slot, slot_key};
 use crate::transaction::Transaction;
 
 /// All slots of a key, in path order.
@@ -378,10 +378,13 @@ fn read_conflict(
     if !wants(&verdict, resolved) {
         return Ok(None);
     }
-    let contents = [
-        entries.content_of(&row.at, row.first.dot)?,
-        entries.content_of(&row.at, row.second.dot)?,
-    ];
+    let contents = match entries.read.get(Family::Ledger, &ledger_values::key(id))? {
+        Some(values) => ledger_values::decode(&row, values)?,
+        None => [
+            entries.content_of(&row.at, row.first.dot)?,
+            entries.content_of(&row.at, row.second.dot)?,
+        ],
+    };
     Ok(Some(Conflict {
         id,
         row,

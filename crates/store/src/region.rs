@@ -6,38 +6,35 @@
 
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
 
-use atoll_core::apply::EntryWrite;
-use atoll_core::expand::{Failure, expand};
-use atoll_core::extent::{self, Extent};
-use atoll_core::intent::{Intent, Rejection};
 use atoll_core::state::LedgerRow;
-use atoll_core::view;
-use atoll_core::wire::{self, EntryFrame};
-use atoll_core::{
-    CollectionName, CollectionSpec, Entry, MemberState, Operation, ReplicaId, StoreId, Timestamp,
-    apply,
-};
+use atoll_core::{CollectionName, CollectionSpec, Level, MemberState, ReplicaId, StoreId, view};
 
 use crate::catalog::Catalog;
-use crate::command::{Command, Request};
+use crate::command::{Command, Upkeep};
 use crate::engine::{Batch, Budgeted, Engine, Family, Read};
 use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
-use crate::records::arrival::{self, Arrival};
+use crate::records::arrival;
 use crate::records::identity::{self, Identity};
+use crate::records::recovery::{self, Recovery};
+use crate::records::retained::{self, Retained};
 use crate::records::{collections, level, log_index, topology};
 use crate::transaction::Transaction;
 use crate::transfer;
 
+mod backfill;
+mod copying;
+mod entries;
 mod idempotency;
 mod members;
 mod outcome;
+mod returning;
+mod truncate;
 
 pub use members::NotChanged;
 pub use outcome::{Group, Merged, NewConflict, Outcome, Resolution, Written};
@@ -48,13 +45,21 @@ pub struct Region {
     identity: Identity,
     applied: Applied,
     catalog: Arc<Catalog>,
+    retained: Arc<Retained>,
+    recovery: Arc<Recovery>,
 }
 
 /// A group being applied.
 struct Work<'a> {
     tx: Transaction<'a>,
+    /// The state before the group, for commands that stand alone.
+    read: &'a dyn Read,
+    /// Changes past the transaction. They are written before its own.
+    direct: Batch,
     next: Applied,
     catalog: Arc<Catalog>,
+    retained: Arc<Retained>,
+    recovery: Arc<Recovery>,
     identity: &'a Identity,
     group: Group,
 }
@@ -64,6 +69,8 @@ struct Prepared {
     batch: Batch,
     next: Applied,
     catalog: Arc<Catalog>,
+    retained: Arc<Retained>,
+    recovery: Arc<Recovery>,
     group: Group,
 }
 
@@ -120,6 +127,8 @@ impl Region {
             declared_topology: read(topology::KEY)?.map(topology::decode).transpose()?,
         };
         Ok(Some(Region {
+            retained: Arc::new(retained::read(&*engine)?),
+            recovery: Arc::new(recovery::read(&*engine)?),
             engine,
             identity,
             applied,
@@ -153,7 +162,19 @@ impl Region {
     /// This region's replica id.
     #[must_use]
     pub fn replica(&self) -> ReplicaId {
-        self.identity.replica
+        self.recovery.replica_id().unwrap_or(self.identity.replica)
+    }
+
+    /// Where its log begins.
+    #[must_use]
+    pub fn retained(&self) -> &Arc<Retained> {
+        &self.retained
+    }
+
+    /// Its last recovery.
+    #[must_use]
+    pub fn recovery(&self) -> &Arc<Recovery> {
+        &self.recovery
     }
 
     /// How far it is.
@@ -179,6 +200,9 @@ impl Region {
     /// # Errors
     /// When the state cannot be read or written, or a command cannot be decoded: nothing was changed then,
     /// and the node must stop rather than skip it.
+    ///
+    /// # Panics
+    /// When a command that [stands alone](Command::stands_alone) does not.
     pub fn apply<C: Borrow<Command>>(
         &mut self,
         commands: &[C],
@@ -208,6 +232,8 @@ impl Region {
         self.engine.commit(&prepared.batch)?;
         self.applied = prepared.next;
         self.catalog = prepared.catalog;
+        self.retained = prepared.retained;
+        self.recovery = prepared.recovery;
         Ok(prepared.group)
     }
 
@@ -219,6 +245,10 @@ impl Region {
     ) -> Result<Prepared, StoreError> {
         let mut work = Work {
             tx: Transaction::new(read, 0),
+            read,
+            direct: Batch::new(),
+            retained: Arc::clone(&self.retained),
+            recovery: Arc::clone(&self.recovery),
             next: self.applied.clone(),
             catalog: Arc::clone(&self.catalog),
             identity: &self.identity,
@@ -228,8 +258,14 @@ impl Region {
             .arrivals
             .reserve(commands.iter().map(|c| c.borrow().entries()).sum());
         for command in commands {
+            assert!(
+                commands.len() == 1 || !command.borrow().stands_alone(),
+                "upkeep is a group of its own"
+            );
+            let first_arrival = work.next.arrival + 1;
             let outcome = work.apply(command.borrow())?;
-            work.tx.prune(&work.next.stable)?;
+            work.tx
+                .prune(&work.next.stable, work.truncates().then_some(first_arrival))?;
             work.group.outcomes.push(outcome);
         }
         let Work {
@@ -237,6 +273,9 @@ impl Region {
             mut next,
             catalog,
             mut group,
+            direct,
+            retained,
+            recovery,
             ..
         } = work;
         next.raft = raft;
@@ -251,6 +290,7 @@ impl Region {
             8 + 4 * group.arrivals.len(),
             512 + frames.map(|bytes| 2 * bytes + 256).sum::<usize>(),
         );
+        batch.extend(&direct);
         tx.into_batch(&mut batch);
         for new in &group.arrivals {
             batch.put_parts(
@@ -282,8 +322,16 @@ impl Region {
         if catalog.level != self.catalog.level {
             batch.put(Family::Meta, level::KEY, &level::encode(catalog.level));
         }
+        if !Arc::ptr_eq(&retained, &self.retained) {
+            batch.put(Family::Meta, retained::KEY, &retained::encode(&retained));
+        }
+        if !Arc::ptr_eq(&recovery, &self.recovery) {
+            batch.put(Family::Meta, recovery::KEY, &recovery::encode(&recovery));
+        }
         Ok(Prepared {
             batch,
+            retained,
+            recovery,
             next,
             catalog,
             group,
@@ -294,6 +342,20 @@ impl Region {
 impl Work<'_> {
     fn apply(&mut self, command: &Command) -> Result<Outcome, StoreError> {
         Ok(match command {
+            Command::Upkeep(upkeep) => self.upkeep(upkeep)?,
+            // Proposed before the region began anew, and about a state that it no longer has.
+            Command::Stable { .. }
+            | Command::Trim { .. }
+            | Command::Forget { .. }
+            | Command::RolledBack(_)
+                if self.is_copying() =>
+            {
+                Outcome::Done
+            }
+            Command::Remote { frames, .. } if self.is_copying() => Outcome::Merged(Merged {
+                early: frames.len(),
+                ..Merged::default()
+            }),
             Command::Announce { now } => {
                 self.announce(*now, None);
                 Outcome::Done
@@ -349,136 +411,32 @@ impl Work<'_> {
         })
     }
 
-    /// The frame of this region's next entry: nothing in it yet.
-    fn next_entry(&self, now: Timestamp) -> Entry {
-        let Applied { vector, time, .. } = &self.next;
-        Entry::next(
-            self.identity.replica,
-            vector,
-            *time,
-            now,
-            self.catalog.level,
-        )
+    fn upkeep(&mut self, upkeep: &Upkeep) -> Result<Outcome, StoreError> {
+        match upkeep {
+            Upkeep::Truncate {
+                now,
+                old,
+                bytes_max,
+            } => return self.truncate(*now, old, *bytes_max),
+            Upkeep::Return { now, retired } => return self.return_entries(*now, *retired),
+            Upkeep::Anew {
+                now,
+                former,
+                replica,
+            } => self.begin_anew(*now, *former, *replica)?,
+            Upkeep::Copy(head) => self.begin_copy(head),
+            Upkeep::Take(chunk) => self.take(chunk)?,
+        }
+        Ok(Outcome::Done)
     }
 
-    fn write(
-        &mut self,
-        now: Timestamp,
-        request: &Request,
-    ) -> Result<Result<Written, Rejection>, StoreError> {
-        let idempotency = match self.meet(request)? {
-            ControlFlow::Continue(idempotency) => idempotency,
-            ControlFlow::Break(answer) => return Ok(answer),
-        };
-        if let Err(rejection) = self.may_write(now) {
-            return Ok(Err(rejection));
-        }
-        self.tx.begin();
-        let mut entry = self.next_entry(now);
-        entry.operations.reserve_exact(request.intents.len());
-        let (mut index, extent) = (0, Extent::default());
-        for intent in &request.intents {
-            match self.originate(&entry, intent, &mut index, &extent) {
-                Ok(operation) if operation.writes.is_empty() => {}
-                Ok(operation) => entry.operations.push(operation),
-                Err(Failure::Rejected(rejection)) => {
-                    self.tx.roll_back();
-                    return Ok(Err(rejection));
-                }
-                Err(Failure::State(error)) => return Err(error),
-            }
-        }
-        if entry.operations.is_empty() {
-            self.tx.roll_back();
-            return Ok(Ok(Written {
-                entry: None,
-                session: self.next.vector.clone(),
-                repeats: false,
-            }));
-        }
-        if entry.settle() {
-            self.tx.roll_back();
-            apply::apply(&mut self.tx, &entry)?;
-        }
-        if let Err(rejection) = extent::check_versions(&self.tx, &entry)? {
-            self.tx.roll_back();
-            return Ok(Err(rejection));
-        }
-        entry.trace = request.trace;
-        entry.idempotency = idempotency;
-        self.tx.remember_key(&entry)?;
-        let named = (entry.dot, entry.time);
-        self.add(entry, None, None);
-        Ok(Ok(Written {
-            entry: Some(named),
-            session: self.next.vector.clone(),
-            repeats: false,
-        }))
+    fn me(&self) -> ReplicaId {
+        self.recovery.replica_id().unwrap_or(self.identity.replica)
     }
 
-    /// Expands an intent and applies it; it sees what earlier ones of its entry did.
-    fn originate(
-        &mut self,
-        entry: &Entry,
-        intent: &Intent,
-        index: &mut u32,
-        extent: &Extent,
-    ) -> Result<Operation, Failure<StoreError>> {
-        let lens = self
-            .catalog
-            .lens(&intent.collection)
-            .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
-        let operation = expand(&self.tx, lens, intent, entry, extent)?;
-        let write = EntryWrite {
-            entry,
-            operation: &operation,
-        };
-        write.apply(&mut self.tx, index).map_err(Failure::State)?;
-        Ok(operation)
-    }
-
-    /// Nothing is taken of a sender from the entry on that removed it by force. All others may rely on it: what those
-    /// that know of the removal have of it is all that there will ever be.
-    fn merge(&mut self, sender: ReplicaId, frames: &[EntryFrame]) -> Result<Merged, StoreError> {
-        let mut merged = Merged::default();
-        let mut is_removed = self.catalog.regions.is_removed(sender);
-        for frame in frames {
-            // Links read entries before they propose them. Another node of this region, of a newer version, may have
-            // read what this one cannot: to pass it over would make them differ.
-            let entry = frame.take()?;
-            if self.next.vector.covers(entry.dot) {
-                merged.duplicates += 1;
-            } else if is_removed {
-                merged.refused += 1;
-            } else if !self.next.vector.covers_all(&entry.dependencies) {
-                merged.early += 1;
-            } else {
-                self.tx.begin();
-                apply::apply(&mut self.tx, &entry)?;
-                self.take_in(&entry);
-                if entry.member.is_some() {
-                    is_removed = self.catalog.regions.is_removed(sender);
-                }
-                self.tx.remember_key(&entry)?;
-                self.add(entry, Some(sender), Some(frame.bytes().clone()));
-                merged.applied += 1;
-            }
-        }
-        Ok(merged)
-    }
-
-    /// Puts an applied entry into the log.
-    fn add(&mut self, entry: Entry, sender: Option<ReplicaId>, frame: Option<Bytes>) {
-        self.next.vector.raise(entry.dot);
-        self.next.time = self.next.time.max(entry.time);
-        self.next.arrival += 1;
-        self.group.arrivals.push(Arrival {
-            index: self.next.arrival,
-            dot: entry.dot,
-            sender,
-            frame: frame.unwrap_or_else(|| wire::encode_entry(&entry)),
-        });
-        self.tx.remember(entry);
+    /// Whether entries leave the log at this level.
+    fn truncates(&self) -> bool {
+        self.catalog.level >= Level::THIRD
     }
 
     fn configure(&mut self, collections: &[CollectionSpec]) -> Result<(), String> {

@@ -5,8 +5,11 @@
 //! is rolled back alone. What a command does depends on the commands before it and never on which of
 //! them share its group: nodes of one region group the same log differently.
 
+mod due;
 mod entries;
+mod forgotten;
 mod idempotency;
+mod ledger_values;
 mod prune;
 mod resolution;
 mod slots;
@@ -24,6 +27,7 @@ use atoll_core::slot::Superseded;
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
+pub(crate) use self::due::{Horizon, Look};
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
 use crate::query;
@@ -40,6 +44,9 @@ pub(crate) struct Transaction<'a> {
     ledger: RefCell<HashMap<ConflictId, CachedRow>>,
     entries: RefCell<entries::Entries>,
     keys: idempotency::Keys,
+    values: ledger_values::Values,
+    due: due::Due,
+    forgotten: forgotten::Collections,
     undo: Vec<Undo>,
     /// Versions with a conflict that this group replaced, and how many of them before the entry at hand.
     replaced: Vec<(SlotName, Superseded)>,
@@ -72,6 +79,9 @@ impl<'a> Transaction<'a> {
             ledger: RefCell::default(),
             entries: RefCell::default(),
             keys: idempotency::Keys::default(),
+            values: ledger_values::Values::default(),
+            due: due::Due::default(),
+            forgotten: forgotten::Collections::default(),
             undo: Vec::new(),
             replaced: Vec::new(),
             replaced_before: 0,
@@ -86,11 +96,13 @@ impl<'a> Transaction<'a> {
     /// Starts an entry: what follows can be rolled back.
     pub(crate) fn begin(&mut self) {
         self.undo.clear();
+        self.values.fresh.clear();
         self.replaced_before = self.replaced.len();
     }
 
     /// Takes back everything since [`Transaction::begin`].
     pub(crate) fn roll_back(&mut self) {
+        self.values.fresh.clear();
         self.replaced.truncate(self.replaced_before);
         let (slots, ledger) = (self.slots.get_mut(), self.ledger.get_mut());
         for step in self.undo.drain(..).rev() {
@@ -159,6 +171,7 @@ impl<'a> Transaction<'a> {
         }
         for (id, row) in self.ledger.into_inner() {
             let (key, id_key) = (ledger_row::key(row.detected, id), ledger_row::id_key(id));
+            self.values.write(id, &row, batch);
             match row.kept {
                 Some(kept) if row.changed => {
                     batch.put(Family::Ledger, &key, &ledger_row::encode(&kept));
@@ -175,6 +188,8 @@ impl<'a> Transaction<'a> {
             }
         }
         self.keys.into_batch(batch);
+        self.due.into_batch(batch);
+        self.forgotten.into_batch(batch);
     }
 
     fn history_of(
@@ -252,7 +267,7 @@ impl<'a> Transaction<'a> {
     }
 
     /// What `read` makes of the entry of a dot; `None` when the log does not have it.
-    fn with_entry<T>(
+    pub(crate) fn with_entry<T>(
         &self,
         dot: Dot,
         read: impl FnOnce(&Entry) -> T,
@@ -354,7 +369,11 @@ impl WriteState for Transaction<'_> {
     }
 
     fn put_history(&mut self, at: &SlotName, version: &Superseded) {
-        let key = superseded::key(&slot_key::encode(at), version.class, version.dot);
+        let slot_key = slot_key::encode(at);
+        let key = superseded::key(&slot_key, version.class, version.dot);
+        if version.conflict.partner.is_some() {
+            self.due.contested.insert(slot_key);
+        }
         let before = self.history.insert(key.clone(), Some(version.clone()));
         // A version enters history once, when it is replaced; later changes are of its marks.
         if version.conflict.partner.is_some()
@@ -366,7 +385,10 @@ impl WriteState for Transaction<'_> {
         self.undo.push(Undo::History(key, before.map(Box::new)));
     }
 
-    fn put_ledger_row(&mut self, id: ConflictId, row: &LedgerRow, _fresh: bool) {
+    fn put_ledger_row(&mut self, id: ConflictId, row: &LedgerRow, fresh: bool) {
+        if fresh {
+            self.values.fresh.push(id);
+        }
         let known = self.ledger.get_mut().get(&id).and_then(|r| r.kept.as_ref());
         let kept = KeptRow {
             row: row.clone(),

@@ -188,6 +188,11 @@ fn stopped(world: &World<'_>, status: &Status) -> Option<Found> {
             let other = world.statuses().find(|other| other.region != *name);
             let other = other.map_or("OTHER", |other| other.region.as_str());
             let found = found(Kind::RolledBack, summary);
+            if status.level.as_ref().is_some_and(|level| level.now >= 3) {
+                return Some(found.remedy(format!(
+                    "it joins again by itself once it reaches {other}: check its peers' addresses"
+                )));
+            }
             let found =
                 found.remedy("the newer disk is there: stop the region, put it back, start");
             Some(found.remedy(format!(

@@ -8,7 +8,7 @@ use super::raw_json::is_false;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChangesQuery {
-    /// A cursor of any region; absent: from the oldest change kept.
+    /// A cursor of any region; absent: from the beginning, with one line a key for what has left the log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<String>,
     /// Only changes of this collection.

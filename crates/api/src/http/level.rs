@@ -1,4 +1,4 @@
-//! The store's level, and the setting that says when it rises.
+//! The store's level.
 
 use serde::{Deserialize, Serialize};
 
@@ -21,27 +21,4 @@ pub struct LevelStatus {
     pub seconds_left: Option<f64>,
     /// This region's roll-back window.
     pub rollback_window: TimeSpan,
-}
-
-/// Body and answer of `PUT /v1/admin/settings`. What is left out gets its default.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
-#[non_exhaustive]
-pub struct RegionSettings {
-    /// For how long all nodes run a new version before the level rises. The longest of all regions counts.
-    pub rollback_window: TimeSpan,
-}
-
-impl RegionSettings {
-    /// The defaults, with this roll-back window.
-    #[must_use]
-    pub fn with_rollback_window(rollback_window: TimeSpan) -> Self {
-        RegionSettings { rollback_window }
-    }
-}
-
-impl Default for RegionSettings {
-    fn default() -> Self {
-        RegionSettings::with_rollback_window(TimeSpan::from_hours(1))
-    }
 }

@@ -21,6 +21,8 @@ mod problem;
 mod raw_json;
 mod reason;
 mod receipt;
+mod recovery;
+mod settings;
 mod status;
 mod wellbeing;
 mod write_concern;
@@ -35,7 +37,7 @@ pub use keys::{
     KeyItem, KeyPage, KeyQuery, KeyRef, ReadAnswer, ReadItem, ReadQuery, ReadRequest, Sibling,
     Siblings,
 };
-pub use level::{LevelStatus, RegionSettings};
+pub use level::LevelStatus;
 pub use members::{
     DrainProgress, DrainWait, JoinProgress, MemberList, MemberState, MemberStatus, RemoveQuery,
     Removed, TopologyDeclaration, TopologyPlan, TopologyRegion, TopologyStatus,
@@ -47,6 +49,8 @@ pub use problem::Problem;
 pub use raw_json::RawJson;
 pub use reason::{Reason, UnknownReason};
 pub use receipt::Receipt;
+pub use recovery::{RecoveryPhase, RecoveryStatus};
+pub use settings::{RegionSettings, RetentionStatus};
 pub use status::{
     ClockState, ClockStatus, CollectionStatus, Connectivity, ConnectivityState, Convergence,
     Health, PeerStatus, Progress, Readiness, Status, TlsStatus,

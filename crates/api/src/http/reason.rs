@@ -85,6 +85,8 @@ reasons! {
     OtherStore = 409, "The region belongs to another store";
     /// Two regions have one replica id.
     ReplicaTwice = 409, "Two regions have the same replica id";
+    /// A delete that the cursor has not seen was forgotten.
+    CursorExpired = 410, "The cursor is too old";
     /// `If-Match` or `If-None-Match` does not hold.
     PreconditionFailed = 412, "The key is not as demanded";
     /// The `Idempotency-Key` names another request.
@@ -164,6 +166,7 @@ impl Reason {
             | Reason::InvalidTopology
             | Reason::OtherStore
             | Reason::ReplicaTwice
+            | Reason::CursorExpired
             | Reason::PreconditionFailed
             | Reason::IdempotencyKeyReused
             | Reason::TooLarge

@@ -86,6 +86,12 @@ pub struct Status {
     /// The store's level; absent in the first release, which is at level 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub level: Option<LevelStatus>,
+    /// What the region keeps; absent in versions that keep everything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub retention: Option<super::RetentionStatus>,
+    /// Its last recovery, if it had one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<super::RecoveryStatus>,
     /// The program's version.
     pub version: String,
 }

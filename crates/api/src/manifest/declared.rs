@@ -86,12 +86,16 @@ pub struct Objectives {
     pub max_lag: TimeSpan,
     /// Clock offset beyond which a region stops originating writes.
     pub max_clock_skew: TimeSpan,
+    /// Bytes a second that a region gives to those that copy its state.
+    pub catch_up_rate: ByteSize,
 }
 
-/// How much log is kept for a silent region.
+/// How much log is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogRetention {
-    /// For how long.
+    /// For how long, once every region has it.
+    pub changes: TimeSpan,
+    /// For how long, for a silent region.
     pub max_age: TimeSpan,
     /// How much.
     pub max_size: ByteSize,
@@ -145,6 +149,7 @@ impl Objectives {
     pub(crate) const DEFAULT: Objectives = Objectives {
         max_lag: TimeSpan::from_secs(2),
         max_clock_skew: TimeSpan::from_millis(500),
+        catch_up_rate: ByteSize::from_bytes(50 << 20),
     };
 }
 
@@ -152,7 +157,22 @@ impl LogRetention {
     pub(crate) const DEFAULT: LogRetention = LogRetention {
         max_age: TimeSpan::from_hours(72),
         max_size: ByteSize::from_gibibytes(8),
+        changes: TimeSpan::from_hours(1),
     };
+
+    /// With defaults for what is not given.
+    pub(crate) fn new(
+        changes: Option<TimeSpan>,
+        max_age: Option<TimeSpan>,
+        max_size: Option<ByteSize>,
+    ) -> Self {
+        let max_age = max_age.unwrap_or(Self::DEFAULT.max_age);
+        LogRetention {
+            changes: changes.unwrap_or(Self::DEFAULT.changes.min(max_age)),
+            max_age,
+            max_size: max_size.unwrap_or(Self::DEFAULT.max_size),
+        }
+    }
 }
 
 impl ConflictRetention {

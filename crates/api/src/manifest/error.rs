@@ -92,6 +92,16 @@ pub enum Fault {
     /// A limit of zero.
     #[error("zero is no limit: write more than 0, or leave the field out for its default")]
     Zero,
+    /// The log would be kept for longer than for a silent region.
+    #[error(
+        "{changes} is longer than spec.retention.maxAge, {max_age}: shorten it, or lengthen maxAge"
+    )]
+    ChangesAboveMaxAge {
+        /// `retention.changes`.
+        changes: super::TimeSpan,
+        /// `retention.maxAge`.
+        max_age: super::TimeSpan,
+    },
     /// The shape of the links.
     #[error(transparent)]
     Topology(#[from] TopologyFault),

@@ -344,6 +344,9 @@ pub struct ObjectivesSpec {
     /// Clock offset beyond which a region stops originating writes. Default: 500ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_clock_skew: Option<TimeSpan>,
+    /// Bytes a second that a region gives to those that copy its state. Default: 50Mi.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub catch_up_rate: Option<ByteSize>,
 }
 
 /// How much is kept for regions that are silent, and of past conflicts.
@@ -351,10 +354,13 @@ pub struct ObjectivesSpec {
 #[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RetentionSpec {
-    /// How long log is kept for a silent region. Default: 72h.
+    /// How long every single change and delete is remembered; at most maxAge. Default: 1h.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changes: Option<TimeSpan>,
+    /// How long log is kept for a silent region; then it is let go. Default: 72h.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_age: Option<TimeSpan>,
-    /// How much log is kept for a silent region. Default: 8Gi.
+    /// How much log is kept; never more than half of the disk. Default: 8Gi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_size: Option<ByteSize>,
     /// How much of the conflict ledger is kept.

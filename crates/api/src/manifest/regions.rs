@@ -113,6 +113,10 @@ fn check_limits(document: &StoreDocument, report: &mut Report) {
     let conflicts = retention.as_ref().and_then(|r| r.conflicts.as_ref());
     let spans = [
         (
+            "spec.retention.changes",
+            retention.as_ref().and_then(|r| r.changes),
+        ),
+        (
             "spec.objectives.maxLag",
             objectives.as_ref().and_then(|o| o.max_lag),
         ),
@@ -130,6 +134,13 @@ fn check_limits(document: &StoreDocument, report: &mut Report) {
         ),
     ];
     let sizes = [
+        (
+            "spec.objectives.catchUpRate",
+            objectives
+                .as_ref()
+                .and_then(|o| o.catch_up_rate)
+                .map(ByteSize::as_bytes),
+        ),
         (
             "spec.retention.maxSize",
             retention
@@ -149,6 +160,16 @@ fn check_limits(document: &StoreDocument, report: &mut Report) {
         if number == Some(0) {
             report.add(&document.place, field, Fault::Zero);
         }
+    }
+    let LogRetention {
+        changes, max_age, ..
+    } = declare_log_retention(retention.as_ref());
+    if changes > max_age {
+        report.add(
+            &document.place,
+            "spec.retention.changes",
+            Fault::ChangesAboveMaxAge { changes, max_age },
+        );
     }
 }
 
@@ -218,18 +239,16 @@ fn declare_objectives(spec: Option<&ObjectivesSpec>) -> Objectives {
         max_clock_skew: spec
             .and_then(|s| s.max_clock_skew)
             .unwrap_or(Objectives::DEFAULT.max_clock_skew),
+        catch_up_rate: spec
+            .and_then(|s| s.catch_up_rate)
+            .unwrap_or(Objectives::DEFAULT.catch_up_rate),
     }
 }
 
 fn declare_log_retention(spec: Option<&RetentionSpec>) -> LogRetention {
-    LogRetention {
-        max_age: spec
-            .and_then(|s| s.max_age)
-            .unwrap_or(LogRetention::DEFAULT.max_age),
-        max_size: spec
-            .and_then(|s| s.max_size)
-            .unwrap_or(LogRetention::DEFAULT.max_size),
-    }
+    spec.map_or(LogRetention::DEFAULT, |s| {
+        LogRetention::new(s.changes, s.max_age, s.max_size)
+    })
 }
 
 fn declare_conflict_retention(spec: Option<&RetentionSpec>) -> ConflictRetention {

@@ -220,6 +220,24 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         kind: "GeoStore",
+        path: "spec.objectives",
+        rule: "!has(self.catchUpRate) || !self.catchUpRate.matches('^0+([.]0+)?[A-Za-z]*$')",
+        message: "catchUpRate of zero gives nothing: write more, such as 50Mi, or leave it out",
+    },
+    Rule {
+        kind: "GeoStore",
+        path: "spec.retention",
+        rule: "!has(self.changes) || !self.changes.matches('^(0+(h|m|s|ms))+$')",
+        message: "changes of zero keeps nothing: write more, such as 1h, or leave it out",
+    },
+    Rule {
+        kind: "GeoStore",
+        path: "spec.retention",
+        rule: "!has(self.changes) || !has(self.maxAge) || duration(self.changes) <= duration(self.maxAge)",
+        message: "changes is longer than maxAge: shorten it, or lengthen maxAge",
+    },
+    Rule {
+        kind: "GeoStore",
         path: "spec.retention.conflicts",
         rule: "!has(self.maxAge) || !self.maxAge.matches('^(0+(h|m|s|ms))+$')",
         message: "maxAge of zero keeps nothing: write more, such as 720h, or leave it out",

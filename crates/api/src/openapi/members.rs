@@ -27,6 +27,20 @@ pub(crate) fn all() -> Vec<Shape> {
             vec![("region", text()), ("missing", integer())],
             vec![],
         ),
+        (
+            "RecoveryStatus",
+            vec![
+                (
+                    "phase",
+                    choice(&["Removed", "Copying", "Returning", "Done"]),
+                ),
+                ("bytes", integer()),
+                ("keys", integer()),
+                ("returned", integer()),
+                ("conflicts", integer()),
+            ],
+            vec![("source", text())],
+        ),
         removed(),
         (
             "TopologyDeclaration",

@@ -53,7 +53,25 @@ pub(crate) fn all() -> Vec<Shape> {
             ],
             vec![("next", integer()), ("secondsLeft", number())],
         ),
-        ("RegionSettings", vec![], vec![("rollbackWindow", text())]),
+        (
+            "RegionSettings",
+            vec![],
+            vec![
+                ("rollbackWindow", text()),
+                ("changes", text()),
+                ("maxAge", text()),
+                ("catchUpRate", text()),
+            ],
+        ),
+        (
+            "RetentionStatus",
+            vec![
+                ("changes", text()),
+                ("maxAge", text()),
+                ("catchUpRate", text()),
+            ],
+            vec![],
+        ),
         (
             "Recent",
             vec![("telemetryDropped", integer())],

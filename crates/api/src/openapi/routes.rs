@@ -55,8 +55,21 @@ const READ_REASONS: &[Reason] = &[
     Reason::UnsupportedMediaType,
     Reason::SessionNotReached,
     Reason::NoLeader,
+    Reason::Joining,
+];
+const CHANGES_REASONS: &[Reason] = &[
+    Reason::InvalidKey,
+    Reason::InvalidValue,
+    Reason::InvalidToken,
+    Reason::UnknownCollection,
+    Reason::CursorExpired,
+    Reason::UnsupportedMediaType,
+    Reason::SessionNotReached,
+    Reason::NoLeader,
+    Reason::Joining,
 ];
 const GET_REASONS: &[Reason] = &[
+    Reason::Joining,
     Reason::InvalidKey,
     Reason::InvalidValue,
     Reason::InvalidToken,
@@ -315,7 +328,7 @@ pub const ROUTES: &[Route] = &[
             "AtollTimeout",
         ],
         answers: &[ok("Changes, one a line.", Content::Lines("ChangeLine"))],
-        reasons: READ_REASONS,
+        reasons: CHANGES_REASONS,
         ..route(
             "/v1/changes",
             "changes",

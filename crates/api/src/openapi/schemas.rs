@@ -284,6 +284,8 @@ fn status() -> Shape {
             ("emptied", list(&text())),
             ("uptimeSeconds", number()),
             ("level", of("LevelStatus")),
+            ("retention", of("RetentionStatus")),
+            ("recovery", of("RecoveryStatus")),
         ],
     )
 }

@@ -1,6 +1,6 @@
 //! `atoll region`: who the members of the store are; letting one leave; removing one that is dead.
 
-use atoll_api::http::{MemberList, MemberState, MemberStatus, Overview};
+use atoll_api::http::{MemberList, MemberState, MemberStatus, Overview, RecoveryPhase};
 use clap::{Args, Subcommand};
 
 use crate::drain::{progress, retired};
@@ -142,6 +142,12 @@ fn remark(list: &MemberList, member: &MemberStatus, overview: &Overview) -> Stri
             later.name
         );
     }
+    let mut statuses = overview.regions.iter().filter_map(|r| r.status.as_ref());
+    let its_own = statuses.find(|status| status.replica == member.replica);
+    let recovery = its_own.and_then(|status| status.recovery.as_ref());
+    if let Some(recovery) = recovery.filter(|recovery| recovery.phase != RecoveryPhase::Done) {
+        return recovery.to_string();
+    }
     if let Some(join) = &member.join {
         let left = join.seconds_left.map(wording::seconds);
         let left = left.map_or_else(String::new, |left| format!(", {left} left"));
@@ -157,12 +163,11 @@ fn remark(list: &MemberList, member: &MemberStatus, overview: &Overview) -> Stri
     {
         return progress(member);
     }
-    let mut statuses = overview.regions.iter().filter_map(|r| r.status.as_ref());
-    let its_own = statuses.find(|status| status.replica == member.replica);
     let stopped = its_own.and_then(|status| status.writes_stopped.as_ref());
-    stopped.map_or_else(String::new, |stopped| {
-        format!("takes no writes: {}", stopped.reason)
-    })
+    stopped.map_or_else(
+        || recovery.map(ToString::to_string).unwrap_or_default(),
+        |stopped| format!("takes no writes: {}", stopped.reason),
+    )
 }
 
 #[cfg(test)]

@@ -4,8 +4,10 @@
 //! - `countries`: the data set; `stories`: what happens in two regions that cannot hear each other
 //! - `votes`: counters raised everywhere at once; `figures`: lag, visibility, conflicts
 //! - `members`: a region that joins and leaves; `deaths`: what is killed and comes back
+//! - `absence`: a region that is away for longer than the log is kept
 //! - `look`: how the demo looks at a store
 
+mod absence;
 mod claims;
 mod countries;
 mod deaths;
@@ -62,6 +64,7 @@ async fn tell(small: bool) -> Result<(), Failure> {
     members::tell(&mut store, files::SAMPLE, &mut claims).await?;
     store.stop().await?;
     dying(&mut claims).await?;
+    Box::pin(absence::tell(&mut claims)).await?;
     other_topology(
         "A ring of six: each region hears only the one before it",
         "ring.yaml",

@@ -66,7 +66,7 @@ impl LocalStore {
                     place,
                     nodes,
                 };
-                starting.push(start(region, place, plan.config()));
+                starting.push(start(manifest, region, place, plan.config()));
             }
         }
         let mut nodes = Vec::new();
@@ -140,7 +140,7 @@ impl LocalStore {
                 place,
                 nodes,
             };
-            start(region, place, plan.config())
+            start(manifest, region, place, plan.config())
         });
         for started in future::join_all(starting).await {
             self.nodes.push(started?);
@@ -168,6 +168,7 @@ impl LocalStore {
 }
 
 async fn start(
+    manifest: &StoreManifest,
     region: &RegionName,
     place: usize,
     config: NodeConfig,
@@ -177,7 +178,8 @@ async fn start(
     let running = Box::pin(Node::start(config))
         .await
         .map_err(|error| failed(error.to_string()))?;
-    let settings = RegionSettings::with_rollback_window(TimeSpan::from_secs(0));
+    let settings =
+        RegionSettings::with_rollback_window(TimeSpan::from_secs(0)).with_retention_of(manifest);
     running
         .node()
         .set_settings(&settings)

@@ -70,10 +70,6 @@ async fn of_a_region_that_lost_its_disk_the_dead_life_is_removed() {
         members.iter().any(|m| m.name == "ap~2").then_some(())
     })
     .await;
-    until("the dead life is removed", async || {
-        eu.remove_region("ap", Some(0)).await.ok()
-    })
-    .await;
     store.region_mut("ap").ready().await;
     until("the new life alone is active", async || {
         let members = eu.members().await.ok()?.members;

@@ -86,8 +86,22 @@ async fn an_old_copy_of_a_data_directory_is_named() {
     let data = store.region("ap").data.clone();
     fs::remove_dir_all(&data).unwrap();
     copy(&old, &data);
+    // The others reach it, and it does not reach them: otherwise it would be back within seconds.
+    let mut peers = json!(
+        ["eu", "us"].map(|name| json!({"region": name, "endpoint": store.region("ap").url()}))
+    );
+    let mut swap_peers =
+        |config: &mut serde_json::Value| std::mem::swap(&mut config["peers"], &mut peers);
+    store.region_mut("ap").reconfigure(&mut swap_peers);
     store.region_mut("ap").start();
-    doctor.finds("RolledBack ap").await;
+    super::support::until("it is named", async || {
+        doctor
+            .findings()
+            .await
+            .into_iter()
+            .find(|found| found.name == "RolledBack" && found.subject == "ap")
+    })
+    .await;
     let links = doctor.run(&["links"]).await;
     assert!(
         String::from_utf8_lossy(&links.stdout).contains("ap takes no writes: RolledBack"),
@@ -104,17 +118,14 @@ async fn an_old_copy_of_a_data_directory_is_named() {
     .await;
 
     store.region_mut("ap").stop().await;
-    store.region("ap").lose_disk();
-    let eu = store.region("eu").client();
-    // It was heard of a moment ago.
-    super::support::until("the region counts as dead", async || {
-        eu.remove_region("ap", Some(0)).await.ok()
+    let ap = store.region_mut("ap");
+    ap.reconfigure(swap_peers);
+    ap.start();
+    super::support::until("it has joined again", async || {
+        let status = ap.client().status().await.ok()?;
+        status.recovery.filter(|_| status.writes_stopped.is_none())
     })
     .await;
-    let ap = store.region_mut("ap");
-    ap.reconfigure(|config| config["join"] = json!(true));
-    ap.start();
-    ap.ready().await;
     streams(store.region("ap")).await;
     doctor.finds_nothing().await;
 }

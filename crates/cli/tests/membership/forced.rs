@@ -74,21 +74,14 @@ async fn a_killed_region_is_removed_by_force_with_the_right_number() {
 
     store.regions[2].start();
     store.regions[2].ready().await;
-    until("the link of the removed region is refused", async || {
-        let lines = store.regions[0].log();
-        lines.contains("ap is retired").then_some(())
+    until("the removed region has joined again", async || {
+        let status = clients[2].status().await.ok()?;
+        (status.recovery.is_some() && status.state == Some(MemberState::Active)).then_some(())
     })
     .await;
-    until(
-        "the removed region knows it and refuses writes",
-        async || {
-            let refused = try_put(&clients[2], "late").await.err()?;
-            (refused.reason() == Some(Reason::Draining)).then_some(())
-        },
-    )
-    .await;
-    assert!(!has(&clients[2], "b").await, "it is told that, and no more");
-    let again = refusal(eu, "ap", Some(0)).await.0;
+    assert!(has(&clients[2], "b").await);
+    try_put(&clients[2], "late").await.unwrap();
+    let again = refusal(eu, "ap~1", Some(0)).await.0;
     assert_eq!(again, Reason::WrongState, "retired is for ever");
 }
 

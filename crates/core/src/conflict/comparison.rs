@@ -42,7 +42,7 @@ impl<'a> Comparison<'a> {
             Class::Value if version.comparable_value().is_some() => Agreement::IfEqual,
             Class::Value => Agreement::Never,
             Class::Object if at.path.is_root() && has_creations() => Agreement::IfEqual,
-            Class::Object | Class::Tombstone => Agreement::Always,
+            Class::Object | Class::Tombstone | Class::Swept => Agreement::Always,
         };
         Comparison {
             version,
@@ -54,6 +54,8 @@ impl<'a> Comparison<'a> {
     pub(super) fn with_class(&self, class: Class) -> Agreement {
         if class == self.version.content.class() {
             self.with_own_class
+        } else if class == Class::Swept {
+            Agreement::Always
         } else {
             Agreement::Never
         }

@@ -19,7 +19,7 @@ pub(super) mod pb {
         #[prost(bytes = "bytes", tag = "1")]
         pub path: Bytes,
         /// What to do.
-        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8")]
+        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 12")]
         pub kind: Option<slot_write::Kind>,
         /// Assign: take what was seen below.
         #[prost(bool, tag = "9")]
@@ -58,6 +58,9 @@ pub(super) mod pb {
             /// Reset a counter.
             #[prost(message, tag = "8")]
             Reset(super::Reset),
+            /// Sweep these tombstones.
+            #[prost(message, tag = "12")]
+            Sweep(crate::wire::pb::Vector),
         }
     }
 
@@ -149,6 +152,7 @@ impl From<&SlotWrite> for pb::SlotWrite {
                     ..plain(kind)
                 }
             }
+            SlotWrite::Sweep { tombstones, .. } => plain(Kind::Sweep(tombstones.into())),
             SlotWrite::Mark { .. } => plain(Kind::Mark(true)),
             SlotWrite::Drop { .. } => plain(Kind::Drop(true)),
             SlotWrite::Add { path: _, delta } => plain(Kind::Add(*delta)),
@@ -183,6 +187,10 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
                 Kind::Value(value) => assign(path, Content::Value(value.into())),
                 Kind::Object(_) => assign(path, Content::Object),
                 Kind::Tombstone(_) => assign(path, Content::Tombstone),
+                Kind::Sweep(tombstones) => SlotWrite::Sweep {
+                    path,
+                    tombstones: tombstones.try_into()?,
+                },
                 Kind::Mark(_) => SlotWrite::Mark { path },
                 Kind::Drop(_) => SlotWrite::Drop { path },
                 Kind::Add(delta) => SlotWrite::Add { path, delta },

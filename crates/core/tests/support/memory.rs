@@ -68,6 +68,8 @@ impl Memory {
 
 fn same_slot(((name, a), (other_name, b)): ((&SlotName, &Slot), (&SlotName, &Slot))) -> bool {
     let Slot {
+        swept: _,
+        is_due: _,
         siblings,
         history,
         counter,

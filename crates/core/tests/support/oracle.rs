@@ -76,6 +76,7 @@ impl Oracle {
                 ..
             } => (Some(content.clone()), *creates, *clear, false),
             SlotWrite::Mark { .. } => (Some(Content::Object), false, false, true),
+            SlotWrite::Sweep { .. } => (None, false, true, false),
             SlotWrite::Drop { .. } => (None, false, false, true),
             SlotWrite::Add { .. } | SlotWrite::Reset { .. } => return,
         };

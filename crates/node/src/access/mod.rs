@@ -6,7 +6,7 @@
 //! | state: status, links, members, metrics | yes | yes | yes | yes |
 //! | data | yes | yes: handed on | no | yes |
 //! | administration | no | yes: handed on | no | yes |
-//! | links | no | yes | yes | no |
+//! | links, copies of the state | no | yes | yes | no |
 //! | the region's own: Raft, formation | no | yes | no | no |
 
 mod door;
@@ -53,6 +53,14 @@ impl fmt::Display for Caller {
 }
 
 impl Caller {
+    /// The region that its certificate names.
+    pub(crate) fn region(&self) -> Option<atoll_core::RegionName> {
+        match self {
+            Caller::Node { region, .. } => Some(region.clone().into()),
+            _ => None,
+        }
+    }
+
     /// Whether the caller may have what is asked for, of a node of `region`.
     pub(crate) fn may(&self, matter: Matter, tls: &Belonging<'_>) -> Result<(), Denied> {
         use Matter::{Administration, Data, Link, Probe, Region, State};

@@ -7,16 +7,14 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio_util::sync::CancellationToken;
 
-use atoll_core::{CollectionName, VersionVector};
-use atoll_store::StoreError;
+use atoll_core::CollectionName;
 
 use super::feed::{Change, Chunk, Feed};
-use super::{Data, DataError, lens};
+use super::{Cursor, Data, DataError, lens};
 
 /// Where changes begin, and which of them are wanted.
 pub(crate) struct ChangeFilter {
-    /// What was delivered before.
-    pub(crate) delivered: VersionVector,
+    pub(crate) cursor: Cursor,
     pub(crate) collection: Option<CollectionName>,
     pub(crate) limit: usize,
 }
@@ -57,9 +55,17 @@ impl Data {
             Some(until) => Some((until, self.follower()?)),
             None => None,
         };
+        // Before anything is answered, so that a follower is told why.
+        let mut feed = Feed::new(filter);
+        if !self
+            .snapshot(|read| feed.find_place(read, &self.node().catalog()))?
+            .0
+        {
+            return Err(DataError::CursorExpired);
+        }
         Ok(Changes {
             data: self.clone(),
-            feed: Some(Feed::new(filter)),
+            feed: Some(feed),
             awaited: None,
             write,
             arrivals: self.node().arrivals(),
@@ -104,17 +110,15 @@ impl Changes {
 
     async fn read(&self, feed: Feed) -> Result<(Feed, Chunk), DataError> {
         let (data, write) = (&self.data, self.write);
-        let checked = |data: &Data, read: Result<_, StoreError>| {
-            let read = read?;
-            data.check_whole().map(|()| read)
-        };
-        match feed.read_recent(data.node(), write) {
-            Some(read) => checked(data, read),
-            None => {
-                data.run(move |data| checked(data, feed.read(data.node(), write)))
-                    .await
-            }
+        if let Some(read) = feed.read_recent(data.node(), write) {
+            data.check_whole()?;
+            return Ok(read?);
         }
+        data.run(move |data| {
+            let (read, _) = data.snapshot(|state| feed.read(data.node(), state, write))?;
+            read.ok_or(DataError::CursorExpired)
+        })
+        .await
     }
 
     /// Waits until something arrives at `index`; `false` when the follower is to go.

@@ -55,6 +55,13 @@ pub(crate) enum DataError {
     AnswerTooLarge { limit: usize },
     #[error("the node has as many followers as it takes on; try again later, or poll")]
     TooManyFollowers,
+    #[error("this region is joining the store, and does not have all data yet; ask another one")]
+    Recovering,
+    #[error(
+        "the cursor is older than the log, and a delete that it has not seen was forgotten: begin again without `since`, \
+         and drop the keys that are not named then"
+    )]
+    CursorExpired,
     #[error("the read ended early")]
     EndedEarly,
     #[error("the state could not be read; see the node's log, and ask another node")]

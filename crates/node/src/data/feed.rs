@@ -3,16 +3,19 @@
 //! A cursor is the vector of all that was delivered, so any region can go on from it: what the vector
 //! covers is skipped, whenever it arrives. Changes of one entry stay together; all but its last carry the
 //! cursor from before it, so that resuming in the middle repeats the entry and never loses half of it.
+//! A cursor that is older than the log first gets one line for each key that may have changed.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::{CollectionName, Entry, Operation, StoreId, VersionVector, types, wire};
+use atoll_core::{CollectionName, Dot, Entry, Key, Operation, StoreId, Timestamp, types, wire};
 use atoll_store::engine::{Budgeted, Read};
-use atoll_store::{Arrival, Catalog, StoreError};
+use atoll_store::records::retained;
+use atoll_store::{Arrival, Catalog, StoreError, listing, log, query};
 
 use super::ChangeFilter;
+use super::cursor::{Cursor, Listing};
 use super::read::slots_of;
 use crate::node::Node;
 
@@ -27,10 +30,12 @@ const RECENT_BYTES: usize = 16 << 10;
 pub(crate) struct Change<'a> {
     pub(crate) store: StoreId,
     pub(crate) catalog: &'a Catalog,
-    pub(crate) entry: &'a Entry,
-    pub(crate) operation: &'a Operation,
+    pub(crate) collection: &'a CollectionName,
+    pub(crate) key: &'a Key,
+    pub(crate) dot: Dot,
+    pub(crate) time: Timestamp,
     /// Where a reader goes on who has taken this one.
-    pub(crate) delivered: &'a VersionVector,
+    pub(crate) cursor: &'a Cursor,
     /// Whether the key is gone, and not only fields or elements of it.
     pub(crate) deletes_key: bool,
 }
@@ -38,10 +43,10 @@ pub(crate) struct Change<'a> {
 /// Where a reader of changes is.
 #[derive(Clone)]
 pub(super) struct Feed {
-    delivered: VersionVector,
+    cursor: Cursor,
     collection: Option<CollectionName>,
     left: usize,
-    /// Where to read on; `None` until the log was asked where `delivered` ends.
+    /// Where to read on; `None` until the log was asked where the cursor is.
     next: Option<u64>,
 }
 
@@ -54,12 +59,12 @@ pub(super) struct Chunk {
 impl Feed {
     pub(super) fn new(filter: ChangeFilter) -> Feed {
         let ChangeFilter {
-            delivered,
+            cursor,
             collection,
             limit,
         } = filter;
         Feed {
-            delivered,
+            cursor,
             collection,
             left: limit,
             next: None,
@@ -76,26 +81,67 @@ impl Feed {
         self.next.unwrap_or_default()
     }
 
-    /// Reads the next chunk, from one snapshot.
+    /// Finds where to read on: in the log, or in a listing if the log no longer reaches the cursor. `false` when that has expired.
+    pub(super) fn find_place(
+        &mut self,
+        state: &dyn Read,
+        catalog: &Catalog,
+    ) -> Result<bool, StoreError> {
+        let dropped = retained::read(state)?.dropped;
+        self.next.take_if(|next| *next <= dropped);
+        if self.next.is_none() && self.cursor.listing.is_none() {
+            match log::start_for(state, &self.cursor.delivered) {
+                Err(StoreError::Truncated) => {
+                    self.cursor.listing = Some(Listing {
+                        since: self.cursor.delivered.clone(),
+                        from: Vec::new(),
+                    });
+                    // Every region's keys show at least that, wherever the listing goes on.
+                    self.cursor.delivered.merge(&query::applied(state)?.stable);
+                }
+                start => self.next = Some(start?),
+            }
+        }
+        match &self.cursor.listing {
+            Some(Listing { since, .. }) => Ok(!listing::misses_deletes(
+                state,
+                catalog,
+                self.collection.as_ref(),
+                since,
+            )?),
+            None => Ok(true),
+        }
+    }
+
+    /// Reads the next chunk from a snapshot; `None` when the cursor has expired.
     pub(super) fn read(
         mut self,
         node: &Node,
+        state: &dyn Read,
         write: fn(&Change<'_>, &mut Vec<u8>),
-    ) -> Result<(Feed, Chunk), StoreError> {
-        let start = match self.next {
-            Some(index) => index,
-            None => node.log().start_for(&self.delivered)?,
-        };
-        self.next = Some(start);
+    ) -> Result<Option<(Feed, Chunk)>, StoreError> {
+        if !self.find_place(state, &node.catalog())? {
+            return Ok(None);
+        }
+        if let Some(listing) = self.cursor.listing.take() {
+            let changes = self.list(node, state, listing, write)?;
+            return Ok(Some((
+                self,
+                Chunk {
+                    changes,
+                    is_last: false,
+                },
+            )));
+        }
         let (mut arrivals, mut bytes) = (Vec::new(), 0);
-        node.log().read(start, &mut |arrival| {
+        log::read(state, self.next_index(), &mut |arrival| {
             bytes += arrival.frame.len();
             arrivals.push(arrival);
             arrivals.len() < CHUNK_ENTRIES && bytes < CHUNK_BYTES
         })?;
         let is_last = arrivals.len() < CHUNK_ENTRIES && bytes < CHUNK_BYTES;
-        let changes = self.take(node, &**node.engine(), arrivals, write)?;
-        Ok((self, Chunk { changes, is_last }))
+        let changes = self.take(node, state, arrivals, write)?;
+        Ok(Some((self, Chunk { changes, is_last })))
     }
 
     /// The same from memory, for a reader that keeps up; `None` when there is more to do than that.
@@ -130,6 +176,41 @@ impl Feed {
         )
     }
 
+    /// Goes on with a listing.
+    fn list(
+        &mut self,
+        node: &Node,
+        state: &dyn Read,
+        Listing { since, from }: Listing,
+        write: fn(&Change<'_>, &mut Vec<u8>),
+    ) -> Result<Bytes, StoreError> {
+        let catalog = node.catalog();
+        let (keys, next) =
+            listing::changed(state, &catalog, self.collection.as_ref(), &since, &from)?;
+        let (mut changes, count) = (Vec::new(), keys.len());
+        for (n, listed) in (1..).zip(keys).take(self.left) {
+            let goes_on = n < count || next.is_some();
+            self.cursor.listing = goes_on.then(|| Listing {
+                since: since.clone(),
+                from: listed.next,
+            });
+            let change = Change {
+                store: node.identity().store,
+                catalog: &catalog,
+                collection: &listed.collection,
+                key: &listed.key,
+                dot: listed.dot,
+                time: listed.time,
+                cursor: &self.cursor,
+                deletes_key: !listed.is_present,
+            };
+            write(&change, &mut changes);
+            self.left -= 1;
+        }
+        self.cursor.listing = next.map(|from| Listing { since, from });
+        Ok(changes.into())
+    }
+
     /// Moves past arrivals, and answers with their changes.
     fn take(
         &mut self,
@@ -146,7 +227,7 @@ impl Feed {
         };
         let mut changes = Vec::new();
         for arrival in arrivals {
-            if self.delivered.covers(arrival.dot) {
+            if self.cursor.delivered.covers(arrival.dot) {
                 self.next = Some(arrival.index + 1);
                 continue;
             }
@@ -157,9 +238,10 @@ impl Feed {
                 self.left = 0;
                 break;
             }
-            let before = self.delivered.clone();
-            self.delivered.raise(arrival.dot);
-            writer.write(&entry, &wanted, &before, &self.delivered, &mut changes)?;
+            let before = self.cursor.clone();
+            self.cursor.delivered.raise(arrival.dot);
+            self.cursor.delivered.raise(entry.version_dot());
+            writer.write(&entry, &wanted, &before, &self.cursor, &mut changes)?;
             self.next = Some(arrival.index + 1);
             self.left = self.left.saturating_sub(wanted.len());
             if self.is_done() {
@@ -171,9 +253,11 @@ impl Feed {
 
     fn wanted<'a>(&self, entry: &'a Entry) -> Vec<&'a Operation> {
         let is_wanted = |operation: &&Operation| {
-            self.collection
-                .as_ref()
-                .is_none_or(|name| *name == operation.collection)
+            entry.changes_data()
+                && self
+                    .collection
+                    .as_ref()
+                    .is_none_or(|name| *name == operation.collection)
         };
         entry.operations.iter().filter(is_wanted).collect()
     }
@@ -191,8 +275,8 @@ impl Writer<'_> {
         &self,
         entry: &Entry,
         wanted: &[&Operation],
-        before: &VersionVector,
-        after: &VersionVector,
+        before: &Cursor,
+        after: &Cursor,
         out: &mut Vec<u8>,
     ) -> Result<(), StoreError> {
         for (index, operation) in wanted.iter().enumerate() {
@@ -200,9 +284,11 @@ impl Writer<'_> {
             let change = Change {
                 store: self.node.identity().store,
                 catalog: &self.catalog,
-                entry,
-                operation,
-                delivered: if is_last { after } else { before },
+                collection: &operation.collection,
+                key: &operation.key,
+                dot: entry.version_dot(),
+                time: entry.time,
+                cursor: if is_last { after } else { before },
                 deletes_key: self.deletes_key(operation)?,
             };
             (self.write)(&change, out);

@@ -211,6 +211,8 @@ fn encode_error(error: &DataError) -> ErrorPb {
         | DataError::Unanswered
         | DataError::AnswerTooLarge { .. }
         | DataError::TooManyFollowers
+        | DataError::Recovering
+        | DataError::CursorExpired
         | DataError::EndedEarly
         | DataError::Storage(_) => encode_write_error(&WriteError::Failed(error.to_string())),
     }

@@ -5,7 +5,7 @@
 //! | [`read`] | one key, or several, as they are at one instant |
 //! | [`list`] | keys in order |
 //! | [`conflicts`] | the ledger |
-//! | [`changes`] | what changes, in order of arrival; [`feed`] reads it from the log |
+//! | [`changes`] | what changes, in order of arrival; [`feed`] reads it from a [`cursor`] on |
 //! | [`mod@write`] | one atomic write, at any node; [`commit`] is the leader's part |
 //! | [`current`] | waits until this node has all that the region acknowledged |
 //! | [`leader`] | finds and calls the leader; [`message`] has the bytes |
@@ -18,6 +18,7 @@ mod changes;
 mod commit;
 mod conflicts;
 mod current;
+mod cursor;
 mod error;
 mod feed;
 pub(crate) mod leader;
@@ -39,6 +40,7 @@ use atoll_store::{Catalog, StoreError};
 pub(crate) use self::changes::{ChangeFilter, Changes, More};
 pub(crate) use self::commit::{Receipt, Write};
 pub(crate) use self::conflicts::{ConflictFilter, KINDS};
+pub(crate) use self::cursor::Cursor;
 pub(crate) use self::error::DataError;
 pub(crate) use self::feed::Change;
 use self::leader::CallError;
@@ -102,8 +104,11 @@ impl Data {
         read: impl Fn(&dyn Read) -> Result<T, StoreError>,
     ) -> Result<(T, Arc<VersionVector>), DataError> {
         let node = &self.node().0;
-        match node.published.if_unchanged(|| read(&*node.engine)) {
-            Some((answer, vector)) => Ok((answer?, vector)),
+        match node
+            .published
+            .if_unchanged(|| self.check_whole().map(|()| read(&*node.engine)))
+        {
+            Some((answer, vector)) => Ok((answer??, vector)),
             None => self
                 .snapshot(read)
                 .map(|(answer, vector)| (answer, Arc::new(vector))),
@@ -132,10 +137,13 @@ impl Data {
         .await
     }
 
-    /// Refuses while this node's state is being replaced by the leader's: keys would seem absent.
+    /// Refuses while this node's state is being replaced by the leader's, or another region's: keys would seem absent.
     fn check_whole(&self) -> Result<(), DataError> {
         if self.node().0.published.is_replacing() {
             return Err(DataError::Lagging);
+        }
+        if self.node().0.published.is_recovering() {
+            return Err(DataError::Recovering);
         }
         Ok(())
     }

@@ -18,6 +18,9 @@ impl Data {
         if self.node().vector().covers_all(seen) {
             return Ok(());
         }
+        if self.node().0.published.is_recovering() {
+            return Err(DataError::Recovering);
+        }
         let seen = still_counts(&self.node().catalog().regions, seen);
         let Err(missing) = Box::pin(self.node().reach(&seen, within)).await else {
             return Ok(());

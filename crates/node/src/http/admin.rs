@@ -62,6 +62,7 @@ pub(crate) async fn put_settings(State(http): State<Http>, request: Request) -> 
     head.media.json_only()?;
     let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let settings: RegionSettings = json::shape(&body)?;
+    settings.check().map_err(invalid)?;
     http.node().set_settings(&settings)?;
     reply::json(StatusCode::OK, &settings)
 }

@@ -33,7 +33,7 @@ pub(crate) async fn check(State(http): State<Http>, request: Request, next: Next
 /// What a request is about; `None` where there is nothing.
 pub(super) fn matter_of(path: Option<&str>, method: &Method) -> Option<Matter> {
     let path = path?;
-    if path == LINK_PATH {
+    if path == LINK_PATH || path == crate::recovery::message::PATH {
         return Some(Matter::Link);
     }
     if path.starts_with("/internal/") {

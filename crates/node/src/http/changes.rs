@@ -11,13 +11,11 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderName, HeaderValue};
 
 use atoll_api::http::{ChangeLine, ChangesQuery, media_type};
-use atoll_core::VersionVector;
-use atoll_core::token::{self, TokenKind};
 
 use super::head::Head;
 use super::problem::Refused;
 use super::{Answer, Http, path, session};
-use crate::data::{Change, ChangeFilter, Changes, More};
+use crate::data::{Change, ChangeFilter, Changes, Cursor, More};
 
 /// A follower that there is nothing for gets an empty line this often: each side learns that the other one is gone.
 const SILENT_FOR: Duration = Duration::from_secs(20);
@@ -50,9 +48,9 @@ pub(crate) async fn changes(State(http): State<Http>, request: Request) -> Answe
 }
 
 fn filter(http: &Http, query: &ChangesQuery) -> Result<ChangeFilter, Refused> {
-    let delivered = match &query.since {
-        Some(cursor) => token::read(TokenKind::Cursor, http.node().identity().store, cursor)?,
-        None => VersionVector::new(),
+    let cursor = match &query.since {
+        Some(cursor) => Cursor::read(http.node().identity().store, cursor)?,
+        None => Cursor::default(),
     };
     let collection = match &query.collection {
         Some(name) => {
@@ -68,7 +66,7 @@ fn filter(http: &Http, query: &ChangesQuery) -> Result<ChangeFilter, Refused> {
         given => super::query::limit(given)?,
     };
     Ok(ChangeFilter {
-        delivered,
+        cursor,
         collection,
         limit,
     })
@@ -78,18 +76,20 @@ fn line(change: &Change<'_>, out: &mut Vec<u8>) {
     let Change {
         store,
         catalog,
-        entry,
-        operation,
-        delivered,
+        collection,
+        key,
+        dot,
+        time,
+        cursor,
         deletes_key,
     } = change;
     let line = ChangeLine {
-        cursor: token::write(TokenKind::Cursor, *store, delivered),
-        collection: operation.collection.to_string(),
-        key: operation.key.as_str().to_owned(),
-        dot: entry.dot.to_string(),
-        region: catalog.regions.shown(entry.dot.replica),
-        time: entry.time.to_string(),
+        cursor: cursor.write(*store),
+        collection: collection.to_string(),
+        key: key.as_str().to_owned(),
+        dot: dot.to_string(),
+        region: catalog.regions.shown(dot.replica),
+        time: time.to_string(),
         deleted: *deletes_key,
     };
     serde_json::to_writer(&mut *out, &line).expect("a Vec grows, and a line is text");

@@ -65,7 +65,7 @@ impl From<MembersRefused> for Refused {
     fn from(refused: MembersRefused) -> Refused {
         let reason = match &refused {
             MembersRefused::NoSuchRegion(_) => Reason::NotFound,
-            MembersRefused::NotChanged(NotChanged::Retired)
+            MembersRefused::NotChanged(NotChanged::Retired | NotChanged::Copying)
             | MembersRefused::Own(_)
             | MembersRefused::NotKnownYet => Reason::WrongState,
             MembersRefused::NotChanged(NotChanged::RolledBack(_)) => Reason::RolledBack,

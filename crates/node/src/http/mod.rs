@@ -47,6 +47,7 @@ mod session;
 mod shown;
 #[cfg(test)]
 mod slow_clients;
+mod state;
 mod status;
 mod time;
 mod unread;

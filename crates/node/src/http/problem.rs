@@ -174,6 +174,8 @@ impl From<DataError> for Refused {
             DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
                 Reason::NoLeader
             }
+            DataError::Recovering => Reason::Joining,
+            DataError::CursorExpired => Reason::CursorExpired,
             DataError::Unanswered => Reason::OutcomeUnknown,
             DataError::EndedEarly => Reason::Internal,
             DataError::Storage(cause) => {

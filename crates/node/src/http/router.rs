@@ -19,17 +19,18 @@ use super::observe::Observe;
 use super::problem::Refused;
 use super::{
     Answer, Http, admin, authorize, batch, changes, conflicts, members, page, path, probes, read,
-    read_many, region_nodes, status, write,
+    read_many, region_nodes, state, status, write,
 };
 use crate::access::{Caller, Door};
 use crate::link::serve::serve;
+use crate::recovery;
 
 /// Where a region asks another one for its entries; no part of what is promised to people.
 pub(crate) const LINK_PATH: &str = "/internal/v1/link";
 
 /// The router of a node; the routes among nodes are there when they come by this door.
 pub(crate) fn router(http: Http, door: &Door) -> Router {
-    let mut router = Router::new();
+    let mut router = Router::new().route(recovery::message::PATH, routing::post(state::give));
     if door.takes_region_nodes() {
         router = router.merge(region_nodes::routes());
     }
@@ -105,10 +106,7 @@ async fn link(State(http): State<Http>, request: Request) -> Answer {
         let leader = group.leader().map(|(_, node)| node.address);
         return Err(Refused::new(Reason::NoLeader, detail).leader(leader));
     }
-    let shown = match request.extensions().get() {
-        Some(Caller::Node { region, .. }) => Some(region.clone().into()),
-        _ => None,
-    };
+    let shown = request.extensions().get().and_then(Caller::region);
     let upstream = request.into_body();
     let node = Arc::clone(&http.node().0);
     Ok(Response::new(serve(node, upstream, shown)))

@@ -35,7 +35,7 @@ impl Inbound {
             version: u32::from(LINK_VERSION),
             store: identity.store,
             region: identity.region.clone(),
-            replica: identity.replica,
+            replica: self.incarnation.replica,
             vector: self.inbox.vector().clone(),
             carries: pull.carries,
             credit_bytes: CREDIT_BYTES,

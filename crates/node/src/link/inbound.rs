@@ -14,6 +14,7 @@ use atoll_replication::clock::PeerClock;
 use atoll_replication::delivery::{InboxLimits, LinkId};
 use atoll_replication::frame::Encoder;
 use atoll_replication::inbox::Inbox;
+use atoll_replication::membership::Joining;
 use atoll_replication::message::{Ack, Batch, Carries, Downstream, Heartbeat, Pong, Upstream};
 use atoll_replication::proof::Proofs;
 
@@ -24,6 +25,7 @@ use super::proposing::{NotApplied, UnderWay, end_of};
 use super::pulls::Pulls;
 use crate::config::AskAfter;
 use crate::node::Inner;
+use crate::published::Incarnation;
 use crate::telemetry::EntryResult;
 
 const EVENTS_QUEUED: usize = 256;
@@ -51,6 +53,8 @@ pub(super) struct Link {
 
 pub(crate) struct Inbound {
     pub(super) node: Arc<Inner>,
+    /// Whose links these are.
+    pub(super) incarnation: Incarnation,
     pub(super) inbox: Inbox,
     encoder: Encoder,
     pub(super) pulls: Pulls,
@@ -69,14 +73,11 @@ pub(crate) struct Inbound {
 impl Inbound {
     /// Pulls while `leads` says that this node leads its region.
     pub(crate) fn new(node: Arc<Inner>, leads: watch::Receiver<bool>) -> Self {
-        let vector = node.published.vector();
-        let me = (node.identity.replica, node.identity.region.clone());
-        node.peers.learn(|knowledge| {
-            knowledge.learn(me.0, &vector);
-            knowledge.learn_regions([&me]);
-        });
+        let incarnation = node.published.incarnation();
+        node.introduce(incarnation);
         let (to_here, events) = mpsc::channel(EVENTS_QUEUED);
         Inbound {
+            incarnation,
             inbox: inbox(&node),
             encoder: Encoder::new(),
             pulls: Pulls::new(Arc::clone(&node), to_here),
@@ -100,7 +101,7 @@ impl Inbound {
         let mut led = false;
         loop {
             let leads = *self.leads.borrow_and_update();
-            if leads != led {
+            if self.follow_incarnation() || leads != led {
                 led = leads;
                 self.take_over(leads);
             }
@@ -135,6 +136,16 @@ impl Inbound {
             }
             self.tick();
         }
+    }
+
+    /// Whether the region has begun anew, or finished its copy: links start over then.
+    fn follow_incarnation(&mut self) -> bool {
+        let now = self.node.published.incarnation();
+        if now.replica != self.incarnation.replica {
+            self.node.introduce(now);
+            self.stable = VersionVector::new();
+        }
+        std::mem::replace(&mut self.incarnation, now) != now
     }
 
     fn propose_again(&mut self, why: &NotApplied) {
@@ -253,10 +264,14 @@ impl Inbound {
         };
         if let Some(source) = open.source {
             self.node.peers.heard(source, now.elapsed);
-            self.pulls.heard(from, now.elapsed);
+            // A region that copies passes nothing on, so the others are to link around it.
+            if !self.incarnation.is_copying {
+                self.pulls.heard(from, now.elapsed);
+            }
         }
         match message {
             Downstream::Welcome(welcome) => self.welcomed(from, welcome, now),
+            Downstream::Batch(_) if self.incarnation.is_copying => {}
             Downstream::Batch(batch) => self.receive(from, link, &batch, now),
             Downstream::Heartbeat(heartbeat) => self.beaten(from, link, &heartbeat, now),
             Downstream::Pong(pong) => self.timed(from, &pong, now),
@@ -350,10 +365,12 @@ impl Inbound {
     }
 
     fn note_applied(&mut self) {
-        let vector = &*self.node.published.vector();
+        let Some(vector) = &self.node.published.vector_of(self.incarnation) else {
+            return;
+        };
         let now = self.now();
         self.inbox.applied(vector, now);
-        let me = self.node.identity.replica;
+        let me = self.incarnation.replica;
         self.node
             .peers
             .learn(|knowledge| knowledge.learn(me, vector));
@@ -423,6 +440,20 @@ impl Inbound {
                 }
             }
         }
+    }
+}
+
+impl Inner {
+    /// Forgets all that was learned under another replica id.
+    fn introduce(&self, incarnation: Incarnation) {
+        let vector = self.published.vector_of(incarnation).unwrap_or_default();
+        let me = (incarnation.replica, self.identity.region.clone());
+        self.peers.learn(|knowledge| {
+            knowledge.begin_anew(me.0);
+            knowledge.learn(me.0, &vector);
+            knowledge.learn_regions([&me]);
+        });
+        *self.joining() = Joining::default();
     }
 }
 

@@ -135,6 +135,9 @@ impl Inbound {
     }
 
     fn housekeep(&mut self, now: Duration) {
+        if self.incarnation.is_copying {
+            return;
+        }
         if now >= self.stable_at + STABLE_EVERY {
             self.stable_at = now;
             if let Some(vector) = self.node.stable()

@@ -31,6 +31,8 @@ use atoll_replication::clock::{ClockState, skew};
 use atoll_replication::knowledge::Knowledge;
 use atoll_replication::level::RegionOffers;
 
+use crate::members::ALIVE_WITHIN;
+
 /// A clock reading of a peer is forgotten after this.
 const CLOCK_FRESH: Duration = Duration::from_secs(10);
 
@@ -129,6 +131,15 @@ impl Peers {
             .unwrap_or_else(PoisonError::into_inner)
             .get(&replica)
             .copied()
+    }
+
+    /// The peers that were heard over a link of this region's own a moment ago.
+    pub(crate) fn heard_lately(&self, now: Duration) -> Vec<ReplicaId> {
+        let heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
+        let lately = heard
+            .iter()
+            .filter(|(_, at)| now.saturating_sub(**at) < ALIVE_WITHIN);
+        lately.map(|(replica, _)| *replica).collect()
     }
 
     pub(crate) fn prove(&self, proved: Proved) {

@@ -67,6 +67,7 @@ impl Inbound {
                         return Err(NotApplied::Failed(why));
                     }
                     Outcome::Merged(_)
+                    | Outcome::Unfinished
                     | Outcome::Done
                     | Outcome::Written(_)
                     | Outcome::Changed(_)

@@ -48,6 +48,7 @@ async fn converse(
 ) -> Result<(), String> {
     let mut decoder = Decoder::<Upstream>::new();
     let mut encoder = Encoder::new();
+    let incarnation = node.published.incarnation();
     let mut source = loop {
         if let Some(message) = decoder.next().map_err(|e| e.to_string())? {
             let Upstream::Hello(hello) = message else {
@@ -56,7 +57,7 @@ async fn converse(
             let me = Welcome {
                 store: node.identity.store,
                 region: node.identity.region.clone(),
-                replica: node.identity.replica,
+                replica: incarnation.replica,
             };
             check(&hello, shown, &node.published.catalog().regions)?;
             break Source::new(hello, me, SourceLimits::default()).map_err(|e| e.to_string())?;
@@ -74,6 +75,9 @@ async fn converse(
             return Err(
                 "this node's state is being replaced; ask another node of the region".into(),
             );
+        }
+        if node.published.incarnation() != incarnation {
+            return Err("this region has begun anew".into());
         }
         arrivals.mark_unchanged();
         revision.mark_unchanged();
@@ -149,14 +153,20 @@ fn last_for(node: &Inner, target: ReplicaId) -> Result<u64, StoreError> {
     Ok(arrival.map_or(0, |arrival| arrival.index))
 }
 
-/// A region that joins is sent nothing before all members know that it is to come.
+/// A region that joins is sent nothing before all members know that it is to come. Nor is one that the log no longer
+/// reaches: heartbeats show it that it stays behind, and it asks for the state.
 fn hold(node: &Inner, source: &mut Source) {
     let (target, name) = (source.target(), source.target_region());
-    let feeds = node.standing(|standing| standing.feeds(target, name));
+    let reaches = source
+        .target_has()
+        .covers_all(&node.published.retained().gone);
+    let feeds = reaches && node.standing(|standing| standing.feeds(target, name));
     if source.hold(!feeds) {
         let target_region = source.target_region();
         if feeds {
             tracing::info!(%target_region, "a region that joins is sent entries now");
+        } else if !reaches {
+            tracing::info!(%target_region, "a region lacks entries that have left the log");
         } else {
             let why = "not all members know of the topology that names it";
             tracing::info!(%target_region, why, "a region that joins is sent no entries yet");
@@ -261,6 +271,8 @@ impl Log for RegionLog<'_> {
         visit: &mut dyn FnMut(Arrived) -> bool,
     ) -> Result<u64, StoreError> {
         let end = self.end();
+        // Every member has what has left the log.
+        let from = from.max(self.node.published.retained().dropped + 1);
         let (mut next, mut bytes) = (from, 0);
         let mut show = |arrival: Arrival| {
             // Entries of a group being committed are on the disk before they are published: not yet.

@@ -12,7 +12,7 @@ use atoll_client::{Client, Dialer, Settings};
 use atoll_core::member::Member;
 use atoll_core::{MemberState, ReplicaId};
 use atoll_replication::membership::Remains;
-use atoll_store::Catalog;
+use atoll_store::{Catalog, Command};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
 
@@ -105,7 +105,7 @@ impl Inner {
         let member = self.dead_member_named(name)?;
         let replica = member.replica;
         let region = self.published.catalog().regions.shown(replica);
-        if replica == self.identity.replica {
+        if replica == self.replica() {
             return Err(MembersRefused::Own(region));
         }
         if !force {
@@ -129,6 +129,25 @@ impl Inner {
         })
     }
 
+    /// Retires a member without a person's word, unless any region hears it or any of its nodes answers. Answers with how
+    /// many of its entries are known to be nowhere else.
+    pub(super) async fn remove_if_silent(&self, member: &Member) -> Option<u64> {
+        let found = self.find_out(member).await;
+        let lost = found.remains.lost();
+        if found.is_leaderless || found.check(member.region.as_str(), Some(lost)).is_err() {
+            return None;
+        }
+        let regions = &self.published.catalog().regions;
+        let change = regions
+            .change(member.replica, MemberState::Retired, found.remains.held)
+            .ok()?;
+        let now = self.trusted_time();
+        self.propose_change(Command::Member { now, change })
+            .await
+            .ok()
+            .map(|_| lost)
+    }
+
     /// The member that is meant by the name of a dead one. A region that lost its disk is there twice until its former
     /// life is removed: of two the silent one is meant.
     fn dead_member_named(&self, name: &str) -> Result<Member, MembersRefused> {
@@ -136,7 +155,7 @@ impl Inner {
         let now = self.clock.elapsed();
         let is_silent = |member: &&Member| {
             let heard = self.peers.heard_at(member.replica);
-            member.replica != self.identity.replica
+            member.replica != self.replica()
                 && heard.is_none_or(|at| now.saturating_sub(at) >= ALIVE_WITHIN)
         };
         if name != latest.region.as_str() || is_silent(&&latest) {
@@ -155,7 +174,7 @@ impl Inner {
         member: &Member,
         region: &str,
     ) -> Result<(), MembersRefused> {
-        if member.replica == self.identity.replica {
+        if member.replica == self.replica() {
             return Ok(());
         }
         let endpoints = self.endpoints(catalog, &member.region);
@@ -176,7 +195,7 @@ impl Inner {
         let mut found = Found::default();
         found.take(self.identity.region.as_str(), &self.member_list(), replica);
         let others = catalog.regions.present();
-        let others = others.filter(|m| m.replica != self.identity.replica);
+        let others = others.filter(|m| m.replica != self.replica());
         let asked = others.map(|member| {
             let endpoints = self.endpoints(&catalog, &member.region);
             let dialer = self.dialer_to(&member.region);

@@ -1,6 +1,7 @@
 //! This node's part in its region's group: starting it, who leads, current reads, handing leadership over.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use openraft::errors::Fatal;
@@ -46,6 +47,8 @@ pub(crate) struct Group {
     pub(super) network: Network,
     /// How many commands stay in the log behind what is flushed.
     pub(super) kept: u64,
+    /// Bytes of the commands appended since the start.
+    pub(super) appended: Arc<AtomicU64>,
     leadership: watch::Receiver<bool>,
     reads: Arc<Rounds<Result<u64, NotCurrent>>>,
 }
@@ -113,6 +116,7 @@ impl Group {
         let config = config.validate().map_err(|e| e.to_string())?;
         let log = log_store::LogStore::open(Arc::clone(region.engine()), work)
             .map_err(|e| e.to_string())?;
+        let appended = Arc::clone(&log.appended);
         let machine = StateMachine::open(region, Arc::clone(&published), work)?;
         let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine)
             .await
@@ -160,6 +164,7 @@ impl Group {
             recovery,
             network,
             kept,
+            appended,
             leadership,
             reads: Arc::default(),
         })

@@ -1,7 +1,7 @@
 //! What the nodes of a region tell each other about levels, with every append and every answer to one.
 //!
-//! The roll-back window travels this way, too, and each node keeps it beside its Raft log. It cannot be a command in
-//! the log: it is needed at level 1, when the first release must still be able to read all of the log.
+//! The region's settings travel this way, too, and each node keeps them beside its Raft log. They cannot be a command in
+//! the log: the roll-back window is needed at level 1, when the first release must still be able to read all of the log.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,6 +10,7 @@ use std::time::Duration;
 use prost::Message;
 
 use atoll_api::http::RegionSettings;
+use atoll_api::manifest::{ByteSize, TimeSpan};
 use atoll_core::Level;
 use atoll_replication::level::Offer;
 use atoll_store::Region;
@@ -30,16 +31,22 @@ struct Kept {
     #[prost(uint64, optional, tag = "1")]
     new_since_ms: Option<u64>,
     #[prost(message, optional, tag = "2")]
-    window: Option<Window>,
+    settings: Option<Settings>,
 }
 
-/// A roll-back window that was set. The greater one is the later one, and counts.
+/// Settings that were made. The greater ones are the later ones, and count.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
-struct Window {
+struct Settings {
     #[prost(uint64, tag = "1")]
     set_at_ms: u64,
     #[prost(uint64, tag = "2")]
-    length_ms: u64,
+    window_ms: u64,
+    #[prost(uint64, optional, tag = "3")]
+    changes_ms: Option<u64>,
+    #[prost(uint64, optional, tag = "4")]
+    max_age_ms: Option<u64>,
+    #[prost(uint64, optional, tag = "5")]
+    catch_up_rate: Option<u64>,
 }
 
 /// What a node says of itself.
@@ -52,7 +59,7 @@ pub(super) struct LevelNote {
     #[prost(bool, tag = "3")]
     is_new: bool,
     #[prost(message, optional, tag = "4")]
-    window: Option<Window>,
+    settings: Option<Settings>,
 }
 
 /// What this node offers, and what the others have answered it.
@@ -75,7 +82,7 @@ impl NodeLevels {
         }
         let kept = Kept {
             new_since_ms: Some(clock.wall_ms()),
-            window: None,
+            settings: None,
         };
         RaftLog::open(Arc::clone(engine))
             .and_then(|log| log.save_upgrade(&kept.encode_to_vec()))
@@ -104,21 +111,32 @@ impl NodeLevels {
         })
     }
 
-    /// The region's roll-back window.
-    pub(crate) fn window(&self) -> Duration {
-        self.note().offer().window
+    /// The region's settings.
+    pub(crate) fn settings(&self) -> RegionSettings {
+        let Some(set) = lock(&self.kept).settings else {
+            return RegionSettings::default();
+        };
+        let mut settings =
+            RegionSettings::with_rollback_window(TimeSpan::from_millis(set.window_ms));
+        settings.changes = set.changes_ms.map(TimeSpan::from_millis);
+        settings.max_age = set.max_age_ms.map(TimeSpan::from_millis);
+        settings.catch_up_rate = set.catch_up_rate.map(ByteSize::from_bytes);
+        settings
     }
 
-    /// Sets it, durably; the other nodes learn it with the next heartbeat.
-    pub(crate) fn set_window(&self, length_ms: u64) -> Result<(), String> {
+    /// Sets them, durably; the other nodes learn them with the next heartbeat.
+    pub(crate) fn set(&self, settings: &RegionSettings) -> Result<(), String> {
         self.change(|kept| {
             let after = kept
-                .window
+                .settings
                 .map_or(0, |last| last.set_at_ms.saturating_add(1));
             let set_at_ms = self.clock.timestamp().millis().max(after);
-            kept.window = Some(Window {
+            kept.settings = Some(Settings {
                 set_at_ms,
-                length_ms,
+                window_ms: settings.rollback_window.as_millis(),
+                changes_ms: settings.changes.map(TimeSpan::as_millis),
+                max_age_ms: settings.max_age.map(TimeSpan::as_millis),
+                catch_up_rate: settings.catch_up_rate.map(ByteSize::as_bytes),
             });
         })
     }
@@ -139,7 +157,7 @@ impl NodeLevels {
             level: Level::NEWEST.0.into(),
             uptime_seconds: self.clock.elapsed().as_secs(),
             is_new: kept.new_since_ms.is_some(),
-            window: kept.window,
+            settings: kept.settings,
         }
     }
 
@@ -148,7 +166,7 @@ impl NodeLevels {
         let note = note.unwrap_or_default();
         let changed = self.change(|kept| {
             kept.new_since_ms.take_if(|_| !note.is_new);
-            kept.window = kept.window.max(note.window);
+            kept.settings = kept.settings.max(note.settings);
         });
         if let Err(error) = changed {
             tracing::warn!(%error, "the node's upgrade record was not written");
@@ -190,7 +208,7 @@ impl LevelNote {
         Offer {
             level: Level(u8::try_from(self.level).unwrap_or(u8::MAX)),
             uptime: Duration::from_secs(self.uptime_seconds),
-            window: Duration::from_millis(self.window.map_or(default, |set| set.length_ms)),
+            window: Duration::from_millis(self.settings.map_or(default, |set| set.window_ms)),
             is_new: self.is_new,
         }
     }
@@ -243,9 +261,12 @@ mod tests {
     fn the_record_is_pinned() {
         let kept = Kept {
             new_since_ms: Some(5),
-            window: Some(Window {
+            settings: Some(Settings {
+                changes_ms: None,
+                max_age_ms: None,
+                catch_up_rate: None,
                 set_at_ms: 6,
-                length_ms: 7,
+                window_ms: 7,
             }),
         };
         assert_eq!(kept.encode_to_vec(), [8, 5, 18, 4, 8, 6, 16, 7]);

@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::{Stream, TryStreamExt, stream};
@@ -44,6 +45,8 @@ pub(super) struct LogStore {
     log: Arc<RaftLog>,
     recent: Arc<Mutex<Recent>>,
     syncs: mpsc::Sender<IOFlushed<TypeConfig>>,
+    /// Bytes of the commands appended since the start.
+    pub(super) appended: Arc<AtomicU64>,
 }
 
 impl LogStore {
@@ -55,6 +58,7 @@ impl LogStore {
             log,
             recent: Arc::default(),
             syncs,
+            appended: Arc::default(),
         })
     }
 
@@ -244,6 +248,10 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.log
             .append_unsynced(&records)
             .map_err(|e| io_error(&e))?;
+        self.appended.fetch_add(
+            entries.iter().map(size).sum::<usize>() as u64,
+            Ordering::Relaxed,
+        );
         self.recent().remember(entries);
         let sent = self.syncs.send(callback).await;
         sent.map_err(|_| io::Error::other("the task that syncs the log is gone"))

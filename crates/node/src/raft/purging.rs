@@ -1,11 +1,12 @@
-//! How far the log is purged: some commands stay behind what is flushed, and more while a node that was sent the state
+//! How far the log is purged: some commands stay, up to [`BYTES_KEPT`], and more while a node that was sent the state
 //! needs them.
 //!
 //! Raft would purge by itself, and hold back for commands under way but not for a state under way. What follows a large
 //! state would be gone when it has arrived, and the node would be sent the next one, for as long as there are writes. So
 //! Raft keeps all, and is told how far to purge.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -20,6 +21,32 @@ use super::network::SNAPSHOT_TIMEOUT;
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// A node that has not moved for so long is not waited for: no state is on its way for longer.
 const MOVES_WITHIN: Duration = SNAPSHOT_TIMEOUT;
+
+const BYTES_KEPT: u64 = 64 << 20;
+/// The log is purged in steps of this size.
+const STEP_BYTES: u64 = BYTES_KEPT / 8;
+
+/// Where the log ended after every step: the bytes appended until then, and the last command.
+#[derive(Default)]
+struct Steps(VecDeque<(u64, u64)>);
+
+impl Steps {
+    /// Notes where the log ends. Answers with a command that [`BYTES_KEPT`] follow.
+    fn note(&mut self, appended: u64, last: u64) -> Option<u64> {
+        if self
+            .0
+            .back()
+            .is_none_or(|(bytes, _)| appended >= bytes + STEP_BYTES)
+        {
+            self.0.push_back((appended, last));
+        }
+        let beyond = self
+            .0
+            .partition_point(|(bytes, _)| appended >= bytes + BYTES_KEPT);
+        self.0.drain(..beyond.checked_sub(1)?);
+        self.0.front().map(|(_, last)| *last)
+    }
+}
 
 /// Nodes that are sent the state, until they have caught up.
 #[derive(Clone, Default)]
@@ -38,16 +65,19 @@ struct Log {
     last: u64,
     /// The last command in the state on the disk.
     flushed: u64,
-    /// How many stay behind that in any case.
+    /// How many stay behind that, if they are small.
     kept: u64,
+    /// Up to here they take too much room.
+    too_much: Option<u64>,
 }
 
 /// Purges the log as it grows. Leaders and followers do.
 pub(crate) async fn run(group: Group, engine: Arc<dyn Engine>) {
-    let mut purged = None;
+    let (mut purged, mut steps) = (None, Steps::default());
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
-        let upto = group.may_purge(&*engine);
+        let too_much = group.flush_beyond_bytes(&mut steps).await;
+        let upto = group.may_purge(&*engine, too_much);
         if upto <= purged {
             continue;
         }
@@ -61,13 +91,29 @@ pub(crate) async fn run(group: Group, engine: Arc<dyn Engine>) {
 }
 
 impl Group {
+    /// The last command that is to go for the log's size. The state is flushed if that takes it.
+    async fn flush_beyond_bytes(&self, steps: &mut Steps) -> Option<u64> {
+        let metrics = self.raft.metrics().borrow_watched().clone();
+        let too_much = steps.note(
+            self.appended.load(Ordering::Relaxed),
+            metrics.last_log_index?,
+        )?;
+        let [flushed, applied] =
+            [metrics.snapshot, metrics.last_applied].map(|id| id.map_or(0, |id| id.index));
+        if flushed < too_much && too_much <= applied {
+            self.raft.trigger().snapshot().await.ok()?;
+        }
+        Some(too_much)
+    }
+
     /// The last command that the log can do without.
-    fn may_purge(&self, engine: &dyn Engine) -> Option<u64> {
+    fn may_purge(&self, engine: &dyn Engine, too_much: Option<u64>) -> Option<u64> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let log = Log {
             last: metrics.last_log_index?,
             flushed: metrics.snapshot?.index,
             kept: self.kept,
+            too_much,
         };
         // Only a leader knows; who leads no more sends nothing.
         let others = metrics.replication.unwrap_or_default();
@@ -120,9 +166,16 @@ impl CatchingUp {
             }
             // Half of what is kept anyway is left for it to fall behind again.
             let lacks = log.last.saturating_sub(has);
-            lacks > log.kept / 2 && now.duration_since(need.since) < MOVES_WITHIN
+            let kept = log
+                .too_much
+                .map_or(log.kept, |upto| log.kept.min(log.last.saturating_sub(upto)));
+            lacks > kept / 2 && now.duration_since(need.since) < MOVES_WITHIN
         });
-        let upto = log.flushed.checked_sub(log.kept)?;
+        let upto = log
+            .flushed
+            .checked_sub(log.kept)
+            .max(log.too_much)?
+            .min(log.flushed);
         let needed_behind = needs.values().map(|need| need.has);
         Some(needed_behind.fold(upto, u64::min))
     }
@@ -144,6 +197,7 @@ mod tests {
             last,
             flushed: last,
             kept: KEPT,
+            too_much: None,
         }
     }
 
@@ -171,6 +225,28 @@ mod tests {
         let upto = |now| catching_up.may_purge(at(9000), |_| Some(5000), now);
         assert_eq!(upto(now), Some(5000));
         assert_eq!(upto(now + 2 * MOVES_WITHIN), Some(8900));
+    }
+
+    #[test]
+    fn large_commands_go_by_their_bytes_once_they_are_flushed() {
+        let mut steps = Steps::default();
+        let all: Vec<_> = (0..=80).map(|last| steps.note(last << 20, last)).collect();
+        assert_eq!(
+            [all[63], all[64], all[79], all[80]],
+            [None, Some(0), Some(8), Some(16)]
+        );
+        let upto = |flushed| {
+            CatchingUp::default().may_purge(
+                Log {
+                    flushed,
+                    too_much: all[80],
+                    ..at(80)
+                },
+                |_| None,
+                Instant::now(),
+            )
+        };
+        assert_eq!((upto(10), upto(80)), (Some(10), Some(16)));
     }
 
     #[test]

@@ -61,6 +61,20 @@ impl StateMachine {
         })
     }
 
+    /// As one group, but for the commands that stand alone.
+    fn apply_all(&mut self, mut group: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
+        let stands_alone = |(entry, _): &EntryResponder<TypeConfig>| matches!(&entry.payload, EntryPayload::Normal(proposal) if proposal.command.stands_alone());
+        while !group.is_empty() {
+            let end = group
+                .iter()
+                .position(stands_alone)
+                .map_or(group.len(), |at| at.max(1));
+            let rest = group.split_off(end);
+            self.apply_group(std::mem::replace(&mut group, rest))?;
+        }
+        Ok(())
+    }
+
     fn apply_group(&mut self, group: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
         let mut commands: Vec<Arc<Command>> = Vec::with_capacity(group.len());
         for (entry, _) in &group {
@@ -107,6 +121,7 @@ impl StateMachine {
         raft: Bytes,
     ) -> Result<Group, StoreError> {
         if bytes < LONG_BYTES
+            && !commands.iter().any(|command| command.stands_alone())
             && let Some(group) =
                 self.region
                     .apply_if_short(commands, raft.clone(), self.work.deadline())?
@@ -137,7 +152,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             if group.is_empty() {
                 return Ok(());
             }
-            self.apply_group(group).inspect_err(|error| {
+            self.apply_all(group).inspect_err(|error| {
                 tracing::error!(%error, "the state cannot be changed; this node stops");
                 self.published.fail(error.to_string());
             })?;

@@ -24,6 +24,10 @@ pub struct Gauges {
     pub own_missing: u64,
     /// The store's level.
     pub level: u8,
+    /// Bytes of state received in the region's last recovery.
+    pub copied_bytes: u64,
+    /// Entries that it returned then.
+    pub returned: u64,
     /// Peer → seconds since equality with it was last proved.
     pub converged_ages: Vec<(String, f64)>,
     /// Whether there is a way between all regions; `None` while that is not known.
@@ -314,6 +318,18 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         |gauges, tell| {
             tell(gauges.log.entries, &blocked_by(gauges));
         },
+    );
+    gauges.counts(
+        "atoll.recovery.copied",
+        "By",
+        "State received from other regions in the last recovery.",
+        |gauges, tell| tell(gauges.copied_bytes, &[]),
+    );
+    gauges.counts(
+        "atoll.recovery.returned",
+        "{entry}",
+        "Entries that only this region had, and returned in its last recovery.",
+        |gauges, tell| tell(gauges.returned, &[]),
     );
     gauges.counts(
         "atoll.level",

@@ -52,6 +52,8 @@ fn gauges() -> Gauges {
         entries: 3,
     };
     Gauges {
+        copied_bytes: 4096,
+        returned: 2,
         links: vec![LinkGauge {
             from: "us".into(),
             to: "eu".into(),

@@ -202,3 +202,107 @@ async fn a_follower_hears_that_the_node_is_there_though_nothing_changes() {
     assert_eq!(heard.await.unwrap().unwrap().unwrap(), "\n");
     store.running.stop().await;
 }
+
+/// Keeps changes for a moment only, and waits until the log is empty.
+async fn forget(store: &Store) {
+    store
+        .done(
+            Method::PUT,
+            "/v1/admin/settings",
+            &json!({"changes": "1ms"}),
+        )
+        .await;
+    for _ in 0..1200 {
+        if store.json("/v1/status").await["log"]["entries"] == 0 {
+            store
+                .done(Method::PUT, "/v1/admin/settings", &json!({}))
+                .await;
+            return;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    panic!("the log never ended");
+}
+
+#[tokio::test]
+async fn what_has_left_the_log_is_told_in_one_line_a_key() {
+    let store = Store::start().await;
+    let put = async |key: &str| {
+        store
+            .done(
+                Method::PUT,
+                &format!("/v1/collections/pages/keys/{key}"),
+                &json!(1),
+            )
+            .await
+    };
+    for key in ["c", "a", "b", "a"] {
+        put(key).await;
+    }
+    let after_c = changes(&store, "limit=1").await.remove(0).cursor;
+    forget(&store).await;
+    assert_eq!(keys(&changes(&store, "").await), ["a", "b", "c"]);
+    assert_eq!(
+        keys(&changes(&store, &format!("since={after_c}")).await),
+        ["a", "b"]
+    );
+
+    let page = changes(&store, "limit=2").await;
+    assert_eq!(keys(&page), ["a", "b"]);
+    put("a").await;
+    let rest = changes(&store, &format!("since={}", page[1].cursor)).await;
+    assert_eq!(
+        keys(&rest),
+        ["c", "a"],
+        "the listing goes on, and then the log"
+    );
+    assert!(
+        changes(&store, &format!("since={}", rest[1].cursor))
+            .await
+            .is_empty()
+    );
+}
+
+#[tokio::test]
+async fn a_cursor_expires_when_a_delete_that_it_has_not_seen_is_forgotten() {
+    let store = Store::start().await;
+    write(&store).await;
+    let all = changes(&store, "").await;
+    let (first, last) = (&all[0].cursor, &all[all.len() - 1].cursor);
+    forget(&store).await;
+    for follow in [false, true] {
+        let answer = store
+            .get(&format!("/v1/changes?since={first}&follow={follow}"))
+            .await;
+        assert_eq!(refusal(answer).await, (410, "CursorExpired".into()));
+    }
+    assert!(
+        changes(&store, &format!("since={first}&collection=kept"))
+            .await
+            .is_empty()
+    );
+    assert!(changes(&store, &format!("since={last}")).await.is_empty());
+    assert_eq!(keys(&changes(&store, "").await), ["b"]);
+}
+
+#[tokio::test]
+async fn a_retention_that_keeps_nothing_or_contradicts_itself_is_refused() {
+    let store = Store::start().await;
+    for settings in [
+        json!({"catchUpRate": "0"}),
+        json!({"changes": "0s"}),
+        json!({"changes": "2h", "maxAge": "1h"}),
+    ] {
+        let answer = store
+            .send(Method::PUT, "/v1/admin/settings", &settings)
+            .await;
+        assert_eq!(refusal(answer).await, (400, "InvalidValue".into()));
+    }
+    store
+        .done(Method::PUT, "/v1/admin/settings", &json!({"maxAge": "30m"}))
+        .await;
+    assert_eq!(
+        store.json("/v1/status").await["retention"]["changes"],
+        "30m"
+    );
+}

@@ -147,6 +147,14 @@ async fn nobody_may_have_what_is_not_theirs() {
             "{refused}"
         );
     }
+    for (caller, reason) in [
+        (&client, Reason::Forbidden),
+        (&ada, Reason::Forbidden),
+        (&other, Reason::MethodNotAllowed),
+    ] {
+        let state = caller.text("/internal/v1/state").await.unwrap_err();
+        assert_eq!(state.reason(), Some(reason), "{state}");
+    }
     let internal = client.text("/internal/v1/formation").await.unwrap_err();
     assert_eq!(internal.reason(), Some(Reason::NotFound), "{internal}");
     store.stop().await;

@@ -37,7 +37,7 @@ async fn a_new_store_waits_for_its_declared_regions_and_for_no_window() {
     assert_eq!(store.format("eu"), "format 1");
     let us = store.start("us").await;
     for running in [&eu, &us] {
-        until(running, |level| (level.now, level.next) == (2, None)).await;
+        until(running, |level| (level.now, level.next) == (3, None)).await;
         assert_eq!(
             running.node().vector().total(),
             3,
@@ -68,8 +68,25 @@ async fn an_upgraded_store_stays_as_it_was_until_the_longest_window_has_passed()
 
     assert_eq!(set_window(&us, "1s").await, 200);
     for running in [&eu, &us] {
-        until(running, |level| level.now == 2).await;
+        until(running, |level| level.now == 3).await;
     }
-    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 2"; 2]);
+    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 3"; 2]);
+
+    // The ledger keeps its values when the first release's entries leave the log.
+    let ledger = async || {
+        reqwest::get(format!("http://{}/v1/conflicts", eu.address()))
+            .await
+            .unwrap()
+            .json::<Value>()
+            .await
+            .unwrap()
+    };
+    let before = ledger().await;
+    assert!(before.to_string().contains("value"), "{before}");
+    eu.node()
+        .set_settings(&serde_json::from_value(json!({"changes": "1ms"})).unwrap())
+        .unwrap();
+    until(&eu, |_| eu.node().status().log.unwrap().entries == 0).await;
+    assert_eq!(ledger().await, before);
     tokio::join!(eu.stop(), us.stop());
 }

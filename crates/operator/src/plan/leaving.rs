@@ -4,11 +4,12 @@
 //! its objects go. The store itself makes the proof; a region that does not answer cannot be proved. One that is
 //! declared again after it retired loses them, too, and begins anew.
 
-use atoll_api::http::MemberState;
+use atoll_api::http::{MemberState, RecoveryPhase};
 use atoll_api::manifest::RegionName;
 use atoll_api::manifest::conditions::ConditionReason;
 
 use super::{Action, Next, World};
+use crate::observe::RECOVERS_FROM_LEVEL;
 
 /// The next step of the region that leaves, or of one that was leaving and is declared again.
 pub(super) fn next(world: &World<'_>) -> Next {
@@ -120,13 +121,17 @@ impl World<'_> {
         self.declared.manifest.region(region.as_str()).is_some()
     }
 
-    /// Whether a region is declared and goes on. One that retired never does: it may have been declared again too late, or
-    /// was given up.
+    /// Whether a region is declared and goes on. One that retired does not: it may have been declared again too late, or
+    /// was given up before level 3. From then on it comes back by itself, and needs its volumes for that.
     pub(super) fn stays(&self, region: &RegionName) -> bool {
         let said = self.observed.said(region);
         let is_retired = said.is_some_and(|said| {
+            let comes_back = said
+                .recovery
+                .as_ref()
+                .is_some_and(|recovery| recovery.phase != RecoveryPhase::Done);
             // One that has lost its majority can never hear of it.
-            said.state == Some(MemberState::Retired)
+            said.state == Some(MemberState::Retired) && !comes_back
                 || said.has_lost_its_majority() && self.is_retired(region)
         });
         self.is_declared(region) && !is_retired
@@ -159,7 +164,13 @@ impl World<'_> {
             .filter(|_| self.is_declared(region));
         let mut members = said.into_iter().flat_map(|said| &said.members);
         let own = members.rfind(|member| member.region == region.as_str());
-        let last = own.and_then(|own| own.last);
+        // One without a leader never hears of it, and may have been let go without a person.
+        let may_be_let_go = said.is_some_and(|said| said.level >= RECOVERS_FROM_LEVEL);
+        let elsewhere = self.observed.member(region).filter(|_| may_be_let_go);
+        let last = own
+            .into_iter()
+            .chain(elsewhere)
+            .find_map(|member| member.last);
         own.map_or(0, |own| own.held.saturating_sub(last.unwrap_or(own.held)))
     }
 
@@ -303,5 +314,10 @@ mod tests {
             "{next}"
         );
         assert_eq!(dropped, 0);
+
+        // From level 3 on it comes back by itself, also with entries of others that only it has.
+        let recovery = "recovery: { phase: Removed, bytes: 0, keys: 0, returned: 0, conflicts: 0 }\n      leader";
+        let (_, made, dropped) = with(&knows("Retired"), &us.replacen("leader", recovery, 1));
+        assert_eq!((made.len(), dropped), (2, 0));
     }
 }

@@ -73,6 +73,17 @@ mod tests {
     }
 
     #[test]
+    fn one_that_may_have_been_let_go_keeps_entries_that_only_it_has() {
+        let text = lost("Retired, last: 7").replacen("emptied", "level: 3\n      emptied", 1);
+        let dropped = |held| {
+            plan(&declared(STORE), &world(&text.replacen("held: 0", held, 1)))
+                .dropped
+                .len()
+        };
+        assert_eq!((dropped("held: 9"), dropped("held: 7")), (0, 1));
+    }
+
+    #[test]
     fn one_that_was_given_up_begins_anew() {
         let again = plan(&declared(STORE), &world(&lost("Retired")));
         assert!(!matches!(again.next, Next::Blocked(_)), "{:?}", again.next);

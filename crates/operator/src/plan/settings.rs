@@ -7,13 +7,18 @@ use super::{Chore, World};
 
 /// Tells a region its settings when it has others. One that reports none runs a version that takes none.
 pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Chore> {
-    let has = world.seen(&region.name)?.said()?.rollback_window?;
+    let said = world.seen(&region.name)?.said()?;
     let declared = world.declared.update.rollback_window;
-    let settings = declared.map_or_else(
+    let mut settings = declared.map_or_else(
         RegionSettings::default,
         RegionSettings::with_rollback_window,
     );
-    (has != settings.rollback_window).then(|| Chore::PutSettings {
+    let mut differs = said.rollback_window? != settings.rollback_window;
+    if let Some(retention) = said.retention {
+        settings = settings.with_retention_of(&world.declared.manifest);
+        differs |= retention != settings.retention();
+    }
+    differs.then(|| Chore::PutSettings {
         region: region.name.clone(),
         settings,
     })
@@ -40,6 +45,15 @@ mod tests {
             _ => None,
         });
         sent.collect()
+    }
+
+    #[test]
+    fn the_retention_is_sent_to_regions_that_report_another_one() {
+        let has = |max_age| {
+            format!("1h\n      retention: {{ changes: 1h, maxAge: {max_age}, catchUpRate: 50Mi }}")
+        };
+        assert_eq!(sent("", &has("48h")), ["eu 1h"]);
+        assert!(sent("", &has("72h")).is_empty());
     }
 
     #[test]

@@ -4,12 +4,13 @@
 //! manifests do not declare against each other for ever. The others say that they differ.
 
 use atoll_api::http::{
-    MemberState, MemberStatus, TopologyDeclaration, TopologyRegion, TopologyStatus,
+    JoinProgress, MemberState, MemberStatus, TopologyDeclaration, TopologyRegion, TopologyStatus,
 };
 use atoll_api::manifest::conditions::ConditionReason;
 use atoll_api::manifest::{RegionName, TopologySpec};
 
 use super::{Action, Next, World};
+use crate::observe::RECOVERS_FROM_LEVEL;
 
 /// The next change of how regions are linked.
 pub(super) fn next(world: &World<'_>) -> Next {
@@ -74,7 +75,12 @@ fn joining(world: &World<'_>) -> Option<Next> {
         if !is_joining && !is_awaited {
             return None;
         }
-        if let Some(former) = former_life(world, name) {
+        if let Some(recovery) = said.and_then(|said| said.recovery.as_ref()) {
+            let waits = said.and_then(|said| said.join.as_ref()).map(JoinProgress::waits).unwrap_or_default();
+            return Some(Next::wait(ConditionReason::RegionJoining, format!("region {name} joins: {recovery}{waits}")));
+        }
+        let needs_a_person = world.observed.answering().all(|(_, said)| said.level < RECOVERS_FROM_LEVEL);
+        if let Some(former) = former_life(world, name).filter(|_| needs_a_person) {
             return Some(Next::blocked(
                 ConditionReason::RegionHoldsData,
                 format!(

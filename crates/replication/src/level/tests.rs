@@ -132,6 +132,7 @@ fn members_and_regions_to_come_are_asked_and_the_first_active_one_proposes() {
     members.merge(&retired.unwrap());
     let eu = Standing {
         me: ReplicaId(2),
+        level: Level::FIRST,
         configured: &["sa", "us", "ap"].map(name),
         declared_topology: None,
         members: &members,

@@ -40,6 +40,7 @@ fn standing<'a>(
 ) -> Standing<'a> {
     Standing {
         me: ReplicaId(9),
+        level: Level::FIRST,
         configured: &[],
         declared_topology: None,
         members,
@@ -294,6 +295,7 @@ fn one_that_died_unknown_keeps_nobody_from_joining() {
     let knowledge = knowing(&[(1, &[(1, 8), (9, 1)]), (3, &[(1, 4), (3, 1)])]);
     let applied = vector(&[(1, 8), (9, 1)]);
     let standing = Standing {
+        level: Level::FIRST,
         me: ReplicaId(9),
         configured: &[],
         declared_topology: None,
@@ -363,4 +365,93 @@ fn a_region_that_nobody_hears_removes_nobody() {
     assert!(can(Joins, Active, &[(2, 1), (9, 1)]));
     assert!(can(Active, Active, &[]));
     assert!(can(Joins, Retired, &[]), "nobody else could");
+}
+
+#[test]
+fn from_level_3_a_removed_region_in_the_topology_holds_nothing_back() {
+    use MemberState::{Active, Retired};
+    let members = members(&[(1, Active), (3, Retired), (9, Active)]);
+    let region = |(_, name): (_, &RegionName)| LinkedRegion {
+        name: name.clone(),
+        role: Role::Leader,
+        endpoints: vec![],
+    };
+    let agreed = AgreedTopology {
+        declared_topology: DeclaredTopology {
+            revision: 1,
+            topology: Topology::AllToAll,
+            regions: members.iter().map(region).collect(),
+        },
+        time: Timestamp(1),
+        dot: Dot::new(ReplicaId(1), 1),
+    };
+    let ask = |level, all_have: &[(u64, u64)]| {
+        let (applied, knowledge) = (vector(all_have), knowing(&[(1, all_have)]));
+        let standing = Standing {
+            level,
+            declared_topology: Some(&agreed),
+            ..standing(&members, &applied, &knowledge)
+        };
+        (
+            standing.writers().is_some(),
+            standing.feeds(ReplicaId(4), &"r3".parse().unwrap()),
+        )
+    };
+    assert_eq!(ask(Level::SECOND, &[(1, 1)]), (false, true));
+    assert_eq!(ask(Level::THIRD, &[(1, 1)]), (true, false));
+    assert_eq!(ask(Level::THIRD, &[(1, 1), (4, 1)]), (true, true));
+}
+
+/// Region 1 has removed 3 by its fourth entry. Region 2 may take entries from 3 until it hears of that.
+#[test]
+fn nothing_returns_while_a_member_may_hold_more_of_a_removed_region() {
+    use MemberState::{Active, Joining as Joins, Retired};
+    let mut members = members(&[(1, Active), (2, Active), (3, Retired), (9, Joins)]);
+    members.removed(ReplicaId(3), Dot::new(ReplicaId(1), 4));
+    let mine = [(1, 4), (3, 5)];
+    let may = |second: &[(u64, u64)]| {
+        standing(
+            &members,
+            &vector(&mine),
+            &knowing(&[(1, &mine), (2, second)]),
+        )
+        .has_all_of_the_retired()
+    };
+    assert_eq!(
+        [may(&[(1, 3), (3, 5)]), may(&[(1, 4), (3, 6)]), may(&mine)],
+        [false, false, true]
+    );
+}
+
+#[test]
+fn state_is_given_once_all_members_know_of_the_region() {
+    use MemberState::{Active, Joining as Joins};
+    let members = members(&[(1, Active), (4, Joins), (9, Active)]);
+    let gives = |name: &str, first: &[(u64, u64)]| {
+        standing(&members, &vector(&[(4, 1)]), &knowing(&[(1, first)]))
+            .gives_state(ReplicaId(4), &name.parse().unwrap())
+    };
+    assert!(!gives("r4", &[]) && gives("r4", &[(4, 1)]));
+    assert!(gives("r1", &[]), "its former incarnation is not waited for");
+}
+
+#[test]
+fn a_region_gives_up_its_state_only_for_one_that_has_all_that_it_has_forgotten() {
+    use crate::recovery::{Cause, Report};
+    let cause = |is_removed, applied, stable| {
+        let report = Report {
+            is_removed,
+            applied: vector(&[(1, 8)]),
+            gone: vector(&[(1, 5)]),
+        };
+        report.cause(&vector(&[(1, applied)]), &vector(&[(1, stable)]), false)
+    };
+    assert_eq!(
+        (cause(false, 5, 0), cause(false, 4, 0)),
+        (None, Some(Cause::BehindTheLog))
+    );
+    assert_eq!(
+        (cause(true, 9, 8), cause(true, 9, 9)),
+        (Some(Cause::Removed), None)
+    );
 }

@@ -123,6 +123,8 @@ impl Region {
     pub(crate) fn write(&mut self, now_ms: u64, size: usize) {
         let dependencies = self.log.vector();
         let entry = Entry {
+            quotes: Vec::new(),
+            returns: None,
             dot: Dot::new(self.me, dependencies.get(self.me) + 1),
             time: Timestamp::from_millis(now_ms),
             dependencies,

@@ -50,6 +50,7 @@ impl Gone {
             for write in &operation.writes {
                 let clears = match write {
                     SlotWrite::Assign { clear, .. } => *clear,
+                    SlotWrite::Sweep { .. } => true,
                     SlotWrite::Mark { .. } | SlotWrite::Drop { .. } => false,
                     SlotWrite::Add { .. } | SlotWrite::Reset { .. } => continue,
                 };

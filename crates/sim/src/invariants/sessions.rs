@@ -50,7 +50,7 @@ impl Shown {
                         let known = shown.counted.entry((path, entry.dot.replica)).or_default();
                         *known = position.max(*known);
                     }
-                    SlotWrite::Reset { .. } => {}
+                    SlotWrite::Reset { .. } | SlotWrite::Sweep { .. } => {}
                 }
             }
             // What a later write of the same entry took is not there to be read.

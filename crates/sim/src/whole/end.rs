@@ -1,13 +1,15 @@
 //! What a node holds when everything is quiet.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use atoll_core::{Timestamp, wire};
 use atoll_node::Node;
-use atoll_store::engine::Engine;
+use atoll_store::engine::{Direction, Engine, Family};
 use atoll_store::log::LogReader;
 use atoll_store::query;
+use atoll_store::records::slot_key;
 
 use super::machine::Machine;
 use crate::Violation;
@@ -58,6 +60,10 @@ impl NodeEnd {
         if let Some(error) = bad {
             return Err(Violation::broken(error));
         }
+        disk.scan_prefix(Family::State, b"", Direction::Forward, &mut |key, _| {
+            keys.extend(slot_key::decode(key).map(|at| (at.collection, at.key)));
+            ControlFlow::Continue(())
+        })?;
         let catalog = node.catalog();
         let shown = disk.snapshot(|read| {
             let applied = query::applied(read)?;

@@ -109,7 +109,7 @@ impl Torment<'_> {
         }
     }
 
-    fn kill_someone(&mut self) {
+    pub(super) fn kill_someone(&mut self) {
         let place = self.dice.index(self.machines.len());
         if self.machines[place].is_up() {
             self.kill(place);

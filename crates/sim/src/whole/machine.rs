@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use atoll_api::http::NodeRole;
+use atoll_api::http::{NodeRole, RegionSettings};
 use atoll_client::Network;
 use atoll_client::otlp::Outlet;
 use atoll_node::surroundings::Work;
@@ -38,6 +38,8 @@ pub(super) struct Machine {
     pub(super) name: String,
     pub(super) region: usize,
     config: RefCell<NodeConfig>,
+    /// What its node is told after every start.
+    pub(super) settings: RefCell<Option<RegionSettings>>,
     disk: RefCell<Arc<MemoryEngine>>,
     power: RefCell<Power>,
     node: RefCell<Option<Node>>,
@@ -58,6 +60,7 @@ impl Machine {
             name: config.node_name(),
             region,
             config: RefCell::new(config),
+            settings: RefCell::default(),
             disk: RefCell::default(),
             power: RefCell::new(Power::on()),
             node: RefCell::default(),
@@ -102,6 +105,10 @@ impl Machine {
                 return Ok(());
             }
         };
+        if let Some(settings) = &*self.settings.borrow() {
+            // It fails only when the power goes.
+            let _ = running.node().set_settings(settings);
+        }
         *self.node.borrow_mut() = Some(running.node().clone());
         let why = tokio::select! {
             biased;
@@ -201,6 +208,11 @@ impl Machine {
     /// Puts an empty disk in.
     pub(super) fn lose_disk(&self) {
         *self.disk.borrow_mut() = Arc::default();
+    }
+
+    /// Puts another disk in.
+    pub(super) fn replace_disk(&self, disk: MemoryEngine) {
+        *self.disk.borrow_mut() = Arc::new(disk);
     }
 
     /// What a crash now would leave at worst.

@@ -11,8 +11,10 @@
 //! - [`torment`]: the schedule being played; [`faults`]: what goes wrong in it; [`rolling`] restarts; [`changes`] and
 //!   [`departures`]: what is asked of the [`administrator`]
 //! - [`clients`] write the [`history`]; [`end`] is what nodes hold when all is quiet
+//! - [`absence`]: another kind of schedule, in which logs end and regions come back; its clients are [`writers`]
 //! - [`process`]: each schedule in a process of its own, so that a seed means the same run every time
 
+mod absence;
 mod administrator;
 mod changes;
 mod clients;
@@ -30,6 +32,7 @@ mod rolling;
 mod store;
 mod torment;
 mod trace;
+mod writers;
 
 use serde::{Deserialize, Serialize};
 
@@ -68,6 +71,12 @@ pub struct Report {
     pub rolled: u64,
     /// Times that a node came to lead.
     pub leaders: u64,
+    /// Cuts after which exactly the larger side had let the other go.
+    pub long_cuts: u64,
+    /// Regions that copied another's state.
+    pub recovered: u64,
+    /// Entries that they returned.
+    pub returned: u64,
 }
 
 impl Report {
@@ -88,6 +97,9 @@ impl Report {
             removed,
             rolled,
             leaders,
+            long_cuts,
+            recovered,
+            returned,
         } = other;
         self.schedules += schedules;
         self.simulated_ms += simulated_ms;
@@ -103,6 +115,9 @@ impl Report {
         self.removed += removed;
         self.rolled += rolled;
         self.leaders += leaders;
+        self.long_cuts += long_cuts;
+        self.recovered += recovered;
+        self.returned += returned;
     }
 }
 

@@ -98,6 +98,7 @@ pub fn play_apart(
 /// The violation with the smallest seed among those found by then; or why a process could not be had.
 pub fn play_many(
     program: &Path,
+    scenario: &str,
     seeds: Range<u64>,
     threads: usize,
     mut tell: impl FnMut(&Report),
@@ -113,7 +114,14 @@ pub fn play_many(
                     if seed >= end {
                         return;
                     }
-                    let arguments = ["--whole".to_owned(), "--seed".to_owned(), seed.to_string()];
+                    let arguments = [
+                        "--whole",
+                        "--scenario",
+                        scenario,
+                        "--seed",
+                        &seed.to_string(),
+                    ]
+                    .map(str::to_owned);
                     let played = play_apart(program, &arguments, seed, |_| {});
                     if sender.send((seed, played)).is_err() {
                         return;

@@ -9,7 +9,7 @@ use super::machine::Machine;
 use crate::Violation;
 use crate::dice::Dice;
 
-pub(super) const REGIONS: [&str; 3] = ["eu", "us", "ap"];
+pub(super) const REGIONS: [&str; 4] = ["eu", "us", "ap", "sa"];
 const PORT: u16 = 7000;
 
 /// What a seed chooses of a store.
@@ -35,6 +35,17 @@ impl Plan {
             nodes,
             commands_kept: *dice.pick(&[10_000, 10_000, 40]),
             topology: ["AllToAll", "Ring"][dice.index(2)],
+        }
+    }
+
+    /// Two to four regions.
+    pub(super) fn for_absence(dice: &mut Dice) -> Plan {
+        let &(regions, nodes) = dice.pick(&[(2, 1), (2, 1), (2, 3), (3, 1), (4, 1), (4, 1)]);
+        Plan {
+            regions,
+            formed: regions,
+            nodes,
+            ..Plan::draw(dice)
         }
     }
 
@@ -98,7 +109,11 @@ impl Plan {
             "peers": peers.collect::<Vec<Value>>(),
             "topology": { "type": self.topology, "regions": names },
             "failoverAfter": "2s",
-            "collections": [{ "name": "pages", "type": "Register" }],
+            "collections": [
+                { "name": "pages", "type": "Register" },
+                { "name": "votes", "type": "Counter" },
+                { "name": "tags", "type": "Set" },
+            ],
             "testing": {
                 "clockShiftMs": i64::try_from(dice.below(200)).unwrap_or(0) - 100,
                 "commandsKept": self.commands_kept,

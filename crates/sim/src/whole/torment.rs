@@ -36,7 +36,7 @@ const FORMED_WITHIN: Duration = Duration::from_secs(60);
 const STORM_MS: (u64, u64) = (6_000, 16_000);
 /// Clients go on for a while after all has healed.
 const CALM: Duration = Duration::from_secs(3);
-const SETTLED_WITHIN: Duration = Duration::from_secs(90);
+pub(super) const SETTLED_WITHIN: Duration = Duration::from_secs(90);
 /// Where all clients are.
 pub(super) const CLIENTS: &str = "clients";
 
@@ -79,6 +79,8 @@ pub enum Scenario {
     RestartedLeader,
     /// A region of three whose leaders are cut off from their followers again and again, and not from clients.
     IsolatedLeader,
+    /// Regions are away for longer than the log is kept, or lose their data.
+    Absence,
 }
 
 impl Scenario {
@@ -86,6 +88,7 @@ impl Scenario {
     #[must_use]
     pub fn named(word: &str) -> Option<Scenario> {
         match word {
+            "absence" => Some(Scenario::Absence),
             "seeded" => Some(Scenario::Seeded),
             "restarted-leader" => Some(Scenario::RestartedLeader),
             "isolated-leader" => Some(Scenario::IsolatedLeader),
@@ -139,6 +142,7 @@ pub(super) fn play(schedule: Schedule) -> Played {
     }));
     let mut dice = Dice::new(schedule.seed);
     let plan = match schedule.scenario {
+        Scenario::Absence => Plan::for_absence(&mut dice),
         Scenario::Seeded => Plan::draw(&mut dice),
         Scenario::RestartedLeader | Scenario::IsolatedLeader => Plan::region_of_three(),
     };
@@ -152,7 +156,11 @@ pub(super) fn play(schedule: Schedule) -> Played {
             };
         }
     };
-    let violation = torment.run().err();
+    let violation = match schedule.scenario {
+        Scenario::Absence => torment.play_absence(),
+        _ => torment.run(),
+    }
+    .err();
     torment.close(violation)
 }
 
@@ -233,7 +241,7 @@ impl<'a> Torment<'a> {
         let storm = self.sim.elapsed() + self.dice.ms(STORM_MS.0, STORM_MS.1);
         while self.sim.elapsed() < storm {
             match self.scenario {
-                Scenario::Seeded => self.harm()?,
+                Scenario::Seeded | Scenario::Absence => self.harm()?,
                 Scenario::RestartedLeader => self.kill_leaders_shortly(),
                 Scenario::IsolatedLeader => self.isolate_leaders_shortly(),
             }
@@ -245,7 +253,7 @@ impl<'a> Torment<'a> {
     }
 
     /// Steps until every node serves.
-    fn form(&mut self) -> Result<(), Violation> {
+    pub(super) fn form(&mut self) -> Result<(), Violation> {
         let until = self.sim.elapsed() + FORMED_WITHIN;
         loop {
             self.step()?;
@@ -338,7 +346,7 @@ impl<'a> Torment<'a> {
         Ok(())
     }
 
-    fn go_on(&mut self, time: Duration) -> Result<(), Violation> {
+    pub(super) fn go_on(&mut self, time: Duration) -> Result<(), Violation> {
         let until = self.sim.elapsed() + time;
         while self.sim.elapsed() < until {
             self.step()?;
@@ -405,14 +413,7 @@ impl<'a> Torment<'a> {
         self.go_on(Duration::from_secs(2))?;
         self.say("at rest");
         self.spoil()?;
-        let mut ends = Vec::new();
-        let there = self.machines.iter().filter(|machine| !machine.is_gone());
-        for (nth, machine) in there.enumerate() {
-            let node = machine
-                .node()
-                .ok_or_else(|| Violation::broken("a node is gone"))?;
-            ends.push(NodeEnd::read(machine, &node, nth)?);
-        }
+        let ends = self.ends()?;
         let history = self.history.borrow();
         let lost = ends.first().map(|end| Lost::of(&end.shown.catalog));
         let lost = lost.unwrap_or_default();
@@ -422,6 +423,18 @@ impl<'a> Torment<'a> {
         equal::check(&ends)?;
         sessions::check(&history, &ends, &lost)?;
         linearizable::check(&history)
+    }
+
+    pub(super) fn ends(&self) -> Result<Vec<NodeEnd>, Violation> {
+        let mut ends = Vec::new();
+        let there = self.machines.iter().filter(|machine| !machine.is_gone());
+        for (nth, machine) in there.enumerate() {
+            let node = machine
+                .node()
+                .ok_or_else(|| Violation::broken("a node is gone"))?;
+            ends.push(NodeEnd::read(machine, &node, nth)?);
+        }
+        Ok(ends)
     }
 
     /// Takes a record from the last node's disk, where a test wants that.
@@ -455,7 +468,7 @@ impl<'a> Torment<'a> {
         Ok(())
     }
 
-    fn is_quiet(&self) -> bool {
+    pub(super) fn is_quiet(&self) -> bool {
         let there = || self.machines.iter().filter(|machine| !machine.is_gone());
         let nodes: Vec<_> = there().filter_map(|machine| machine.node()).collect();
         let all_are_up = there().all(|m| m.state() == State::Up);
@@ -473,11 +486,12 @@ impl<'a> Torment<'a> {
                 .all(|region| self.leader(region).is_some())
     }
 
-    fn restless(&self) -> String {
+    pub(super) fn restless(&self) -> String {
         let line = |machine: &Rc<Machine>| {
             let vector = machine.node().map(|node| node.vector().to_string());
+            let recovery = machine.node().and_then(|node| node.status().recovery);
             let (name, state, leads) = (&machine.name, machine.state(), machine.leads());
-            format!("\n  {name} {state:?}, leads: {leads}, {vector:?}")
+            format!("\n  {name} {state:?}, leads: {leads}, {vector:?}, {recovery:?}")
         };
         let lines: String = self.machines.iter().map(line).collect();
         format!("after {SETTLED_WITHIN:?} without faults:{lines}")
@@ -506,8 +520,8 @@ impl<'a> Torment<'a> {
         self.report = Report {
             schedules: 1,
             simulated_ms: u64::try_from(simulated).unwrap_or(u64::MAX),
-            operations: operations.len() as u64,
-            acknowledged,
+            operations: self.report.operations + operations.len() as u64,
+            acknowledged: self.report.acknowledged + acknowledged,
             unknown,
             retries: history.attempts,
             ..self.report

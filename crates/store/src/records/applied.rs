@@ -32,6 +32,8 @@ pub struct Applied {
     pub idempotency_keys: u64,
     /// What was found to be lost of the region's own entries. It may have come back since from others.
     pub rolled_back: Option<RolledBack>,
+    /// Bytes of the entries in the log; from level 3 on.
+    pub log_bytes: u64,
 }
 
 /// The bytes.
@@ -46,6 +48,7 @@ pub fn encode(applied: &Applied) -> Vec<u8> {
         ledger_rows,
         idempotency_keys,
         rolled_back,
+        log_bytes,
     } = applied;
     super::encode(&AppliedPb {
         vector: Some(vector.into()),
@@ -55,6 +58,7 @@ pub fn encode(applied: &Applied) -> Vec<u8> {
         raft: raft.clone(),
         ledger_rows: *ledger_rows,
         idempotency_keys: *idempotency_keys,
+        log_bytes: *log_bytes,
         own_has: rolled_back.map_or(0, |found| found.has),
         own_held: rolled_back.map_or(0, |found| found.held),
     })
@@ -77,6 +81,7 @@ pub fn decode(bytes: Bytes) -> Result<Applied, BadRecord> {
         raft: applied.raft,
         ledger_rows: applied.ledger_rows,
         idempotency_keys: applied.idempotency_keys,
+        log_bytes: applied.log_bytes,
         rolled_back: (applied.own_held > 0).then_some(RolledBack {
             has: applied.own_has,
             held: applied.own_held,
@@ -104,6 +109,8 @@ struct AppliedPb {
     own_has: u64,
     #[prost(uint64, tag = "9")]
     own_held: u64,
+    #[prost(uint64, tag = "10")]
+    log_bytes: u64,
 }
 
 #[cfg(test)]
@@ -116,6 +123,7 @@ mod tests {
     fn the_bytes_are_pinned() {
         let vector = |seqs: &[(u64, u64)]| seqs.iter().map(|&(r, s)| (ReplicaId(r), s)).collect();
         let mut applied = Applied {
+            log_bytes: 0,
             vector: vector(&[(0xA1, 7), (0xB2, 300)]),
             time: Timestamp(0x0102_0304_0506_0708),
             arrival: 307,

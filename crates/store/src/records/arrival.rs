@@ -51,6 +51,11 @@ pub(crate) fn header(arrival: &Arrival) -> [u8; HEADER_BYTES] {
     out
 }
 
+/// The index that a key names.
+pub(crate) fn decode_key(key: &[u8]) -> Result<u64, BadRecord> {
+    super::bare_number(KIND, key)
+}
+
 /// Reads an arrival.
 ///
 /// # Errors

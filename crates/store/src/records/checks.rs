@@ -260,6 +260,8 @@ pub(crate) fn slots() -> impl Strategy<Value = Slot> {
         prop::collection::vec(discounts(), 0..3),
     )
         .prop_map(|(siblings, history, contributions, discounts)| Slot {
+            swept: VersionVector::new(),
+            is_due: false,
             siblings,
             history,
             counter: Counter {

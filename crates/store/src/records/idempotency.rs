@@ -13,6 +13,8 @@ use atoll_core::{Dot, IdempotencyKey, ReplicaId, Timestamp};
 use super::{BadRecord, FORMAT, damaged, number};
 
 const KIND: &str = "idempotency key";
+pub(crate) const PREFIX: &[u8] = b"once/";
+pub(crate) const END: &[u8] = b"once0";
 const BY_KEY: &[u8] = b"once/k/";
 const BY_TIME: &[u8] = b"once/t/";
 

@@ -6,6 +6,9 @@ use super::{BadRecord, damaged, number};
 
 const KIND: &str = "log";
 
+/// Above all keys.
+pub(crate) const END: &[u8] = &[0xFF; 17];
+
 /// The key of a dot.
 #[must_use]
 pub fn key(dot: Dot) -> Vec<u8> {

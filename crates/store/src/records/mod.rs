@@ -10,12 +10,17 @@ pub mod arrival;
 #[cfg(test)]
 pub(crate) mod checks;
 pub mod collections;
+pub mod due;
+pub mod forgotten;
 pub mod idempotency;
 pub mod identity;
 pub mod ledger_row;
+pub mod ledger_values;
 pub mod level;
 pub mod log_index;
 mod provenance;
+pub mod recovery;
+pub mod retained;
 pub mod slot;
 pub mod slot_key;
 pub mod superseded;
@@ -23,6 +28,9 @@ pub mod topology;
 
 use bytes::{Buf, Bytes};
 use prost::Message;
+
+use atoll_core::VersionVector;
+use atoll_core::wire::pb;
 
 /// The format byte of every record.
 pub const FORMAT: u8 = 1;
@@ -75,6 +83,10 @@ pub(crate) fn decode<M: Message + Default>(
         Some(found) => Err(BadRecord::NewerFormat { kind, found }),
         None => Err(damaged(kind, "it is empty")),
     }
+}
+
+pub(crate) fn vector(kind: &'static str, vector: pb::Vector) -> Result<VersionVector, BadRecord> {
+    vector.try_into().map_err(|e| damaged(kind, e))
 }
 
 /// The number at `at` within a key or value.

@@ -7,7 +7,7 @@ use prost::Message;
 use atoll_core::content::{Class, Content, Value};
 use atoll_core::counter::{Contribution, Counter, Discount, Position};
 use atoll_core::slot::{ConflictMark, HistoryEnd, Partner, Slot, Version};
-use atoll_core::wire::read_all;
+use atoll_core::wire::{pb, read_all};
 use atoll_core::{Dot, ReplicaId, Timestamp};
 
 use super::provenance::{self, DigestPb, ProvenancePb};
@@ -22,6 +22,8 @@ pub fn encode(slot: &Slot) -> Vec<u8> {
         siblings,
         history,
         counter,
+        swept,
+        is_due,
     } = slot;
     super::encode(&SlotPb {
         siblings: siblings.iter().map(version_to_pb).collect(),
@@ -40,6 +42,8 @@ pub fn encode(slot: &Slot) -> Vec<u8> {
             .map(contribution_to_pb)
             .collect(),
         discounts: counter.discounts.iter().map(discount_to_pb).collect(),
+        swept: (!swept.is_empty()).then(|| swept.into()),
+        is_due: *is_due,
     })
 }
 
@@ -59,6 +63,12 @@ pub fn decode(bytes: Bytes) -> Result<Slot, BadRecord> {
     Ok(Slot {
         siblings: read_all(slot.siblings, version_from_pb)?,
         history: history?,
+        swept: slot
+            .swept
+            .map(|swept| super::vector(KIND, swept))
+            .transpose()?
+            .unwrap_or_default(),
+        is_due: slot.is_due,
         counter: Counter {
             contributions: read_all(slot.contributions, contribution_from_pb)?,
             discounts: slot.discounts.iter().map(discount_from_pb).collect(),
@@ -163,6 +173,7 @@ fn version_from_pb(version: VersionPb) -> Result<Version, BadRecord> {
         }),
         Class::Object => Content::Object,
         Class::Tombstone => Content::Tombstone,
+        Class::Swept => return Err(damaged(KIND, "a sibling that is the trace of a sweep")),
     };
     Ok(Version {
         dot: Dot::new(ReplicaId(version.replica), version.seq),
@@ -243,6 +254,10 @@ struct SlotPb {
     contributions: Vec<ContributionPb>,
     #[prost(message, repeated, tag = "4")]
     discounts: Vec<DiscountPb>,
+    #[prost(message, optional, tag = "5")]
+    swept: Option<pb::Vector>,
+    #[prost(bool, tag = "6")]
+    is_due: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

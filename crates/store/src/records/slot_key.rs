@@ -87,6 +87,16 @@ pub fn decode_in_collection(bytes: &[u8]) -> Result<(Key, Path), BadRecord> {
     Ok((key, decode_path(path)?))
 }
 
+/// The [`key_prefix`] that a slot's key begins with.
+pub(crate) fn key_part(slot: &[u8]) -> &[u8] {
+    let key = slot
+        .iter()
+        .position(|&byte| byte == 0)
+        .map_or(0, |at| at + 1);
+    let end = slot[key..].windows(2).position(|pair| pair == [0, 1]);
+    end.map_or(slot, |end| &slot[..key + end + 2])
+}
+
 /// Reads what follows the key's prefix.
 pub(crate) fn decode_path(bytes: &[u8]) -> Result<Path, BadRecord> {
     Path::from_encoded(Bytes::copy_from_slice(bytes))

@@ -18,6 +18,9 @@ pub enum NotChanged {
     /// This region may not say anything any more.
     #[error("this region is retired: ask another one")]
     Retired,
+    /// Nor may one that has half a state.
+    #[error("this region is copying the state of another: ask that one")]
+    Copying,
     /// Nor may this one.
     #[error(transparent)]
     RolledBack(#[from] RolledBack),
@@ -32,7 +35,7 @@ pub enum NotChanged {
 impl Work<'_> {
     /// The first entry of this replica id; nothing when there is one already.
     pub(super) fn announce(&mut self, now: Timestamp, state: Option<MemberState>) {
-        let me = self.identity.replica;
+        let me = self.me();
         if self.next.vector.get(me) > 0 {
             return;
         }
@@ -58,7 +61,7 @@ impl Work<'_> {
         self.catalog.regions.check(change)?;
         let mut entry = self.next_entry(now);
         let mut change = change.clone();
-        if change.replica == self.identity.replica && change.state == MemberState::Retired {
+        if change.replica == self.me() && change.state == MemberState::Retired {
             change.last = entry.dot.seq;
         }
         entry.member = Some(change);
@@ -80,7 +83,7 @@ impl Work<'_> {
 
     /// Raises the store's level by an entry of that level. A region's announcement comes first.
     pub(super) fn raise(&mut self, now: Timestamp, level: Level) {
-        let is_announced = self.next.vector.get(self.identity.replica) > 0;
+        let is_announced = self.next.vector.get(self.me()) > 0;
         if level > self.catalog.level && is_announced && self.may_speak().is_ok() {
             self.originate_bare(Entry {
                 level,
@@ -97,7 +100,7 @@ impl Work<'_> {
         if let Some(found) = self.next.rolled_back {
             return Err(found.into());
         }
-        match self.catalog.regions.state(self.identity.replica) {
+        match self.catalog.regions.state(self.me()) {
             Some(MemberState::Joining) => Err(Rejection::Joining),
             Some(MemberState::Draining) => Err(Rejection::Leaving),
             Some(MemberState::Retired) => Err(Rejection::Retired),
@@ -107,7 +110,10 @@ impl Work<'_> {
 
     /// A retired region originates nothing, ever; nor does one that is behind its own past.
     fn may_speak(&self) -> Result<(), NotChanged> {
-        if self.catalog.regions.is_retired(self.identity.replica) {
+        if self.is_copying() {
+            return Err(NotChanged::Copying);
+        }
+        if self.catalog.regions.is_retired(self.me()) {
             return Err(NotChanged::Retired);
         }
         self.next
@@ -133,6 +139,9 @@ impl Work<'_> {
             ..
         } = entry;
         if entry.level > self.catalog.level {
+            if self.catalog.level < Level::THIRD && entry.level >= Level::THIRD {
+                self.begin_backfill();
+            }
             std::sync::Arc::make_mut(&mut self.catalog).level = entry.level;
         }
         if announces.is_none() && member.is_none() && declared_topology.is_none() {

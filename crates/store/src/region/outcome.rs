@@ -17,6 +17,8 @@ pub enum Outcome {
     Configured(Result<(), String>),
     /// The membership or the topology was changed by that entry, or why not.
     Changed(Result<Dot, NotChanged>),
+    /// Done as far as one command goes: the same again does more.
+    Unfinished,
     /// Done.
     Done,
 }

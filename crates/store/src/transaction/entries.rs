@@ -21,7 +21,7 @@ pub(super) struct Entries {
 
 impl Entries {
     pub(super) fn add(&mut self, entry: Entry) {
-        self.applied.insert(entry.dot, Box::new(entry));
+        self.applied.insert(entry.version_dot(), Box::new(entry));
     }
 
     /// `None` when the log does not have it.

@@ -50,7 +50,7 @@ impl Transaction<'_> {
         };
         let applications = self.applications(&idempotency.key)?;
         for dot in applications.admit(entry, idempotency.request) {
-            if dot == entry.dot {
+            if dot == entry.version_dot() {
                 apply::discount(self, entry)?;
                 continue;
             }

@@ -13,38 +13,60 @@ use std::collections::VecDeque;
 use atoll_core::conflict::conflict_id;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{Entry, Slot, SlotWrite, VersionVector};
+use atoll_core::{Dot, Entry, Slot, SlotWrite, VersionVector};
 
 use super::Transaction;
+use super::slots::Overwritten;
 use crate::error::StoreError;
 use crate::records::{ledger_row, slot_key, superseded};
 
 /// Versions of one class and origin looked at for each time that the slot was written.
 const LOOK_AT: usize = 4;
 
+/// What pruning has done to a slot.
+#[derive(Default)]
+pub(super) struct Pruned {
+    pub(super) versions: usize,
+    /// The version that had to stay, if it came to one.
+    oldest_left: Option<Dot>,
+}
+
 impl Transaction<'_> {
-    /// Ends a command: forgets history of the slots that it wrote.
-    pub(crate) fn prune(&mut self, stable: &VersionVector) -> Result<(), StoreError> {
-        let overwritten = self.slots.get_mut().take_overwritten();
-        for slot in overwritten.iter().filter(|_| !stable.is_empty()) {
-            self.prune_slot(&slot.key, LOOK_AT * slot.times, stable)?;
+    /// Ends a command: forgets history of the slots that it wrote. From level 3 on, those that keep much become due at
+    /// the command's first arrival.
+    pub(crate) fn prune(
+        &mut self,
+        stable: &VersionVector,
+        due_at: Option<u64>,
+    ) -> Result<(), StoreError> {
+        for Overwritten { key, times } in self.slots.get_mut().take_overwritten() {
+            let at = slot_key::decode(&key)?;
+            let mut pruned = Pruned::default();
+            if !stable.is_empty() {
+                pruned = self.prune_slot(&at, &key, LOOK_AT * times, stable)?;
+            }
+            if let Some(arrival) = due_at {
+                self.note_remains(&at, &key, pruned.oldest_left, arrival)?;
+            }
         }
+        self.due.contested.clear();
         Ok(())
     }
 
-    fn prune_slot(
+    pub(super) fn prune_slot(
         &mut self,
+        at: &SlotName,
         key: &[u8],
         look_at: usize,
         stable: &VersionVector,
-    ) -> Result<(), StoreError> {
-        let at = slot_key::decode(key)?;
-        let ends = self.slots.get_mut().get(self.base, &at)?.history.clone();
+    ) -> Result<Pruned, StoreError> {
+        let mut pruned = Pruned::default();
+        let ends = self.slots.get_mut().get(self.base, at)?.history.clone();
         if ends
             .iter()
             .all(|end| end.first > stable.get(end.last.replica))
         {
-            return Ok(());
+            return Ok(pruned);
         }
         let is_stable = |v: &Superseded| stable.covers(v.dot) && stable.covers(v.by);
         let mut oldest: Vec<VecDeque<Superseded>> = Vec::with_capacity(ends.len());
@@ -68,7 +90,8 @@ impl Transaction<'_> {
             let Some(version) = list.pop_front() else {
                 break;
             };
-            if !is_stable(&version) || !self.note_resolution(&at, &version, stable)? {
+            if !is_stable(&version) || !self.note_resolution(at, &version, stable)? {
+                pruned.oldest_left = Some(version.dot);
                 break;
             }
             let is_last = |end: &HistoryEnd| end.class == version.class && end.last == version.dot;
@@ -76,25 +99,26 @@ impl Transaction<'_> {
             let tell = match has_below {
                 _ if !version.may_have_cleared() => false,
                 Some(known) => known,
-                None => *has_below.insert(!self.below(&at)?.is_empty()),
+                None => *has_below.insert(!self.below(at)?.is_empty()),
             };
             if tell {
-                self.tell_below(&at, &version, stable)?;
+                self.tell_below(at, &version, stable)?;
             }
             self.history
                 .insert(superseded::key(key, version.class, version.dot), None);
-            let slot = self.slots.get_mut().get_mut(self.base, &at)?;
+            let slot = self.slots.get_mut().get_mut(self.base, at)?;
             slot.history.retain(|end| !is_last(end));
             forget(slot, &version);
+            pruned.versions += 1;
             if !looked_far_enough {
                 break; // what comes next of this origin may be older than what is left of others
             }
         }
-        Ok(())
+        Ok(pruned)
     }
 
     /// Whether the conflict that a version names needs no history any more; a final resolution is noted.
-    fn note_resolution(
+    pub(super) fn note_resolution(
         &mut self,
         at: &SlotName,
         version: &Superseded,
@@ -174,6 +198,6 @@ fn clears(entry: &Entry, at: &SlotName) -> bool {
         .filter(|o| o.collection == at.collection && o.key == at.key)
         .flat_map(|o| &o.writes);
     writes.any(
-        |write| matches!(write, SlotWrite::Assign { path, clear: true, .. } if *path == at.path),
+        |write| matches!(write, SlotWrite::Assign { path, clear: true, .. } | SlotWrite::Sweep { path, .. } if *path == at.path),
     )
 }

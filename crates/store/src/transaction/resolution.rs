@@ -64,7 +64,14 @@ impl Transaction<'_> {
                 .iter()
                 .filter(|v| v.content != Content::Object)
             {
-                self.offer(&above, (version.time, version.dot), &mut first)?;
+                let write = (version.time, version.dot);
+                // Once its entry has left the log, only its time tells.
+                if !self.offer(&above, write, &mut first)?
+                    && version.time > row.second.time
+                    && self.with_entry(version.dot, |_| ())?.is_none()
+                {
+                    first = first.into_iter().chain([write]).min();
+                }
             }
         }
         Ok(first)

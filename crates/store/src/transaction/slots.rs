@@ -36,7 +36,7 @@ pub(super) struct Replaced {
     changed: bool,
 }
 
-/// A slot with history that a command wrote.
+/// A slot with history or tombstones that a command wrote.
 pub(super) struct Overwritten {
     pub(super) key: Rc<[u8]>,
     pub(super) times: usize,
@@ -89,15 +89,15 @@ impl Slots {
 
     /// Ends a command. Answers in key order, which does not depend on earlier commands of the group.
     pub(super) fn take_overwritten(&mut self) -> Vec<Overwritten> {
-        let has_history = |cached: &&Cached| {
+        let has_remains = |cached: &&Cached| {
             cached
                 .slot
                 .as_ref()
-                .is_some_and(|slot| !slot.history.is_empty())
+                .is_some_and(|slot| !slot.history.is_empty() || slot.is_deleted())
         };
         let written = self.written.drain(..).map(|place| &self.all[place]);
         let mut keys: Vec<_> = written
-            .filter(has_history)
+            .filter(has_remains)
             .map(|cached| &cached.key)
             .collect();
         keys.sort_unstable();

@@ -294,8 +294,8 @@ mod tests {
     #[test]
     fn a_newer_format_is_named() {
         let mut chunk = head(CHECKPOINT, b"whose", Level::FIRST).to_vec();
-        chunk[4] = 3;
-        assert_eq!(read(&chunk), Err(TransferError::NewerFormat { found: 3 }));
+        chunk[4] = 4;
+        assert_eq!(read(&chunk), Err(TransferError::NewerFormat { found: 4 }));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use atoll_core::{CollectionSpec, Level, Policy, UpdateDelete};
 use atoll_store::{Command, Request};
 use bytes::Bytes;
 use proptest::prelude::*;
-use proptest::test_runner::TestRunner;
+use proptest::test_runner::{RngSeed, TestRunner};
 
 use crate::commands::{
     all_types, at, configure, having_seen, intent, ops, patch, provided, put, request,
@@ -106,11 +106,15 @@ impl std::fmt::Debug for History {
     }
 }
 
-/// Checks a law on many histories. Nothing is written into the tree.
+/// Checks a law on many histories; `PROPTEST_RNG_SEED` chooses others. Nothing is written into the tree.
 pub(crate) fn holds(cases: u32, mix: Mix, law: impl Fn(&History) -> Result<(), TestCaseError>) {
     let config = ProptestConfig {
         failure_persistence: None,
         max_shrink_iters: 50_000,
+        rng_seed: match ProptestConfig::default().rng_seed {
+            RngSeed::Random => RngSeed::Fixed(1),
+            given @ RngSeed::Fixed(_) => given,
+        },
         ..ProptestConfig::with_cases(cases)
     };
     let most = match mix {
@@ -163,7 +167,7 @@ fn policies(nth: usize) -> Vec<CollectionSpec> {
     specs
 }
 
-fn play_step(regions: &mut Regions, step: &Step, now_ms: &mut u64) {
+pub(crate) fn play_step(regions: &mut Regions, step: &Step, now_ms: &mut u64) {
     match step.clone() {
         Step::Write {
             by,

@@ -18,6 +18,8 @@ pub(crate) struct Regions {
     pub(crate) commands: Vec<Vec<Command>>,
     /// What each had applied at every moment.
     pub(crate) moments: Vec<Vec<VersionVector>>,
+    /// Every entry, in the order in which they were written.
+    pub(crate) written: Vec<Bytes>,
     /// The dependencies of every entry.
     dependencies: BTreeMap<Dot, VersionVector>,
 }
@@ -30,6 +32,7 @@ impl Regions {
                 .collect(),
             commands: vec![Vec::new(); regions],
             moments: vec![vec![VersionVector::new()]; regions],
+            written: Vec::new(),
             dependencies: BTreeMap::new(),
         }
     }
@@ -49,6 +52,9 @@ impl Regions {
         self.commands[place].push(command);
         for arrival in &group.arrivals {
             let entry = wire::decode_entry(&arrival.frame).unwrap();
+            if arrival.sender.is_none() {
+                self.written.push(arrival.frame.clone());
+            }
             self.dependencies.insert(entry.dot, entry.dependencies);
         }
         let applied = self.applied(place).clone();
@@ -96,7 +102,7 @@ impl Regions {
     pub(crate) fn send(&mut self, from: usize, to: usize, frames: Vec<Bytes>) -> Merged {
         let command = Command::Remote {
             now: at(0),
-            sender: identity(from).replica,
+            sender: self.seats[from].region().replica(),
             frames: frames.into_iter().map(Into::into).collect(),
         };
         let outcome = self.apply(to, command).outcomes.remove(0);

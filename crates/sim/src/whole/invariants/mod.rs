@@ -7,4 +7,5 @@ pub(super) mod equal;
 pub(super) mod linearizable;
 pub(super) mod majority;
 pub(super) mod once;
+pub(super) mod returned;
 pub(super) mod sessions;

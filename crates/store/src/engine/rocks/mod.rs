@@ -201,6 +201,11 @@ impl Engine for RocksEngine {
             .map_err(|error| self.error("flush", error))
     }
 
+    fn compact(&self, family: Family, to: &[u8]) {
+        self.database
+            .compact_range_cf(self.handle(family), None::<&[u8]>, Some(to));
+    }
+
     fn unflushed_bytes(&self) -> Result<u64, EngineError> {
         let mut bytes = 0;
         for family in Family::ALL {

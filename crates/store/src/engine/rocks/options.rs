@@ -8,6 +8,8 @@ use rocksdb::{
 
 use super::super::Family;
 
+const DELETED_RUN: usize = 4096;
+
 /// How an engine uses the machine.
 #[derive(Clone)]
 pub struct Settings {
@@ -156,6 +158,12 @@ fn of_family(settings: &Settings, family: Family) -> Options {
         Family::Log | Family::Arrival => options.set_compression_type(DBCompressionType::Lz4),
         Family::Meta | Family::State | Family::History | Family::Ledger => {
             options.set_compression_type(DBCompressionType::Lz4);
+            // Scans pass over deleted records until they are compacted: a file with a long run of them is, at once.
+            options.add_compact_on_deletion_collector_factory(
+                DELETED_RUN,
+                DELETED_RUN * 9 / 10,
+                0.0,
+            );
             options.set_bottommost_compression_type(DBCompressionType::Zstd);
         }
     }

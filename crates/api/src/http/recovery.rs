@@ -1,0 +1,64 @@
+//! How far a region has come that joins, or comes back, by a copy of another's state.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// A region's last recovery.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RecoveryStatus {
+    /// How far it is.
+    pub phase: RecoveryPhase,
+    /// The region whose state it copies; absent until one gives it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<String>,
+    /// Bytes of the records received, from all sources.
+    pub bytes: u64,
+    /// About how many keys they held.
+    pub keys: u64,
+    /// Entries that only this region had, and that it has returned.
+    pub returned: u64,
+    /// Those of them that met a conflict.
+    pub conflicts: u64,
+}
+
+/// The steps of a recovery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RecoveryPhase {
+    /// It knows that it was removed, and begins anew when it reaches a member.
+    Removed,
+    /// It copies another region's state.
+    Copying,
+    /// It catches up, and returns what only it had.
+    Returning,
+    /// It is over.
+    Done,
+}
+
+impl fmt::Display for RecoveryStatus {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let RecoveryStatus {
+            phase,
+            source,
+            bytes,
+            keys,
+            returned,
+            conflicts,
+        } = self;
+        match (phase, source) {
+            (RecoveryPhase::Removed, _) => f.write_str("removed, and about to join again"),
+            (_, None) => f.write_str("waiting for a copy of the state"),
+            (RecoveryPhase::Copying, Some(source)) => write!(
+                f,
+                "copying the state of {source}: {keys} keys, {bytes} bytes"
+            ),
+            (RecoveryPhase::Returning | RecoveryPhase::Done, Some(source)) => {
+                write!(
+                    f,
+                    "copied the state of {source}; {returned} entries returned, {conflicts} of them in conflict"
+                )
+            }
+        }
+    }
+}

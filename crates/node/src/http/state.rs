@@ -1,0 +1,29 @@
+//! `POST /internal/v1/state`, by which regions copy each other's state; no part of what is promised to people.
+
+use axum::extract::{Request, State};
+use axum::response::Response;
+
+use atoll_api::http::{REQUEST_BYTES_MAX, Reason};
+
+use super::problem::Refused;
+use super::{Answer, Http, body};
+use crate::access::Caller;
+use crate::recovery::give::NotGiven;
+
+pub(super) async fn give(State(http): State<Http>, request: Request) -> Answer {
+    let shown = request.extensions().get().and_then(Caller::region);
+    let request = body::read(&http, request.into_body(), REQUEST_BYTES_MAX).await?;
+    let node = &http.node().0;
+    let answer = node.give(&request, shown).await.map_err(|why| {
+        let reason = match why {
+            NotGiven::Unreadable => Reason::InvalidValue,
+            NotGiven::Foreign => Reason::Forbidden,
+            NotGiven::NotLeading => Reason::NoLeader,
+            NotGiven::NotNow(_) => Reason::WrongState,
+            NotGiven::Storage(_) => Reason::StorageFailed,
+        };
+        Refused::new(reason, why.to_string())
+            .leader(node.group.leader().map(|(_, leader)| leader.address))
+    })?;
+    Ok(Response::new(answer.into()))
+}

@@ -1,0 +1,95 @@
+//! Removes members without a person, from level 3 on: those that are silent for too long, and incarnations that another has
+//! replaced. What only they have returns if their disk does ([`crate::recovery`]).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::{Fuse, FusedFuture};
+
+use atoll_core::member::Member;
+use atoll_core::{Level, MemberState};
+use atoll_replication::retention::Silence;
+use atoll_store::query;
+
+use crate::link::declared::Declared;
+use crate::node::Inner;
+
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
+/// Each attempt asks all members.
+const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(2);
+
+pub(crate) async fn drive(inner: Arc<Inner>) {
+    let mut silence = Silence::new(inner.clock.elapsed());
+    let mut removal = Box::pin(Fuse::terminated());
+    loop {
+        tokio::select! {
+            biased;
+            () = &mut removal, if !removal.is_terminated() => {}
+            () = tokio::time::sleep(LOOKED_AT_EVERY) => {}
+        }
+        let (now, catalog) = (inner.clock.elapsed(), inner.published.catalog());
+        let is_active = catalog.regions.state(inner.replica()) == Some(MemberState::Active);
+        if !inner.group.leads() || !is_active || catalog.level < Level::THIRD {
+            silence = Silence::new(now);
+            continue;
+        }
+        silence.note(&inner.peers.knowledge().hearing(), now);
+        if removal.is_terminated()
+            && let Some((member, why)) = inner.whom_to_remove(&silence, now)
+        {
+            removal.set(remove(&inner, member, why).fuse());
+        }
+    }
+}
+
+async fn remove(inner: &Inner, member: Member, why: &'static str) {
+    match inner.remove_if_silent(&member).await {
+        Some(entries_only_there) => {
+            let member = inner.published.catalog().regions.shown(member.replica);
+            tracing::warn!(member, why, entries_only_there, "a region was let go");
+        }
+        None => tokio::time::sleep(TRIED_AGAIN_AFTER).await,
+    }
+}
+
+impl Inner {
+    fn whom_to_remove(&self, silence: &Silence, now: Duration) -> Option<(Member, &'static str)> {
+        let members = &self.published.catalog().regions;
+        let heard = self.peers.heard_lately(now);
+        if let Some(replaced) =
+            self.standing(|standing| standing.replaced(|replica| heard.contains(&replica)))
+        {
+            return Some((
+                members.member(replaced)?.clone(),
+                "another incarnation has taken its place",
+            ));
+        }
+        let applied = query::applied(&*self.engine).ok()?;
+        // Nearly always nobody is silent, and the disk need not be asked.
+        silence.lets_go(members, &applied.stable, Duration::ZERO, now)?;
+        // Regions with fixed links do not tell each other whom they hear.
+        if matches!(self.declared(), Declared::Fixed(_)) {
+            return None;
+        }
+        let (patience, why) = if self.is_log_full(&applied) {
+            (
+                Duration::ZERO,
+                "the log that is kept for it has reached retention.maxSize",
+            )
+        } else {
+            (
+                self.retention().max_age.as_duration(),
+                "it was silent for retention.maxAge",
+            )
+        };
+        let silent = silence.lets_go(members, &applied.stable, patience, now)?;
+        Some((
+            members
+                .member(silent)
+                .filter(|_| silent != self.replica())?
+                .clone(),
+            why,
+        ))
+    }
+}

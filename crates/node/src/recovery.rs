@@ -1,0 +1,214 @@
+//! A region that the log cannot bring up to date comes back by itself. Its leader takes it through these steps:
+//!
+//! ```text
+//! stays behind ─▶ asks a member ─▶ begins anew ─▶ copies the state ─▶ catches up ─▶ returns its entries ─▶ Active
+//! ```
+//!
+//! [`atoll_replication::recovery`] decides. [`take`] and [`give`] are the two ends of the copy.
+
+pub(crate) mod give;
+pub(crate) mod message;
+mod take;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use atoll_api::http::{RecoveryPhase, RecoveryStatus};
+use atoll_core::{Level, MemberState, RegionName, ReplicaId, VersionVector};
+use atoll_replication::recovery::{Cause, Report};
+use atoll_store::{Catalog, Upkeep, query};
+
+use self::message::{Peer, ReportPb, Wants};
+use crate::node::Inner;
+
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
+/// A region that gets nothing of what its peers have for so long asks them why.
+const DOUBTED_EVERY: Duration = Duration::from_secs(1);
+
+pub(crate) async fn drive(inner: Arc<Inner>) {
+    let (mut doubt, mut last) = (Doubt::default(), Ok(()));
+    loop {
+        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        if !inner.group.leads() || !inner.group.is_whole() {
+            continue;
+        }
+        let done = Box::pin(inner.recover(&mut doubt)).await;
+        if let Err(why) = &done
+            && done != last
+        {
+            tracing::info!(why, "the recovery waits");
+        }
+        last = done;
+    }
+}
+
+/// What this region had when it last looked, and what the peers that it hears had.
+#[derive(Default)]
+struct Doubt {
+    at: Duration,
+    mine: Arc<VersionVector>,
+    theirs: VersionVector,
+}
+
+impl Inner {
+    pub(crate) fn recovery_status(&self, catalog: &Catalog) -> Option<RecoveryStatus> {
+        let recovery = self.published.recovery();
+        let phase = if recovery.copying.is_some() {
+            RecoveryPhase::Copying
+        } else if catalog.level >= Level::THIRD && catalog.regions.is_removed(self.replica()) {
+            RecoveryPhase::Removed
+        } else if recovery.former.is_some() {
+            RecoveryPhase::Returning
+        } else {
+            recovery.replica_id().map(|_| RecoveryPhase::Done)?
+        };
+        Some(RecoveryStatus {
+            phase,
+            source: recovery.head.as_ref().map(|head| head.source.clone()),
+            bytes: recovery.bytes,
+            keys: recovery.keys,
+            returned: recovery.returned,
+            conflicts: recovery.conflicts,
+        })
+    }
+
+    async fn recover(&self, doubt: &mut Doubt) -> Result<(), String> {
+        if self.has_doubts(doubt) {
+            self.begin_anew_if_told().await?;
+        }
+        if self.published.incarnation().is_copying {
+            return self.copy_state().await;
+        }
+        while self.published.is_recovering()
+            && let Some(retired) = self.may_return()
+        {
+            let goes_on = self
+                .step(Upkeep::Return {
+                    now: self.trusted_time(),
+                    retired,
+                })
+                .await?;
+            let recovery = self.published.recovery();
+            if !recovery.is_under_way() {
+                tracing::info!(
+                    returned = recovery.returned,
+                    conflicts = recovery.conflicts,
+                    "this region has returned the entries that only it had"
+                );
+            }
+            if !goes_on {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn has_doubts(&self, doubt: &mut Doubt) -> bool {
+        let (at, mine) = (self.clock.elapsed(), self.published.vector());
+        if at < doubt.at + DOUBTED_EVERY {
+            return false;
+        }
+        let is_stuck = doubt.theirs.iter().any(|(origin, seq)| {
+            seq > mine.get(origin) && mine.get(origin) == doubt.mine.get(origin)
+        });
+        let mut theirs = VersionVector::new();
+        for peer in self.peers.heard_lately(at) {
+            theirs.merge(&self.peers.durable(peer).unwrap_or_default());
+        }
+        *doubt = Doubt { at, mine, theirs };
+        let (me, members) = (self.replica(), &self.published.catalog().regions);
+        match members.state(me) {
+            None => false,
+            Some(MemberState::Retired) => members.is_removed(me),
+            Some(_) => is_stuck || self.rolled_back().is_some(),
+        }
+    }
+
+    async fn begin_anew_if_told(&self) -> Result<(), String> {
+        let former = self.published.incarnation();
+        for region in self.heard_regions() {
+            let Some(report) = self.report_of(region.clone()).await else {
+                continue;
+            };
+            // Only now: entries may have come, and left the peer's log, while it was asked.
+            self.group.current().await.map_err(|e| e.to_string())?;
+            let applied = query::applied(&*self.engine).map_err(|e| e.to_string())?;
+            let is_joining = self.published.catalog().regions.state(former.replica)
+                == Some(MemberState::Joining);
+            let cause = report.cause(
+                &applied.vector,
+                &applied.stable,
+                self.rolled_back().is_some(),
+            );
+            let replica = match cause {
+                None => continue,
+                Some(Cause::BehindTheLog) if former.is_copying => continue,
+                Some(Cause::BehindTheLog) if is_joining && applied.arrival == 1 => former.replica,
+                Some(_) => ReplicaId(rand::random::<u64>().max(1)),
+            };
+            self.check_nodes_know(Level::THIRD)?;
+            tracing::warn!(cause = cause.map(tracing::field::debug), told_by = %region, "this region joins by a copy of the state");
+            let now = self.trusted_time();
+            return self
+                .step(Upkeep::Anew {
+                    now,
+                    former: former.replica,
+                    replica,
+                })
+                .await
+                .map(drop);
+        }
+        Ok(())
+    }
+
+    async fn report_of(&self, region: RegionName) -> Option<Report> {
+        let ReportPb {
+            is_removed,
+            applied,
+            gone,
+        } = Peer::new(self, region)
+            .ask(self, Wants::Report(()))
+            .await
+            .ok()?;
+        Some(Report {
+            is_removed,
+            applied: applied.try_into().ok()?,
+            gone: gone.try_into().ok()?,
+        })
+    }
+
+    /// How many members are retired, if this region has all of theirs, and would be admitted.
+    fn may_return(&self) -> Option<u64> {
+        let retired = self.standing(|standing| {
+            standing
+                .has_all_of_the_retired()
+                .then(|| standing.members.retired())
+        })?;
+        (self.next_state() == Some(MemberState::Active)).then_some(retired)
+    }
+
+    fn heard_regions(&self) -> Vec<RegionName> {
+        let heard = self.peers.heard_lately(self.clock.elapsed());
+        let knowledge = self.peers.knowledge();
+        heard
+            .into_iter()
+            .filter_map(|peer| knowledge.region(peer).cloned())
+            .collect()
+    }
+
+    fn check_nodes_know(&self, level: Level) -> Result<(), String> {
+        self.group.follower_below(level).map_or(Ok(()), |node| {
+            Err(format!(
+                "the version of {node} does not know level {level}: upgrade that node"
+            ))
+        })
+    }
+
+    /// Commits a step, unless the disk is full. Answers whether the same again would do more.
+    async fn step(&self, upkeep: Upkeep) -> Result<bool, String> {
+        if let Some(full) = self.full_disk() {
+            return Err(full);
+        }
+        self.propose_upkeep(upkeep).await.map_err(|e| e.to_string())
+    }
+}

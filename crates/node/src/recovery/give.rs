@@ -1,0 +1,205 @@
+//! Gives this region's state to one that joins: from a checkpoint, at `objectives.catchUpRate`.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use atoll_core::{Level, MemberState, RegionName, ReplicaId};
+use atoll_store::StoreError;
+use atoll_store::copy::{self, Question};
+use atoll_store::engine::{Engine, Read};
+
+use super::message::{ReportPb, Request, Wants};
+use crate::node::Inner;
+
+/// A checkpoint is kept for so long after the last question.
+const KEPT_FOR: Duration = Duration::from_secs(300);
+
+/// Why a request is not answered.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotGiven {
+    #[error("the request cannot be read")]
+    Unreadable,
+    #[error(
+        "the request is of another store, or of another region than its certificate and replica id"
+    )]
+    Foreign,
+    #[error("this node does not lead its region")]
+    NotLeading,
+    #[error("{0}")]
+    NotNow(&'static str),
+    #[error("the state could not be read: {0}")]
+    Storage(String),
+}
+
+/// The checkpoints that regions copy, one for each.
+#[derive(Default)]
+pub(crate) struct Checkpoints {
+    kept: Mutex<BTreeMap<ReplicaId, Kept>>,
+    /// When the rate allows the next chunk. It is held while one is read, which bounds the memory.
+    next_at: tokio::sync::Mutex<Duration>,
+}
+
+struct Kept {
+    id: u64,
+    read: Arc<dyn Read>,
+    asked_at: Duration,
+}
+
+impl Checkpoints {
+    fn kept(&self) -> MutexGuard<'_, BTreeMap<ReplicaId, Kept>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Inner {
+    /// Answers a request. `shown` is the region of its certificate.
+    pub(crate) async fn give(
+        &self,
+        request: &Bytes,
+        shown: Option<RegionName>,
+    ) -> Result<Bytes, NotGiven> {
+        let Request {
+            store,
+            region,
+            replica,
+            wants,
+        } = copy::unseal(request).ok_or(NotGiven::Unreadable)?;
+        let (region, target): (RegionName, _) = (
+            region.parse().map_err(|_| NotGiven::Unreadable)?,
+            ReplicaId(replica),
+        );
+        let catalog = self.published.catalog();
+        if store != self.identity.store.0
+            || shown
+                .iter()
+                .chain(catalog.regions.name(target))
+                .any(|name| *name != region)
+        {
+            return Err(NotGiven::Foreign);
+        }
+        match wants.ok_or(NotGiven::Unreadable)? {
+            Wants::Chunk(question) => self.give_chunk(target, question).await,
+            Wants::Head(()) => self.give_head(target, &region).await,
+            Wants::Report(()) => {
+                self.check_speaks_for_the_store()?;
+                Ok(copy::seal(&ReportPb {
+                    is_removed: catalog.regions.is_removed(target),
+                    applied: (&*self.published.vector()).into(),
+                    gone: (&self.published.retained().gone).into(),
+                }))
+            }
+        }
+    }
+
+    /// Gives up the checkpoints that nobody needs, and all of them when the disk is full: they keep deleted files.
+    pub(crate) fn release_checkpoints(&self) {
+        let (now, catalog, has_room) = (
+            self.clock.elapsed(),
+            self.published.catalog(),
+            self.full_disk().is_none(),
+        );
+        self.checkpoints.kept().retain(|target, kept| {
+            has_room
+                && now < kept.asked_at + KEPT_FOR
+                && catalog.regions.state(*target) == Some(MemberState::Joining)
+        });
+    }
+
+    fn check_speaks_for_the_store(&self) -> Result<(), NotGiven> {
+        let catalog = self.published.catalog();
+        if !self.group.leads() {
+            return Err(NotGiven::NotLeading);
+        }
+        if catalog.level < Level::THIRD || self.published.retained().backfill.is_some() {
+            return Err(NotGiven::NotNow("this region has not reached level 3 yet"));
+        }
+        let is_admitted = matches!(
+            catalog.regions.state(self.replica()),
+            Some(MemberState::Active | MemberState::Draining)
+        );
+        if !is_admitted || !self.is_sure_of_its_past() {
+            return Err(NotGiven::NotNow("this region may lack data itself"));
+        }
+        Ok(())
+    }
+
+    async fn give_head(&self, target: ReplicaId, name: &RegionName) -> Result<Bytes, NotGiven> {
+        let (incarnation, region, id) = (
+            self.published.incarnation(),
+            self.identity.region.clone(),
+            rand::random(),
+        );
+        self.check_speaks_for_the_store()?;
+        if !self.standing(|standing| standing.gives_state(target, name)) {
+            return Err(NotGiven::NotNow(
+                "not all members have heard that the region joins; the topology must name it",
+            ));
+        }
+        if self.full_disk().is_some() {
+            return Err(NotGiven::NotNow(
+                "this region's disk has no room for a checkpoint",
+            ));
+        }
+        let (head, read) = self
+            .read_aside(move |engine| {
+                let read = engine.checkpoint()?;
+                Ok((copy::head(&*read, id, &region)?, read))
+            })
+            .await
+            .map_err(NotGiven::Storage)?;
+        if self.published.incarnation() != incarnation || !self.group.leads() {
+            return Err(NotGiven::NotNow("this node's state was replaced meanwhile"));
+        }
+        tracing::info!(target_region = %name, "a region copies this one's state");
+        self.checkpoints.kept().insert(
+            target,
+            Kept {
+                id,
+                read,
+                asked_at: self.clock.elapsed(),
+            },
+        );
+        Ok(copy::seal(&head))
+    }
+
+    async fn give_chunk(&self, target: ReplicaId, question: Question) -> Result<Bytes, NotGiven> {
+        let checkpoint = match self.checkpoints.kept().get_mut(&target) {
+            Some(kept) if kept.id == question.at.checkpoint => {
+                kept.asked_at = self.clock.elapsed();
+                Arc::clone(&kept.read)
+            }
+            _ if !self.group.leads() => return Err(NotGiven::NotLeading),
+            _ => return Err(NotGiven::NotNow("this node does not have that checkpoint")),
+        };
+        let mut next_at = self.checkpoints.next_at.lock().await;
+        tokio::time::sleep(next_at.saturating_sub(self.clock.elapsed())).await;
+        let (began, rate) = (
+            self.clock.elapsed(),
+            self.retention().catch_up_rate.as_bytes(),
+        );
+        let bytes_max = usize::try_from(rate / 4).unwrap_or(usize::MAX);
+        let read = self.read_aside(move |_| {
+            Ok(copy::seal(&copy::answer(
+                &*checkpoint,
+                question,
+                bytes_max,
+            )?))
+        });
+        let chunk = read.await.map_err(NotGiven::Storage)?;
+        *next_at = began + Duration::from_micros(chunk.len() as u64 * 1_000_000 / rate.max(1));
+        Ok(chunk)
+    }
+
+    /// Reads away from the threads that serve requests.
+    pub(super) async fn read_aside<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn Engine) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, String> {
+        let engine = Arc::clone(&self.engine);
+        let done = self.surroundings.work.run(move || read(&*engine)).await;
+        done.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
+    }
+}

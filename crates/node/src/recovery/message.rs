@@ -1,0 +1,137 @@
+//! `POST /internal/v1/state`: what a region asks another one's leader, and the call.
+
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use http::{HeaderMap, Method, StatusCode};
+use prost::Message;
+
+use atoll_api::http::Problem;
+use atoll_client::NodeClient;
+use atoll_core::RegionName;
+use atoll_core::wire::pb;
+use atoll_store::copy::{self, Question};
+
+use crate::node::Inner;
+use crate::raft::network::MESSAGE_BYTES_MAX;
+
+pub(crate) const PATH: &str = "/internal/v1/state";
+const CONNECTS_WITHIN: Duration = Duration::from_secs(3);
+/// A source that has died is noticed sooner, by the connection's pings.
+const ANSWER_WITHIN: Duration = Duration::from_secs(120);
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Request {
+    #[prost(fixed64, tag = "1")]
+    pub(super) store: u64,
+    #[prost(string, tag = "2")]
+    pub(super) region: String,
+    #[prost(fixed64, tag = "3")]
+    pub(super) replica: u64,
+    #[prost(oneof = "Wants", tags = "4, 5, 6")]
+    pub(super) wants: Option<Wants>,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub(super) enum Wants {
+    /// A [`ReportPb`].
+    #[prost(message, tag = "4")]
+    Report(()),
+    /// The head of a new checkpoint.
+    #[prost(message, tag = "5")]
+    Head(()),
+    #[prost(message, tag = "6")]
+    Chunk(Question),
+}
+
+/// As [`atoll_replication::recovery::Report`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ReportPb {
+    #[prost(bool, tag = "1")]
+    pub(super) is_removed: bool,
+    #[prost(message, required, tag = "2")]
+    pub(super) applied: pb::Vector,
+    #[prost(message, required, tag = "3")]
+    pub(super) gone: pb::Vector,
+}
+
+/// Another region. The node that answered last is asked first.
+pub(super) struct Peer {
+    pub(super) region: RegionName,
+    client: NodeClient,
+    addresses: Vec<String>,
+}
+
+impl Peer {
+    pub(super) fn new(node: &Inner, region: RegionName) -> Peer {
+        Peer {
+            client: NodeClient::new(node.dialer_to(&region), CONNECTS_WITHIN),
+            addresses: node.addresses_of(&region),
+            region,
+        }
+    }
+
+    /// Asks its nodes in turn, and a leader that one of them names.
+    pub(super) async fn ask<M: Message + Default>(
+        &mut self,
+        node: &Inner,
+        wants: Wants,
+    ) -> Result<M, String> {
+        let request = copy::seal(&Request {
+            store: node.identity.store.0,
+            region: node.identity.region.to_string(),
+            replica: node.replica().0,
+            wants: Some(wants),
+        });
+        let mut problems = Vec::new();
+        for turn in 0..=self.addresses.len() {
+            let Some(address) = self.addresses.get(turn).cloned() else {
+                break;
+            };
+            let called = tokio::time::timeout(
+                ANSWER_WITHIN,
+                Box::pin(self.call(&address, request.clone())),
+            )
+            .await;
+            match called.unwrap_or_else(|_| Err("no answer in time".into())) {
+                Ok(sealed) => {
+                    self.addresses.swap(0, turn);
+                    return copy::unseal(&sealed).ok_or_else(|| {
+                        format!("{address} sent an answer that does not fit its digest")
+                    });
+                }
+                Err(problem) => problems.push(format!("{address}: {problem}")),
+            }
+        }
+        Err(problems.join("; "))
+    }
+
+    async fn call(&mut self, address: &str, request: Bytes) -> Result<Bytes, String> {
+        let sent = self.client.hand_on(
+            Method::POST,
+            address,
+            PATH,
+            HeaderMap::new(),
+            request,
+            ANSWER_WITHIN,
+        );
+        let mut answer = sent.await.map_err(|e| e.to_string())?;
+        let mut body = BytesMut::new();
+        while let Some(part) = answer.next().await {
+            body.extend_from_slice(&part.map_err(|e| e.to_string())?);
+            if body.len() > MESSAGE_BYTES_MAX {
+                return Err("the answer is too long".into());
+            }
+        }
+        if answer.status == StatusCode::OK {
+            return Ok(body.freeze());
+        }
+        let problem: Problem =
+            serde_json::from_slice(&body).map_err(|_| answer.status.to_string())?;
+        let leader = problem
+            .leader
+            .filter(|leader| !self.addresses.contains(leader));
+        self.addresses.extend(leader);
+        Err(problem.detail)
+    }
+}

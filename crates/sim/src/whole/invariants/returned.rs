@@ -1,0 +1,81 @@
+//! Returned: whoever was away, every acknowledged batch counts once. What it wrote stands, has a ledger row, or was replaced
+//! by a write that had seen it; what it deleted is gone. At rest no log and no tombstone is left.
+
+use std::collections::BTreeSet;
+
+use atoll_core::types;
+use atoll_core::view::Answer;
+
+use super::super::end::NodeEnd;
+use super::super::writers::Tally;
+use crate::Violation;
+
+const NAME: &str = "all-returns";
+
+pub(in crate::whole) fn check(tally: &Tally, end: &NodeEnd) -> Result<(), Violation> {
+    let fails = |what: String| Err(Violation::new(NAME, format!("{}: {what}", end.name)));
+    let (batches, names, shown) = (tally.batches.borrow(), tally.names.borrow(), &end.shown);
+    let (mut votes, mut tags, mut pages) = (0, BTreeSet::new(), BTreeSet::new());
+    let mut explained = BTreeSet::new();
+    for ((collection, key), slots) in &shown.slots {
+        if slots.iter().any(|(_, slot)| slot.is_deleted()) {
+            return fails(format!("the tombstone of {key} is left"));
+        }
+        explained.extend(
+            slots
+                .iter()
+                .flat_map(|(_, slot)| &slot.siblings)
+                .map(|v| (key.as_str(), v.dot)),
+        );
+        let Some(Answer::One(value)) = shown
+            .catalog
+            .lens(collection)
+            .map(|lens| types::answer(&lens, slots))
+        else {
+            continue;
+        };
+        match collection.as_str() {
+            "votes" => votes = serde_json::from_slice(&value.data).map_err(Violation::broken)?,
+            "tags" => tags = serde_json::from_slice(&value.data).map_err(Violation::broken)?,
+            _ if key.as_str().starts_with("shared") => {}
+            _ => drop(pages.insert(key.to_string())),
+        }
+    }
+    if batches.len() != votes {
+        return fails(format!(
+            "{} batches were acknowledged, and {votes} count",
+            batches.len()
+        ));
+    }
+    if let Some(name) = names
+        .symmetric_difference(&pages)
+        .chain(names.symmetric_difference(&tags))
+        .next()
+    {
+        return fails(format!("{name} is lost, or has come back"));
+    }
+    for conflict in shown.conflicts.values() {
+        if conflict.contents.contains(&None) {
+            return fails(format!("a value is missing in {conflict:?}"));
+        }
+        explained.extend(
+            [conflict.row.first.dot, conflict.row.second.dot]
+                .map(|dot| (conflict.row.at.key.as_str(), dot)),
+        );
+    }
+    for put in batches.iter().filter(|batch| !batch.deletes) {
+        let is_replaced = batches.iter().any(|other| {
+            other.shared == put.shared && other.dot != put.dot && other.seen.covers(put.dot)
+        });
+        if !is_replaced && !explained.contains(&(put.shared.as_str(), put.dot)) {
+            return fails(format!(
+                "{} of {} is gone without a row",
+                put.dot, put.shared
+            ));
+        }
+    }
+    match end.entries.len() {
+        0 => Ok(()),
+        left => fails(format!("{left} entries are left in the log")),
+    }
+}

@@ -1,0 +1,152 @@
+//! The commands of level 3. Each does a bounded piece of work, and nothing if it is out of date.
+
+use prost::Message;
+
+use atoll_core::wire::pb;
+use atoll_core::{Level, ReplicaId, Timestamp, VersionVector};
+
+use super::KIND;
+use crate::copy::{Chunk, Head};
+use crate::error::StoreError;
+use crate::records::damaged;
+
+/// A step of truncating the log or of recovering.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Upkeep {
+    /// Drops stable entries from the beginning of the log, and looks at the slots that are due with them.
+    Truncate {
+        /// The leader's clock.
+        now: Timestamp,
+        /// These are old enough.
+        old: VersionVector,
+        /// Younger ones go while the log is larger.
+        bytes_max: u64,
+    },
+    /// The region joins anew, by a copy of another's state.
+    Anew {
+        /// The leader's clock.
+        now: Timestamp,
+        /// The replica id that it has.
+        former: ReplicaId,
+        /// The one that it gets. It may be the same if the region has done nothing but announce itself.
+        replica: ReplicaId,
+    },
+    /// The copy begins, or begins again, with this checkpoint.
+    Copy(Box<Head>),
+    /// Its next chunk.
+    Take(Chunk),
+    /// Returns the next entries of the former log.
+    Return {
+        /// The leader's clock.
+        now: Timestamp,
+        /// So many members were retired when the leader saw that all of their entries are here.
+        retired: u64,
+    },
+}
+
+impl Upkeep {
+    pub(super) fn level(&self) -> Level {
+        match self {
+            Upkeep::Copy(head) => Level::known(head.level).unwrap_or(Level::NEWEST),
+            _ => Level::THIRD,
+        }
+    }
+}
+
+impl From<&Upkeep> for UpkeepPb {
+    fn from(upkeep: &Upkeep) -> Self {
+        let (now, step) = match upkeep {
+            Upkeep::Truncate {
+                now,
+                old,
+                bytes_max,
+            } => (
+                now.0,
+                StepPb::Truncate(TruncatePb {
+                    old: old.into(),
+                    bytes_max: *bytes_max,
+                }),
+            ),
+            Upkeep::Anew {
+                now,
+                former,
+                replica,
+            } => (
+                now.0,
+                StepPb::Anew(AnewPb {
+                    former: former.0,
+                    replica: replica.0,
+                }),
+            ),
+            Upkeep::Copy(head) => (0, StepPb::Copy(head.clone())),
+            Upkeep::Take(chunk) => (0, StepPb::Take(chunk.clone())),
+            Upkeep::Return { now, retired } => (now.0, StepPb::Return(*retired)),
+        };
+        UpkeepPb {
+            now,
+            step: Some(step),
+        }
+    }
+}
+
+impl TryFrom<UpkeepPb> for Upkeep {
+    type Error = StoreError;
+    fn try_from(UpkeepPb { now, step }: UpkeepPb) -> Result<Self, StoreError> {
+        let now = Timestamp(now);
+        Ok(
+            match step.ok_or_else(|| damaged(KIND, "its kind is not known; upgrade this node"))? {
+                StepPb::Truncate(TruncatePb { old, bytes_max }) => Upkeep::Truncate {
+                    now,
+                    old: old.try_into()?,
+                    bytes_max,
+                },
+                StepPb::Anew(AnewPb { former, replica }) => Upkeep::Anew {
+                    now,
+                    former: ReplicaId(former),
+                    replica: ReplicaId(replica),
+                },
+                StepPb::Copy(head) => Upkeep::Copy(head),
+                StepPb::Take(chunk) => Upkeep::Take(chunk),
+                StepPb::Return(retired) => Upkeep::Return { now, retired },
+            },
+        )
+    }
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct UpkeepPb {
+    #[prost(fixed64, tag = "1")]
+    now: u64,
+    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6")]
+    step: Option<StepPb>,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+enum StepPb {
+    #[prost(message, tag = "2")]
+    Truncate(TruncatePb),
+    #[prost(message, tag = "3")]
+    Anew(AnewPb),
+    #[prost(message, tag = "4")]
+    Copy(Box<Head>),
+    #[prost(message, tag = "5")]
+    Take(Chunk),
+    #[prost(uint64, tag = "6")]
+    Return(u64),
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct TruncatePb {
+    #[prost(message, required, tag = "1")]
+    old: pb::Vector,
+    #[prost(uint64, tag = "2")]
+    bytes_max: u64,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct AnewPb {
+    #[prost(fixed64, tag = "1")]
+    former: u64,
+    #[prost(fixed64, tag = "2")]
+    replica: u64,
+}

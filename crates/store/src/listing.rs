@@ -1,0 +1,154 @@
+//! Which keys may have changed since a vector, read from the state: for those whom the log no longer reaches.
+
+use std::ops::{Bound, ControlFlow};
+
+use bytes::Bytes;
+
+use atoll_core::state::SlotName;
+use atoll_core::{CollectionName, DataType, Dot, Key, Timestamp, VersionVector, types};
+
+use crate::catalog::Catalog;
+use crate::engine::{Direction, Family, Read, prefix_end};
+use crate::error::StoreError;
+use crate::query::{self, Slots};
+use crate::records::{forgotten, retained, slot, slot_key};
+
+/// Bytes of slots that are read at once; the last key may go beyond.
+const BYTES_MAX: usize = 256 << 10;
+
+/// A key as it stands.
+#[derive(Debug)]
+pub struct Listed {
+    /// Its collection.
+    pub collection: CollectionName,
+    /// The key.
+    pub key: Key,
+    /// Its newest version; of a counter, one of its last additions.
+    pub dot: Dot,
+    /// That version's time. Counters keep none, and get that of the region's last entry.
+    pub time: Timestamp,
+    /// Whether readers find it.
+    pub is_present: bool,
+    /// Where the listing goes on behind it.
+    pub next: Vec<u8>,
+}
+
+/// Whether a delete that `since` does not cover has left nothing in the state, so that no listing can tell of it.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn misses_deletes(
+    read: &dyn Read,
+    catalog: &Catalog,
+    only: Option<&CollectionName>,
+    since: &VersionVector,
+) -> Result<bool, StoreError> {
+    if since.is_empty() {
+        return Ok(false);
+    }
+    // Before level 3 nobody noted when elements were removed.
+    let is_early = !since.covers_all(&retained::read(read)?.before_raise);
+    for spec in catalog
+        .collections
+        .values()
+        .filter(|spec| only.is_none_or(|name| *name == spec.name))
+    {
+        let forgotten = forgotten::read(read, &spec.name)?;
+        if !since.covers_all(&forgotten.swept)
+            || !since.covers_all(&forgotten.removed)
+            || is_early && matches!(spec.data_type, DataType::Set | DataType::Map)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Some keys from `from` on that may have changed since a vector, and where to go on unless that is all.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn changed(
+    read: &dyn Read,
+    catalog: &Catalog,
+    only: Option<&CollectionName>,
+    since: &VersionVector,
+    from: &[u8],
+) -> Result<(Vec<Listed>, Option<Vec<u8>>), StoreError> {
+    let now = query::applied(read)?.time;
+    let Keys { keys, next, .. } = Keys::read(read, only, from)?;
+    let listed = keys.into_iter().filter_map(|(collection, key, slots)| {
+        let versions = || slots.iter().flat_map(|(_, slot)| &slot.siblings);
+        let counted = slots
+            .iter()
+            .find_map(|(_, slot)| slot.counter.contributions.last());
+        // A reset leaves no dot.
+        let has_changed = counted.is_some() || versions().any(|v| !since.covers(v.dot));
+        let is_present = types::is_present(&catalog.lens(&collection)?, &slots);
+        if !has_changed || (!is_present && since.is_empty()) {
+            return None;
+        }
+        let counted = counted.map(|sum| (now, Dot::new(sum.replica, sum.position.seq)));
+        let (time, dot) = versions().map(|v| (v.time, v.dot)).max().or(counted)?;
+        let next = prefix_end(&slot_key::key_prefix(&collection, &key))?;
+        Some(Listed {
+            collection,
+            key,
+            dot,
+            time,
+            is_present,
+            next,
+        })
+    });
+    Ok((listed.collect(), next))
+}
+
+/// Whole keys, deleted ones too.
+#[derive(Default)]
+struct Keys {
+    keys: Vec<(CollectionName, Key, Slots)>,
+    bytes: usize,
+    next: Option<Vec<u8>>,
+}
+
+impl Keys {
+    fn read(
+        read: &dyn Read,
+        only: Option<&CollectionName>,
+        from: &[u8],
+    ) -> Result<Keys, StoreError> {
+        let prefix = only.map(slot_key::collection_prefix).unwrap_or_default();
+        let end = prefix_end(&prefix);
+        let to = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+        let (mut keys, mut added) = (Keys::default(), Ok(()));
+        read.scan(
+            Family::State,
+            Bound::Included(from.max(&prefix[..])),
+            to,
+            Direction::Forward,
+            &mut |key, value| -> ControlFlow<()> {
+                added = keys.add(key, value);
+                query::flow(added.is_ok() && keys.next.is_none())
+            },
+        )?;
+        added.map(|()| keys)
+    }
+
+    fn add(&mut self, place: &[u8], value: &[u8]) -> Result<(), StoreError> {
+        let SlotName {
+            collection,
+            key,
+            path,
+        } = slot_key::decode(place)?;
+        let slot = (path, slot::decode(Bytes::copy_from_slice(value))?);
+        match self.keys.last_mut() {
+            Some(last) if last.0 == collection && last.1 == key => last.2.push(slot),
+            _ if self.bytes > BYTES_MAX => {
+                self.next = Some(slot_key::key_prefix(&collection, &key));
+            }
+            _ => self.keys.push((collection, key, vec![slot])),
+        }
+        self.bytes += value.len();
+        Ok(())
+    }
+}

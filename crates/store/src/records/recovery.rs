@@ -1,0 +1,81 @@
+//! How far a region has come that began anew. Family `meta`, key `recovery`; absent until one does.
+
+use prost::Message;
+
+use atoll_core::ReplicaId;
+use atoll_core::wire::pb;
+
+use crate::copy::{Head, Position};
+use crate::engine::{Family, Read};
+use crate::error::StoreError;
+
+const KIND: &str = "recovery";
+pub(crate) const KEY: &[u8] = b"recovery";
+
+/// A region's last recovery: it copies another region's state, then returns what only it had.
+#[derive(Clone, PartialEq, Message)]
+pub struct Recovery {
+    #[prost(fixed64, optional, tag = "1")]
+    pub(crate) replica: Option<u64>,
+    /// Set until the copy is whole.
+    #[prost(message, optional, tag = "2")]
+    pub copying: Option<Position>,
+    /// The checkpoint that is copied.
+    #[prost(message, optional, tag = "3")]
+    pub head: Option<Head>,
+    /// Set until all has returned.
+    #[prost(message, optional, tag = "4")]
+    pub former: Option<FormerLog>,
+    /// Bytes of the records received.
+    #[prost(uint64, tag = "5")]
+    pub bytes: u64,
+    /// Keys among them.
+    #[prost(uint64, tag = "6")]
+    pub keys: u64,
+    /// Entries returned.
+    #[prost(uint64, tag = "7")]
+    pub returned: u64,
+    /// Those of them that met a conflict.
+    #[prost(uint64, tag = "8")]
+    pub conflicts: u64,
+}
+
+/// The log of the region's former incarnation. It stays among the arrivals, before the log's beginning.
+#[derive(Clone, PartialEq, Message)]
+pub struct FormerLog {
+    /// The next arrival to look at.
+    #[prost(uint64, tag = "1")]
+    pub(crate) next: u64,
+    /// One past its last.
+    #[prost(uint64, tag = "2")]
+    pub(crate) end: u64,
+    /// As in [`atoll_core::returning::carry`].
+    #[prost(message, repeated, tag = "3")]
+    pub(crate) forks: Vec<pb::Dot>,
+}
+
+impl Recovery {
+    /// The replica id that the region has since. The one in its identity goes on naming its Raft group.
+    #[must_use]
+    pub fn replica_id(&self) -> Option<ReplicaId> {
+        self.replica.map(ReplicaId)
+    }
+
+    /// Whether the state lacks something still.
+    #[must_use]
+    pub fn is_under_way(&self) -> bool {
+        self.copying.is_some() || self.former.is_some()
+    }
+}
+
+pub(crate) fn encode(recovery: &Recovery) -> Vec<u8> {
+    super::encode(recovery)
+}
+
+pub(crate) fn read(read: &dyn Read) -> Result<Recovery, StoreError> {
+    let bytes = read.get(Family::Meta, KEY)?;
+    Ok(bytes
+        .map(|bytes| super::decode(KIND, bytes))
+        .transpose()?
+        .unwrap_or_default())
+}

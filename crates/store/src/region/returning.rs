@@ -1,0 +1,130 @@
+//! Goes through the former log, and returns the entries that the store lacks ([`atoll_core::returning`]).
+//!
+//! Two regions that were cut off together hold the same entries. Only the first of those that join returns any, and the
+//! next one finds them in its vector.
+
+use std::sync::Arc;
+
+use atoll_core::wire::{self, pb};
+use atoll_core::{Dot, Entry, MemberState, ReplicaId, Timestamp, returning};
+
+use super::{Outcome, Work};
+use crate::engine::Family;
+use crate::error::StoreError;
+use crate::part::{Part, Size};
+use crate::records::arrival;
+use crate::records::recovery::FormerLog;
+
+const PART: Size = Size {
+    records: 512,
+    bytes: 256 << 10,
+};
+
+impl Work<'_> {
+    pub(super) fn return_entries(
+        &mut self,
+        now: Timestamp,
+        retired: u64,
+    ) -> Result<Outcome, StoreError> {
+        let members = &self.catalog.regions;
+        let first = members
+            .present()
+            .find(|member| member.state == MemberState::Joining);
+        let is_its_turn = !self.is_copying()
+            && first.is_some_and(|first| first.replica == self.me())
+            && members.retired() == retired;
+        let Some(former) = self.recovery.former.clone().filter(|_| is_its_turn) else {
+            return Ok(Outcome::Done);
+        };
+        self.tx.set_now(now.millis());
+        let mut forks = former
+            .forks
+            .iter()
+            .map(|dot| Dot::new(ReplicaId(dot.replica), dot.seq))
+            .collect();
+        let end = arrival::key(former.end);
+        let part = Part::read(
+            self.read,
+            Family::Arrival,
+            &arrival::key(former.next),
+            &end,
+            PART,
+        )?;
+        for (key, value) in &part.pairs {
+            let old = wire::decode_entry(&arrival::decode(key, value)?.frame)?;
+            if old.changes_data() && !self.has(&old)? {
+                self.return_entry(now, old, &mut forks)?;
+            }
+        }
+        let recovery = Arc::make_mut(&mut self.recovery);
+        let Some(next) = part.next else {
+            recovery.former = None;
+            self.direct.delete_range(Family::Arrival, b"", &end);
+            return Ok(Outcome::Done);
+        };
+        recovery.former = Some(FormerLog {
+            next: arrival::decode_key(&next)?,
+            end: former.end,
+            forks: forks
+                .iter()
+                .map(|dot| pb::Dot {
+                    replica: dot.replica.0,
+                    seq: dot.seq,
+                })
+                .collect(),
+        });
+        Ok(Outcome::Unfinished)
+    }
+
+    /// Whether the store has this very entry. A region that ran on an old copy has used dots again, at later times.
+    fn has(&self, old: &Entry) -> Result<bool, StoreError> {
+        let (dot, written) = (old.version_dot(), returning::written(old));
+        if self.retained.gone.covers(dot) {
+            return Ok(written.0 <= self.retained.gone_times.get(dot.replica));
+        }
+        Ok(self.next.vector.covers(dot)
+            && self.tx.with_entry(dot, returning::written)? == Some(written))
+    }
+
+    fn return_entry(
+        &mut self,
+        now: Timestamp,
+        old: Entry,
+        forks: &mut Vec<Dot>,
+    ) -> Result<(), StoreError> {
+        let dot = old.version_dot();
+        let is_free = self.catalog.regions.is_removed(dot.replica) && !self.next.vector.covers(dot);
+        if !is_free && forks.iter().all(|fork| fork.replica != dot.replica) {
+            forks.push(dot);
+        }
+        let mut repeats = false;
+        if let Some(named) = &old.idempotency {
+            let known = &self.tx.applications(&named.key)?.0;
+            repeats = known
+                .iter()
+                .any(|other| other.is_twin_of(&old, named.request));
+        }
+        let operations = returning::tombstones(&self.tx, &old)?;
+        // Its contexts are from before the tombstones.
+        let before = self.next.vector.clone();
+        if !operations.is_empty() {
+            self.originate_whole(Entry {
+                operations,
+                ..self.next_entry(now)
+            })?;
+        }
+        let mut entry = returning::carry(&self.tx, self.next_entry(now), old, repeats, forks)?;
+        for context in entry
+            .operations
+            .iter_mut()
+            .flat_map(|operation| &mut operation.context)
+        {
+            *context = context.meet(&before);
+        }
+        let conflicts = self.originate_whole(entry)?;
+        let recovery = Arc::make_mut(&mut self.recovery);
+        recovery.returned += 1;
+        recovery.conflicts += u64::from(conflicts > 0);
+        Ok(())
+    }
+}

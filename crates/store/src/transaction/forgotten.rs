@@ -1,0 +1,70 @@
+//! Keeps account of the deletes that leave nothing in the state.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry as Place;
+
+use atoll_core::{CollectionName, Entry, Operation, SlotWrite, sweep};
+
+use super::Transaction;
+use crate::engine::{Batch, Family};
+use crate::error::StoreError;
+use crate::records::forgotten::{self, Forgotten};
+
+/// The records that a group has changed.
+#[derive(Default)]
+pub(super) struct Collections(BTreeMap<CollectionName, Forgotten>);
+
+impl Transaction<'_> {
+    /// Notes the sweeps and removed elements of an applied entry.
+    pub(crate) fn note_forgotten(&mut self, entry: &Entry) -> Result<(), StoreError> {
+        for Operation {
+            collection, writes, ..
+        } in &entry.operations
+        {
+            for write in writes {
+                match write {
+                    SlotWrite::Sweep { tombstones, .. } => {
+                        self.forgotten(collection)?.swept.merge(tombstones);
+                    }
+                    SlotWrite::Drop { .. } => self.forgotten(collection)?.removed.raise(entry.dot),
+                    _ => {}
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// See [`sweep::may_revive`].
+    pub(crate) fn may_revive(&self, operation: &Operation) -> Result<bool, StoreError> {
+        if operation.context.is_none() {
+            return Ok(false);
+        }
+        match self.forgotten.0.get(&operation.collection) {
+            Some(changed) => sweep::may_revive(self, operation, &changed.swept),
+            None => sweep::may_revive(
+                self,
+                operation,
+                &forgotten::read(self.base, &operation.collection)?.swept,
+            ),
+        }
+    }
+
+    fn forgotten(&mut self, collection: &CollectionName) -> Result<&mut Forgotten, StoreError> {
+        Ok(match self.forgotten.0.entry(collection.clone()) {
+            Place::Occupied(changed) => changed.into_mut(),
+            Place::Vacant(place) => place.insert(forgotten::read(self.base, collection)?),
+        })
+    }
+}
+
+impl Collections {
+    pub(super) fn into_batch(self, batch: &mut Batch) {
+        for (collection, record) in self.0 {
+            batch.put(
+                Family::Meta,
+                &forgotten::key(&collection),
+                &forgotten::encode(&record),
+            );
+        }
+    }
+}

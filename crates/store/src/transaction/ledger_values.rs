@@ -1,0 +1,119 @@
+//! A new ledger row gets a copy of both values.
+//!
+//! A version that is concurrent with an arriving entry is not stable, so its own entry is still in the log. One that a
+//! narrowed context passed over may be of any age. It stood at the origin, which quotes it in the entry.
+
+use std::collections::{BTreeMap, HashMap};
+
+use atoll_core::content::Class;
+use atoll_core::state::{ConflictId, ReadState, SlotName};
+use atoll_core::{Content, Dot, Entry, Quote, Value};
+
+use super::{CachedRow, Transaction};
+use crate::engine::{Batch, Family};
+use crate::error::StoreError;
+use crate::records::ledger_values;
+
+/// Bytes of quotes in one entry, which must fit into a link's frame.
+const QUOTED_BYTES_MAX: usize = 8 << 20;
+/// What a quote takes beside its value and media type, at most.
+const QUOTE_BYTES: usize = 40;
+
+#[derive(Default)]
+pub(super) struct Values {
+    /// The rows that the entry at hand has made.
+    pub(super) fresh: Vec<ConflictId>,
+    records: HashMap<ConflictId, Vec<u8>>,
+}
+
+impl Transaction<'_> {
+    /// What the origin of the entry that was just applied has to quote.
+    pub(crate) fn quotes(&self) -> Result<Vec<Quote>, StoreError> {
+        let (mut quotes, mut bytes) = (Vec::new(), 0);
+        for &conflict in &self.values.fresh {
+            // The entry is later than all that its origin has.
+            if let Some(row) = self.ledger_row(conflict)?
+                && let Some(value) = self.value_of(&row.at, row.first.dot, row.classes.0)?
+            {
+                bytes += QUOTE_BYTES + value.media_type().len() + value.data.len();
+                if bytes > QUOTED_BYTES_MAX {
+                    break;
+                }
+                quotes.push(Quote { conflict, value });
+            }
+        }
+        Ok(quotes)
+    }
+
+    /// Copies the values of the rows that the last entry has made. It must be remembered by now.
+    pub(crate) fn keep_values(&mut self, quotes: Vec<Quote>) -> Result<(), StoreError> {
+        if self.values.fresh.is_empty() {
+            return Ok(());
+        }
+        let mut quotes: BTreeMap<_, _> = quotes
+            .into_iter()
+            .map(|quote| (quote.conflict, quote.value))
+            .collect();
+        for id in std::mem::take(&mut self.values.fresh) {
+            self.keep_values_of(id, quotes.remove(&id))?;
+        }
+        Ok(())
+    }
+
+    /// Copies the values of one row, and answers with their bytes.
+    pub(crate) fn keep_values_of(
+        &mut self,
+        id: ConflictId,
+        first: Option<Value>,
+    ) -> Result<usize, StoreError> {
+        let Some(row) = self.ledger_row(id)? else {
+            return Ok(0);
+        };
+        let first = match first {
+            None => self.value_of(&row.at, row.first.dot, row.classes.0)?,
+            quoted => quoted,
+        };
+        let record = ledger_values::encode(&[
+            first,
+            self.value_of(&row.at, row.second.dot, row.classes.1)?,
+        ]);
+        let bytes = record.len();
+        self.values.records.insert(id, record);
+        Ok(bytes)
+    }
+
+    fn value_of(&self, at: &SlotName, dot: Dot, class: Class) -> Result<Option<Value>, StoreError> {
+        if class == Class::Tombstone {
+            return Ok(None);
+        }
+        let mut slots = self.slots.borrow_mut();
+        let stands = slots
+            .get(self.base, at)?
+            .siblings
+            .iter()
+            .find(|v| v.dot == dot);
+        if let Some(Content::Value(value)) = stands.map(|v| &v.content) {
+            return Ok(Some(value.clone()));
+        }
+        Ok(
+            match self
+                .with_entry(dot, |entry: &Entry| entry.said(at))?
+                .flatten()
+            {
+                Some(Content::Value(value)) => Some(value),
+                _ => (class == Class::Object).then(|| Value::json("{}")),
+            },
+        )
+    }
+}
+
+impl Values {
+    /// They come and go with their row.
+    pub(super) fn write(&self, id: ConflictId, row: &CachedRow, batch: &mut Batch) {
+        match (&row.kept, self.records.get(&id)) {
+            (Some(_), Some(record)) => batch.put(Family::Ledger, &ledger_values::key(id), record),
+            (None, _) if row.stored => batch.delete(Family::Ledger, &ledger_values::key(id)),
+            _ => {}
+        }
+    }
+}
