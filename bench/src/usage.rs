@@ -40,3 +40,9 @@ pub(crate) fn peak_megabytes(servers: &[Process]) -> Result<f64> {
         Ok(most.max(kibibytes * 1024.0 / 1e6))
     })
 }
+
+/// Has the peak begin again; answers with the resident memory now.
+pub(crate) fn forget_peak(server: &Process) -> Result<f64> {
+    fs::write(format!("/proc/{}/clear_refs", server.pid()), "5")?;
+    peak_megabytes(std::slice::from_ref(server))
+}

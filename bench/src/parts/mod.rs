@@ -3,6 +3,7 @@
 mod counts;
 mod growth;
 mod reads;
+mod recovery;
 mod writes;
 
 use std::time::Duration;
@@ -10,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result};
 
 use crate::options::{Options, Program};
-use crate::report::Report;
+use crate::report::{Goal, Report};
 use crate::systems::Peer;
 
 #[derive(Clone, Copy, Debug, clap::ValueEnum)]
@@ -23,6 +24,8 @@ pub(crate) enum Part {
     Growth,
     /// System calls, context switches and instructions a write; needs perf, the right to trace, and Valgrind
     Counts,
+    /// A region copies the state of another
+    Recovery,
 }
 
 impl Part {
@@ -33,6 +36,7 @@ impl Part {
             Self::Reads => reads::FIGURES.into(),
             Self::Growth => growth::CASES.map(|(name, ..)| name).into(),
             Self::Counts => counts::FIGURES.into(),
+            Self::Recovery => Vec::new(),
         }
     }
 }
@@ -70,6 +74,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
         for &peer in &options.peers {
             report.compare(name, peer.name(), |figure| match options.part {
                 Part::Writes if options.nodes == 1 => writes::goal(figure, peer),
+                Part::Recovery => Some(Goal::AtLeast(0.2)),
                 Part::Writes | Part::Reads | Part::Growth | Part::Counts => None,
             });
         }
@@ -77,6 +82,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             Part::Writes => writes::compare(name, options, report),
             Part::Reads => reads::compare(name, report),
             Part::Growth => growth::compare(name, options, report),
+            Part::Recovery => recovery::compare(name, report),
             Part::Counts => {}
         }
     }
@@ -90,6 +96,7 @@ async fn atoll_turn(program: &Program, options: &Options, report: &mut Report) -
         Part::Writes => writes::atoll(program, options, report).await,
         Part::Reads => reads::atoll(program, options, report).await,
         Part::Growth => growth::atoll(program, options, report).await,
+        Part::Recovery => recovery::atoll(program, options, report).await,
         Part::Counts => counts::atoll(program, options, report).await,
     }
 }
@@ -99,6 +106,7 @@ async fn peer_turn(peer: Peer, options: &Options, report: &mut Report) -> Result
         Part::Writes => writes::peer(peer, options, report).await,
         Part::Reads => reads::peer(peer, options, report).await,
         Part::Growth => Ok(()),
+        Part::Recovery => recovery::peer(peer, options, report).await,
         Part::Counts => counts::peer(peer, options, report).await,
     }
 }

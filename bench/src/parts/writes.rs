@@ -5,20 +5,23 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use futures_util::future::{try_join, try_join_all};
+use hyper::Method;
 
 use crate::load::{BATCH_ITEMS, CONNECTIONS, Length, Load, cost, drive};
 use crate::options::{Options, Program};
 use crate::report::{Goal, Report, spread};
 use crate::systems::atoll::{Atoll, REGIONS, Shape};
+use crate::systems::atoll_requests::path;
 use crate::systems::galera::Galera;
 use crate::systems::pglogical::Pglogical;
 use crate::systems::redis::Redis;
 use crate::systems::{Connection as _, Peer, System, rocksdb};
 
-pub(super) const FIGURES: [&str; 5] = ["one", "visible", "many", "get", "batch"];
+pub(super) const FIGURES: [&str; 6] = ["one", "visible", "many", "get", "batch", "delete"];
 pub(super) const WRITES: &str = "writes a core-second, 32 connections";
 pub(super) const GETS: &str = "GETs a core-second";
 pub(super) const NOTHING: &str = "empty requests a core-second";
+const DELETES_MAX: u64 = 20_000;
 const LATENCY: &str = "one connection, p50, ms";
 const VISIBLE: &str = "visible in another region, p50, ms";
 const BATCHES: &str = "batches of 1,000, items a core-second";
@@ -36,7 +39,21 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
         let cost = load.batches(Length::Time(options.seconds)).await?;
         report.add(BATCHES, cost.per_core_second() * BATCH_ITEMS as f64);
     }
-    load.verify().await
+    load.verify().await?;
+    if options.wants("delete") {
+        let length = Length::Requests(load.keys.min(DELETES_MAX));
+        let cost = load
+            .run(CONNECTIONS, length, async |to, n| {
+                to.call(Method::DELETE, &path("pages", n), String::new())
+                    .await
+            })
+            .await?;
+        report.add(
+            "deletes of those keys a core-second",
+            cost.per_core_second(),
+        );
+    }
+    Ok(())
 }
 
 pub(super) async fn peer(peer: Peer, options: &Options, report: &mut Report) -> Result<()> {

@@ -75,6 +75,10 @@ impl Atoll {
         Ok(store)
     }
 
+    pub(crate) fn server(&mut self, node: usize) -> &mut Process {
+        &mut self.servers[node]
+    }
+
     /// Does `pause` or `resume` to every link.
     pub(crate) async fn links(&self, action: &str) -> Result<()> {
         for to in 0..self.regions {
