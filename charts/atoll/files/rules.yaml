@@ -121,6 +121,20 @@ groups:
         annotations:
           summary: 'Region {{ $labels.atoll_region }} lacks {{ $value }} entries that it wrote itself: its data was put back'
           runbook: 'atoll doctor explain AtollRolledBack'
+      - alert: AtollRegionLetGo
+        expr: 'max by (namespace, atoll_store, atoll_region) (atoll_regions_let_go) > 0'
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Region {{ $labels.atoll_region }} goes on without {{ $value }} of the declared regions'
+          runbook: 'atoll doctor explain AtollRegionLetGo'
+      - alert: AtollFileDamaged
+        expr: 'max by (namespace, atoll_store, atoll_region, instance) (atoll_rocksdb_damaged) == 1'
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'A table file of {{ $labels.instance }} is damaged, and nobody can replace its data'
+          runbook: 'atoll doctor explain AtollFileDamaged'
       - alert: AtollWritesStopped
         expr: 'max by (namespace, atoll_store, atoll_region, instance) (atoll_rocksdb_writes_stopped) == 1'
         for: 1m

@@ -109,6 +109,7 @@ fn draining() -> DrainProgress {
 
 fn member() -> MemberStatus {
     MemberStatus {
+        let_go: true,
         name: "eu~2".into(),
         region: "eu".into(),
         replica: "000000000000002a".into(),
@@ -156,6 +157,8 @@ fn status() -> Status {
     Status {
         retention: Some(RegionSettings::default().retention()),
         recovery: Some(RecoveryStatus {
+            damaged: Some("000042.sst".into()),
+            missing: Some(0),
             phase: RecoveryPhase::Done,
             source: Some("us".into()),
             bytes: 4096,

@@ -48,6 +48,9 @@ pub(crate) struct Introduction {
     pub(crate) replica: Option<String>,
     pub(crate) id: u64,
     pub(crate) member: RegionNode,
+    /// It has a damaged file, or has not caught up since it started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_data: bool,
 }
 
 /// A data directory that belongs to a region.
@@ -115,6 +118,7 @@ pub(crate) async fn form(
             store: store.to_string(),
             region: region.to_string(),
             replica: None,
+            lacks_data: false,
             id: record.id,
             member: me.clone(),
         };

@@ -40,6 +40,12 @@ impl Inner {
                 .rolled_back()
                 .map_or(0, |found| found.held.saturating_sub(found.has)),
             level: catalog.level.0,
+            damaged: self.damaged_file().is_some(),
+            let_go: catalog
+                .regions
+                .members()
+                .filter(|member| self.is_let_go(&catalog, member))
+                .count() as u64,
             copied_bytes: self.published.recovery().bytes,
             returned: self.published.recovery().returned,
             converged_ages: equal.map(|(r, since)| (shown(*r), age(since))).collect(),

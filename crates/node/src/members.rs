@@ -311,6 +311,7 @@ impl Inner {
             drain: (member.state == MemberState::Draining)
                 .then(|| self.drain_progress(catalog, replica)),
             last: member.is_retired().then_some(member.last),
+            let_go: self.is_let_go(catalog, member),
         }
     }
 

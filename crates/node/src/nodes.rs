@@ -98,6 +98,7 @@ impl Node {
             replica,
             id,
             member,
+            ..
         } = formation::introduce(&inner.region_nodes, address)
             .await
             .map_err(NotChanged::Invalid)?;
@@ -315,6 +316,7 @@ impl Inner {
             replica: Some(self.identity.replica.to_string()),
             id: self.group.me,
             member: self.me.clone(),
+            lacks_data: !self.group.is_whole() || self.damaged_file().is_some(),
         }
     }
 }

@@ -108,7 +108,8 @@ impl Inner {
     /// deleted would come back.
     pub(crate) async fn joins(&self) -> bool {
         let is_new = self.published.vector().get(self.replica()) == 0;
-        self.is_joiner() || is_new && self.had_a_former_life().await
+        self.is_joiner()
+            || is_new && (self.published.is_salvaging() || self.had_a_former_life().await)
     }
 
     /// Whether its file says that it joins, or the log does.

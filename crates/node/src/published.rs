@@ -89,6 +89,7 @@ pub(crate) struct Published {
     catalog: RwLock<Arc<Catalog>>,
     tail: Mutex<Tail>,
     replacing: AtomicBool,
+    salvaging: AtomicBool,
     metrics: Arc<Metrics>,
     began: Instant,
     conflict_rates: ConflictRates,
@@ -112,6 +113,7 @@ impl Published {
             catalog: RwLock::new(Arc::clone(region.catalog())),
             tail: Mutex::default(),
             replacing: AtomicBool::new(false),
+            salvaging: AtomicBool::new(false),
             metrics,
             began: Instant::now(),
             conflict_rates: ConflictRates::default(),
@@ -249,7 +251,16 @@ impl Published {
     }
 
     pub(crate) fn is_recovering(&self) -> bool {
-        self.progress.borrow().recovery.is_under_way()
+        self.is_salvaging() || self.progress.borrow().recovery.is_under_way()
+    }
+
+    /// Whether entries of a damaged directory are still to return.
+    pub(crate) fn is_salvaging(&self) -> bool {
+        self.salvaging.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_salvaging(&self, salvaging: bool) {
+        self.salvaging.store(salvaging, Ordering::Release);
     }
 
     pub(crate) fn time(&self) -> Timestamp {

@@ -5,9 +5,12 @@
 //! ```
 //!
 //! [`atoll_replication::recovery`] decides. [`take`] and [`give`] are the two ends of the copy.
+//! [`damage`] and [`salvage`] come before and after it where a file is damaged.
 
+pub(crate) mod damage;
 pub(crate) mod give;
 pub(crate) mod message;
+mod salvage;
 mod take;
 
 use std::sync::Arc;
@@ -53,14 +56,17 @@ struct Doubt {
 impl Inner {
     pub(crate) fn recovery_status(&self, catalog: &Catalog) -> Option<RecoveryStatus> {
         let recovery = self.published.recovery();
-        let phase = if recovery.copying.is_some() {
+        let (unrepaired, damage) = (self.damaged_file(), recovery.damage.as_ref());
+        let phase = if unrepaired.is_some() {
+            RecoveryPhase::Damaged
+        } else if recovery.copying.is_some() {
             RecoveryPhase::Copying
         } else if catalog.level >= Level::THIRD && catalog.regions.is_removed(self.replica()) {
             RecoveryPhase::Removed
-        } else if recovery.former.is_some() {
+        } else if self.published.is_recovering() {
             RecoveryPhase::Returning
         } else {
-            recovery.replica_id().map(|_| RecoveryPhase::Done)?
+            (recovery.replica_id().is_some() || damage.is_some()).then_some(RecoveryPhase::Done)?
         };
         Some(RecoveryStatus {
             phase,
@@ -69,6 +75,8 @@ impl Inner {
             keys: recovery.keys,
             returned: recovery.returned,
             conflicts: recovery.conflicts,
+            damaged: unrepaired.or_else(|| damage.map(|damage| damage.file.clone())),
+            missing: damage.and_then(|damage| damage.missing),
         })
     }
 
@@ -79,7 +87,7 @@ impl Inner {
         if self.published.incarnation().is_copying {
             return self.copy_state().await;
         }
-        while self.published.is_recovering()
+        while self.published.recovery().is_under_way()
             && let Some(retired) = self.may_return()
         {
             let goes_on = self

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use atoll_api::manifest::RegionName;
 use atoll_client::NodeClient;
+use atoll_store::damage::{self, SetAside, Spare};
 use atoll_store::engine::{Engine, Memory, OpenError, RocksEngine, Settings};
 use atoll_store::log::LogReader;
 use atoll_store::{Region, StoreError};
@@ -201,7 +202,8 @@ impl Node {
             address: config.listen,
             source,
         })?;
-        let engine = open_engine(&config, &surroundings)?;
+        let (engine, set_aside) =
+            Box::pin(open_engine(&config, &surroundings, tls.as_ref())).await?;
         raft::spool::clear(&config.data);
         let for_nodes = match config.node.as_ref().and_then(|node| node.listen) {
             Some(address) => Some(listen(&surroundings, address).await?),
@@ -230,6 +232,7 @@ impl Node {
         let identity = region.identity().clone();
         let engine = Arc::clone(region.engine());
         let published = Arc::new(Published::new(&region, Arc::clone(&metrics)));
+        published.set_salvaging(set_aside.iter().any(|aside| aside.spare == Spare::Regions));
         let region_nodes = NodeClient::new(to_region.clone(), NODE_CONNECTS_WITHIN);
         // Of its own connections: what clients ask, and do not read, holds up none of Raft's messages.
         let raft_client = NodeClient::new(to_region, NODE_CONNECTS_WITHIN);
@@ -338,6 +341,8 @@ impl Node {
         tasks.spawn_until_stopped(retention::truncate(Arc::clone(&inner)));
         tasks.spawn_until_stopped(retention::reclaim(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::drive(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(recovery::damage::watch(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(recovery::damage::clear_up(Arc::clone(&inner), set_aside));
         tasks.spawn_until_stopped(members::letting_go::drive(Arc::clone(&inner)));
         if let Some(tls) = tls {
             inner.tasks.spawn_until_stopped(tls.watch());
@@ -439,18 +444,39 @@ fn clock(config: &NodeConfig, surroundings: &Surroundings) -> Clock {
     Clock::new(surroundings.wall_ms, shift_ms, tolerance)
 }
 
-fn open_engine(
+async fn open_engine(
     config: &NodeConfig,
     surroundings: &Surroundings,
-) -> Result<Arc<dyn Engine>, StartError> {
+    tls: Option<&NodeTls>,
+) -> Result<(Arc<dyn Engine>, Vec<SetAside>), StartError> {
     if let Some(engine) = &surroundings.engine {
-        return Ok(Arc::clone(engine));
+        return Ok((Arc::clone(engine), Vec::new()));
     }
     let settings = Settings {
         memory: Memory::new(config.memory.cache_bytes, config.memory.buffer_bytes),
         ..Settings::default()
     };
-    Ok(Arc::new(RocksEngine::open(&config.data, &settings)?))
+    let failed = |error: std::io::Error| StartError::Data {
+        data: config.data.clone(),
+        problem: error.to_string(),
+    };
+    let dialer_to = |region: &atoll_core::RegionName| {
+        tls::dialer(tls, &surroundings.network, &region.clone().into())
+    };
+    // Opening may be what finds the damage. A directory that is refused for another reason is not touched.
+    let mut opened = RocksEngine::open(&config.data, &settings);
+    if matches!(opened, Ok(_) | Err(OpenError::Engine(_)))
+        && recovery::damage::set_aside_if_damaged(config, dialer_to)
+            .await
+            .map_err(failed)?
+    {
+        drop(opened);
+        opened = RocksEngine::open(&config.data, &settings);
+    }
+    Ok((
+        Arc::new(opened?),
+        damage::waiting(&config.data).map_err(failed)?,
+    ))
 }
 
 /// Opens the state of a formed directory, if it is the configuration's.

@@ -137,13 +137,14 @@ fn away_or_back(observed: &Observed, region: &RegionName) -> Option<Happening> {
         return Some(warning("RegionLetGo", note, about));
     }
     let recovery = said?.recovery.as_ref()?;
-    (recovery.phase == RecoveryPhase::Done && recovery.returned > 0).then(|| {
-        warning(
-            "RegionReturned",
-            format!("region {region} is back: {recovery}"),
-            about,
-        )
-    })
+    (recovery.phase == RecoveryPhase::Done && (recovery.returned > 0 || recovery.damaged.is_some()))
+        .then(|| {
+            warning(
+                "RegionReturned",
+                format!("region {region} is back: {recovery}"),
+                about,
+            )
+        })
 }
 
 /// All pods of this cluster, with what happened to each.

@@ -16,6 +16,7 @@
 //! greater level are written: see [`Engine::raise_format`](crate::engine::Engine::raise_format).
 
 use std::{
+    ffi::OsStr,
     fs::{self, File},
     io::{self, Write},
     path::Path,
@@ -23,6 +24,7 @@ use std::{
 
 use atoll_core::Level;
 
+use crate::damage;
 use crate::engine::{EngineError, OpenError};
 
 /// The format of a new directory: every version opens it.
@@ -101,7 +103,7 @@ fn without_file(directory: &Path) -> Result<Standing, OpenError> {
     let failed = |error| EngineError::io("list", directory, &error);
     for entry in fs::read_dir(directory).map_err(failed)? {
         let name = entry.map_err(failed)?.file_name();
-        if !NOBODYS.iter().any(|known| name == *known) {
+        if !is_ignored(&name) {
             return Err(OpenError::NotAtoll {
                 directory: directory.into(),
                 detail: format!("it holds {} and no file {FILE}", name.display()),
@@ -109,6 +111,12 @@ fn without_file(directory: &Path) -> Result<Standing, OpenError> {
         }
     }
     Ok(Standing::Empty)
+}
+
+/// Whether a directory that holds only such names is empty.
+pub(crate) fn is_ignored(name: &OsStr) -> bool {
+    name.to_str()
+        .is_some_and(|name| NOBODYS.contains(&name) || name.starts_with(damage::PREFIX))
 }
 
 fn render(version: u32) -> String {

@@ -7,11 +7,13 @@
 //! - [`command`]: what the Raft log carries → [`region`]: what it does to the state
 //! - [`transfer`]: the whole state on its way to another node of the region
 //! - [`copy`]: the state on its way to another region
+//! - [`damage`], [`salvage`]: files that are set aside, and the entries that are read out of them
 //! - [`query`], [`listing`], [`log`]: reading keys, the ledger, and entries in order of arrival
 
 mod catalog;
 pub mod command;
 pub mod copy;
+pub mod damage;
 pub mod engine;
 mod error;
 pub mod format;
@@ -22,6 +24,7 @@ pub mod query;
 pub mod raft_log;
 pub mod records;
 pub mod region;
+pub mod salvage;
 mod transaction;
 pub mod transfer;
 

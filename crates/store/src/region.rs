@@ -419,6 +419,12 @@ impl Work<'_> {
                 bytes_max,
             } => return self.truncate(*now, old, *bytes_max),
             Upkeep::Return { now, retired } => return self.return_entries(*now, *retired),
+            Upkeep::Salvage {
+                now,
+                retired,
+                damage,
+                frames,
+            } => return self.salvage(*now, *retired, damage, frames),
             Upkeep::Anew {
                 now,
                 former,

@@ -41,10 +41,10 @@ impl Found {
     fn explains(&self, other: &Found) -> bool {
         use Kind::{
             CannotLeave, CertificateExpiring, CertificateUnused, ClockSkew, CollectionsDiffer,
-            ConflictRateJump, DiskFilling, EntryQuarantined, JoinWaits, LagAboveObjective,
-            LeaderMissing, LinkDown, LinkPaused, MajorityLost, NodeDown, RegionSilent,
-            RegionsCutOff, RolledBack, TelemetryDropped, UnknownCa, VolumePending, WritesStopped,
-            WrongEndpoint,
+            ConflictRateJump, DiskFilling, EntryQuarantined, FileDamaged, JoinWaits,
+            LagAboveObjective, LeaderMissing, LinkDown, LinkPaused, MajorityLost, NodeDown,
+            RegionSilent, RegionsCutOff, RolledBack, TelemetryDropped, UnknownCa, VolumePending,
+            WritesStopped, WrongEndpoint,
         };
         let is_near = || {
             let regions = self.subject.regions();
@@ -74,7 +74,9 @@ impl Found {
             RegionsCutOff => {
                 matches!(other.kind, LinkDown | LinkPaused | LagAboveObjective) && is_near()
             }
-            RolledBack | ClockSkew | DiskFilling => other.kind == WritesStopped && is_near(),
+            RolledBack | ClockSkew | FileDamaged | DiskFilling => {
+                other.kind == WritesStopped && is_near()
+            }
             EntryQuarantined | LinkDown | LinkPaused => {
                 let is_of_the_link = self.subject == other.subject;
                 matches!(other.kind, LinkDown | LagAboveObjective) && is_of_the_link

@@ -46,6 +46,8 @@ kinds! {
     RolledBack,
     /// A region's clock is off: it takes no writes.
     ClockSkew,
+    /// A table file is damaged, and nobody can replace the data.
+    FileDamaged,
     /// A disk is nearly full.
     DiskFilling,
     /// Regions are up and do not hear of others.

@@ -1,6 +1,6 @@
 //! Nodes that are gone, full, or about to lose their certificates; telemetry that nobody takes.
 
-use crate::http::{PendingPod, RegionOverview, Status};
+use crate::http::{PendingPod, RecoveryPhase, RegionOverview, Status};
 
 use super::world::World;
 use super::{Found, Kind, PATIENCE_SECONDS, Subject, named};
@@ -14,6 +14,7 @@ const CA_SECONDS_MIN: f64 = 14.0 * DAY_SECONDS;
 pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     let mut found: Vec<Found> = world.regions().flat_map(down).collect();
     for status in world.nodes() {
+        found.extend(damage(status));
         found.extend(disk(status));
         found.extend(certificate(status));
         found.extend(unused_certificate(status));
@@ -62,6 +63,23 @@ fn volume(pending: &PendingPod) -> Found {
     let found = Found::new(Kind::VolumePending, subject, summary).seen([detail.clone()]);
     found.remedy(
         "see `kubectl get storageclass`: without a default one, name one as storageClassName in the GeoStore",
+    )
+}
+
+fn damage(status: &Status) -> Option<Found> {
+    let recovery = status
+        .recovery
+        .as_ref()
+        .filter(|recovery| recovery.phase == RecoveryPhase::Damaged)?;
+    let found = Found::new(
+        Kind::FileDamaged,
+        of(status),
+        format!("a table file of {} is damaged", status.node),
+    );
+    Some(
+        found
+            .seen([recovery.to_string()])
+            .remedy("bring the other nodes and regions back: it then replaces its data by itself"),
     )
 }
 

@@ -59,6 +59,9 @@ pub struct MemberStatus {
     /// Of a retired one: its last sequence that counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last: Option<u64>,
+    /// It was removed in its absence, is still declared, and has not come back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub let_go: bool,
 }
 
 /// How far a member is in its life.

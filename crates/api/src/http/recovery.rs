@@ -21,11 +21,19 @@ pub struct RecoveryStatus {
     pub returned: u64,
     /// Those of them that met a conflict.
     pub conflicts: u64,
+    /// The name of the damaged file that led to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub damaged: Option<String>,
+    /// At most so many entries were lost with that file. Absent when the damage hides the number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing: Option<u64>,
 }
 
 /// The steps of a recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecoveryPhase {
+    /// A file of this node is damaged. It serves what it can until others answer that have its data.
+    Damaged,
     /// It knows that it was removed, and begins anew when it reaches a member.
     Removed,
     /// It copies another region's state.
@@ -45,18 +53,38 @@ impl fmt::Display for RecoveryStatus {
             keys,
             returned,
             conflicts,
+            damaged,
+            missing,
         } = self;
+        match (damaged, missing) {
+            (None, _) => {}
+            (Some(file), _) if *phase == RecoveryPhase::Damaged => {
+                write!(f, "{file} is damaged; ")?;
+            }
+            (Some(file), Some(0)) => write!(f, "{file} was damaged, nothing is missing; ")?,
+            (Some(file), Some(missing)) => write!(
+                f,
+                "{file} was damaged, up to {missing} entries are missing; "
+            )?,
+            (Some(file), None) => {
+                write!(f, "{file} was damaged, its last entries may be missing; ")?;
+            }
+        }
         match (phase, source) {
+            (RecoveryPhase::Damaged, _) => f.write_str("waiting for others that have its data"),
             (RecoveryPhase::Removed, _) => f.write_str("removed, and about to join again"),
-            (_, None) => f.write_str("waiting for a copy of the state"),
+            (RecoveryPhase::Copying, None) => f.write_str("waiting for a copy of the state"),
             (RecoveryPhase::Copying, Some(source)) => write!(
                 f,
                 "copying the state of {source}: {keys} keys, {bytes} bytes"
             ),
-            (RecoveryPhase::Returning | RecoveryPhase::Done, Some(source)) => {
+            (RecoveryPhase::Returning | RecoveryPhase::Done, _) => {
+                if let Some(source) = source {
+                    write!(f, "copied the state of {source}; ")?;
+                }
                 write!(
                     f,
-                    "copied the state of {source}; {returned} entries returned, {conflicts} of them in conflict"
+                    "{returned} entries returned, {conflicts} of them in conflict"
                 )
             }
         }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::reference as of;
-use super::schema::{Shape, choice, integer, list, number, object, text};
+use super::schema::{Shape, choice, flag, integer, list, number, object, text};
 
 pub(crate) fn all() -> Vec<Shape> {
     vec![
@@ -32,14 +32,18 @@ pub(crate) fn all() -> Vec<Shape> {
             vec![
                 (
                     "phase",
-                    choice(&["Removed", "Copying", "Returning", "Done"]),
+                    choice(&["Damaged", "Removed", "Copying", "Returning", "Done"]),
                 ),
                 ("bytes", integer()),
                 ("keys", integer()),
                 ("returned", integer()),
                 ("conflicts", integer()),
             ],
-            vec![("source", text())],
+            vec![
+                ("source", text()),
+                ("damaged", text()),
+                ("missing", integer()),
+            ],
         ),
         removed(),
         (
@@ -111,6 +115,7 @@ fn member() -> Shape {
         ("join", of("JoinProgress")),
         ("drain", of("DrainProgress")),
         ("last", integer()),
+        ("letGo", flag()),
     ];
     ("MemberStatus", required, optional)
 }

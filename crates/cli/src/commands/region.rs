@@ -142,6 +142,9 @@ fn remark(list: &MemberList, member: &MemberStatus, overview: &Overview) -> Stri
             later.name
         );
     }
+    if member.let_go {
+        return "let go; it comes back by itself".to_owned();
+    }
     let mut statuses = overview.regions.iter().filter_map(|r| r.status.as_ref());
     let its_own = statuses.find(|status| status.replica == member.replica);
     let recovery = its_own.and_then(|status| status.recovery.as_ref());

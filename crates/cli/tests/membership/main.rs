@@ -5,6 +5,8 @@
     reason = "a test may print what it measured, and fail by panicking"
 )]
 
+mod absence;
+mod damage;
 mod forced;
 mod joins;
 #[path = "../support/mod.rs"]

@@ -35,7 +35,7 @@ pub(crate) fn harm(chunk: &mut [u8], value: &[u8]) -> bool {
     false
 }
 
-fn position(within: &[u8], wanted: &[u8]) -> Option<usize> {
+pub(crate) fn position(within: &[u8], wanted: &[u8]) -> Option<usize> {
     within
         .windows(wanted.len())
         .position(|window| window == wanted)

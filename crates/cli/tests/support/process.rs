@@ -81,6 +81,15 @@ impl Process {
         self.child = Some(spawn(&self.config, &self.log));
     }
 
+    /// Starts it unless it runs, as a supervisor does.
+    pub(crate) fn keep_running(&mut self) {
+        self.child
+            .take_if(|child| child.try_wait().unwrap().is_some());
+        if !self.runs() {
+            self.start();
+        }
+    }
+
     pub(crate) fn runs(&self) -> bool {
         self.child.is_some()
     }

@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::Instant;
 
-use super::harm::harm;
+use super::harm::{harm, position};
 
 /// What is damaged while the passage is [`Passage::Harmed`].
 pub(crate) const HARMED: &str = "zq-harmed";
@@ -28,6 +28,8 @@ pub(crate) enum Passage {
     HeldToSource,
     /// Entries with [`HARMED`] in them are damaged on the way from the source.
     Harmed,
+    /// One bit of [`HARMED`] is flipped wherever it passes, and no checksum is made to fit.
+    Flipped,
     /// All connections break, and all new ones.
     Cut,
 }
@@ -112,12 +114,12 @@ async fn pass(near: TcpStream, to: SocketAddr, delay: Duration, passage: watch::
     let (far_in, far_out) = far.into_split();
     tokio::join!(
         pass_one_way(near_in, far_out, delay, passage.clone(), |passage| {
-            matches!(passage, Passage::Open | Passage::Harmed)
+            matches!(passage, Passage::Open | Passage::Harmed | Passage::Flipped)
         }),
         pass_one_way(far_in, near_out, delay, passage, |passage| {
             matches!(
                 passage,
-                Passage::Open | Passage::HeldToSource | Passage::Harmed
+                Passage::Open | Passage::HeldToSource | Passage::Harmed | Passage::Flipped
             )
         })
     );
@@ -137,6 +139,11 @@ async fn pass_one_way(
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
             if *harms.borrow() == Passage::Harmed {
                 harm(&mut buffer[..length], HARMED.as_bytes());
+            }
+            if *harms.borrow() == Passage::Flipped
+                && let Some(at) = position(&buffer[..length], HARMED.as_bytes())
+            {
+                buffer[at] ^= 1;
             }
             let chunk = Bytes::copy_from_slice(&buffer[..length]);
             if later.send((Instant::now() + delay, chunk)).await.is_err() {

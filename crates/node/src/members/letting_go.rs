@@ -10,7 +10,7 @@ use futures_util::future::{Fuse, FusedFuture};
 use atoll_core::member::Member;
 use atoll_core::{Level, MemberState};
 use atoll_replication::retention::Silence;
-use atoll_store::query;
+use atoll_store::{Catalog, query};
 
 use crate::link::declared::Declared;
 use crate::node::Inner;
@@ -54,6 +54,21 @@ async fn remove(inner: &Inner, member: Member, why: &'static str) {
 }
 
 impl Inner {
+    /// Whether a member was removed in its absence, and is expected back.
+    pub(crate) fn is_let_go(&self, catalog: &Catalog, member: &Member) -> bool {
+        let is_declared = match &catalog.declared_topology {
+            Some(agreed) => agreed.declared_topology.region(&member.region).is_some(),
+            None => self
+                .config
+                .region_names()
+                .any(|name| name == member.region.as_str()),
+        };
+        is_declared
+            && catalog.level >= Level::THIRD
+            && member.removed_by.is_some()
+            && catalog.regions.replica(&member.region) == Some(member.replica)
+    }
+
     fn whom_to_remove(&self, silence: &Silence, now: Duration) -> Option<(Member, &'static str)> {
         let members = &self.published.catalog().regions;
         let heard = self.peers.heard_lately(now);

@@ -6,7 +6,7 @@
 //! - `member`: who the nodes are, `changing`: how they change; `group`: this node's part in it, who leads, reads that are
 //!   current; `recovery`: whether it has its state again after a start; `disks`: whether the others have room
 //! - `log_store`, `state_machine`: what Raft keeps, `syncing`: when it is durable, `purging`: for how long; `codec`: its bytes
-//! - `snapshot`, `spool`: the state on its way to a node
+//! - `snapshot`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
 //! - `append_stream`, `piggyback`, `rounds`: how they say it with fewer messages
 
@@ -23,6 +23,7 @@ pub(crate) mod network;
 mod piggyback;
 pub(crate) mod purging;
 mod recovery;
+pub(crate) mod replay;
 pub(crate) mod rounds;
 pub(crate) mod serve;
 mod snapshot;

@@ -120,7 +120,7 @@ impl Inner {
             catalog.regions.state(self.replica()),
             Some(MemberState::Active | MemberState::Draining)
         );
-        if !is_admitted || !self.is_sure_of_its_past() {
+        if !is_admitted || !self.is_sure_of_its_past() || self.damaged_file().is_some() {
             return Err(NotGiven::NotNow("this region may lack data itself"));
         }
         Ok(())

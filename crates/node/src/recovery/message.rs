@@ -7,7 +7,7 @@ use http::{HeaderMap, Method, StatusCode};
 use prost::Message;
 
 use atoll_api::http::Problem;
-use atoll_client::NodeClient;
+use atoll_client::{Dialer, NodeClient};
 use atoll_core::RegionName;
 use atoll_core::wire::pb;
 use atoll_store::copy::{self, Question};
@@ -64,9 +64,14 @@ pub(super) struct Peer {
 
 impl Peer {
     pub(super) fn new(node: &Inner, region: RegionName) -> Peer {
+        let addresses = node.addresses_of(&region);
+        Peer::at(node.dialer_to(&region), region, addresses)
+    }
+
+    pub(super) fn at(dialer: Dialer, region: RegionName, addresses: Vec<String>) -> Peer {
         Peer {
-            client: NodeClient::new(node.dialer_to(&region), CONNECTS_WITHIN),
-            addresses: node.addresses_of(&region),
+            client: NodeClient::new(dialer, CONNECTS_WITHIN),
+            addresses,
             region,
         }
     }
@@ -77,12 +82,20 @@ impl Peer {
         node: &Inner,
         wants: Wants,
     ) -> Result<M, String> {
-        let request = copy::seal(&Request {
+        self.send(&Request {
             store: node.identity.store.0,
             region: node.identity.region.to_string(),
             replica: node.replica().0,
             wants: Some(wants),
-        });
+        })
+        .await
+    }
+
+    pub(super) async fn send<M: Message + Default>(
+        &mut self,
+        request: &Request,
+    ) -> Result<M, String> {
+        let request = copy::seal(request);
         let mut problems = Vec::new();
         for turn in 0..=self.addresses.len() {
             let Some(address) = self.addresses.get(turn).cloned() else {

@@ -28,6 +28,10 @@ pub struct Gauges {
     pub copied_bytes: u64,
     /// Entries that it returned then.
     pub returned: u64,
+    /// Whether a table file is known to be damaged.
+    pub damaged: bool,
+    /// Regions that were let go, and are expected back.
+    pub let_go: u64,
     /// Peer → seconds since equality with it was last proved.
     pub converged_ages: Vec<(String, f64)>,
     /// Whether there is a way between all regions; `None` while that is not known.
@@ -330,6 +334,18 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "{entry}",
         "Entries that only this region had, and returned in its last recovery.",
         |gauges, tell| tell(gauges.returned, &[]),
+    );
+    gauges.counts(
+        "atoll.rocksdb.damaged",
+        "{file}",
+        "1: a table file is damaged.",
+        |gauges, tell| tell(gauges.damaged.into(), &[]),
+    );
+    gauges.counts(
+        "atoll.regions.let_go",
+        "{region}",
+        "Regions that were let go, and are expected back.",
+        |gauges, tell| tell(gauges.let_go, &[]),
     );
     gauges.counts(
         "atoll.level",

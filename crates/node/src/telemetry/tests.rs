@@ -54,6 +54,8 @@ fn gauges() -> Gauges {
     Gauges {
         copied_bytes: 4096,
         returned: 2,
+        damaged: false,
+        let_go: 1,
         links: vec![LinkGauge {
             from: "us".into(),
             to: "eu".into(),

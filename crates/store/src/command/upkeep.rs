@@ -1,5 +1,6 @@
 //! The commands of level 3. Each does a bounded piece of work, and nothing if it is out of date.
 
+use bytes::Bytes;
 use prost::Message;
 
 use atoll_core::wire::pb;
@@ -9,6 +10,7 @@ use super::KIND;
 use crate::copy::{Chunk, Head};
 use crate::error::StoreError;
 use crate::records::damaged;
+use crate::records::recovery::Damage;
 
 /// A step of truncating the log or of recovering.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,6 +43,17 @@ pub enum Upkeep {
         now: Timestamp,
         /// So many members were retired when the leader saw that all of their entries are here.
         retired: u64,
+    },
+    /// Returns entries of a damaged directory. It is unfinished while it is not this region's turn.
+    Salvage {
+        /// The leader's clock.
+        now: Timestamp,
+        /// As for [`Upkeep::Return`].
+        retired: u64,
+        /// What was damaged.
+        damage: Damage,
+        /// The entries, in their order of arrival there.
+        frames: Vec<Bytes>,
     },
 }
 
@@ -81,6 +94,19 @@ impl From<&Upkeep> for UpkeepPb {
             Upkeep::Copy(head) => (0, StepPb::Copy(head.clone())),
             Upkeep::Take(chunk) => (0, StepPb::Take(chunk.clone())),
             Upkeep::Return { now, retired } => (now.0, StepPb::Return(*retired)),
+            Upkeep::Salvage {
+                now,
+                retired,
+                damage,
+                frames,
+            } => (
+                now.0,
+                StepPb::Salvage(SalvagePb {
+                    retired: *retired,
+                    damage: damage.clone(),
+                    frames: frames.clone(),
+                }),
+            ),
         };
         UpkeepPb {
             now,
@@ -108,6 +134,16 @@ impl TryFrom<UpkeepPb> for Upkeep {
                 StepPb::Copy(head) => Upkeep::Copy(head),
                 StepPb::Take(chunk) => Upkeep::Take(chunk),
                 StepPb::Return(retired) => Upkeep::Return { now, retired },
+                StepPb::Salvage(SalvagePb {
+                    retired,
+                    damage,
+                    frames,
+                }) => Upkeep::Salvage {
+                    now,
+                    retired,
+                    damage,
+                    frames,
+                },
             },
         )
     }
@@ -117,7 +153,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
 pub(super) struct UpkeepPb {
     #[prost(fixed64, tag = "1")]
     now: u64,
-    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6")]
+    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7")]
     step: Option<StepPb>,
 }
 
@@ -133,6 +169,18 @@ enum StepPb {
     Take(Chunk),
     #[prost(uint64, tag = "6")]
     Return(u64),
+    #[prost(message, tag = "7")]
+    Salvage(SalvagePb),
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct SalvagePb {
+    #[prost(uint64, tag = "1")]
+    retired: u64,
+    #[prost(message, required, tag = "2")]
+    damage: Damage,
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    frames: Vec<Bytes>,
 }
 
 #[derive(Clone, PartialEq, Message)]

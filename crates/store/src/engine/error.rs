@@ -12,8 +12,8 @@ pub enum EngineError {
     OverBudget,
     /// The disk holds something else than was written.
     #[error(
-        "{} is damaged: {detail}. Nothing was repaired or thrown away. Check the disk, then put the \
-         directory back from a copy, or empty it and let this node catch up from the others",
+        "{} is damaged: {detail}. Nothing was repaired or thrown away. Check the disk. Unless the \
+         node recovers at its next start, empty the directory and let it catch up from the others",
         file.display()
     )]
     Corrupt {

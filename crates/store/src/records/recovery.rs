@@ -38,6 +38,20 @@ pub struct Recovery {
     /// Those of them that met a conflict.
     #[prost(uint64, tag = "8")]
     pub conflicts: u64,
+    /// Set if it began with a damaged file.
+    #[prost(message, optional, tag = "9")]
+    pub damage: Option<Damage>,
+}
+
+/// What a damaged file has cost.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Damage {
+    /// Its name.
+    #[prost(string, tag = "1")]
+    pub file: String,
+    /// At most so many entries that no other region had could not be read. `None` when the damage hides the number.
+    #[prost(uint64, optional, tag = "2")]
+    pub missing: Option<u64>,
 }
 
 /// The log of the region's former incarnation. It stays among the arrivals, before the log's beginning.

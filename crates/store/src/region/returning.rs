@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use atoll_core::wire::{self, pb};
 use atoll_core::{Dot, Entry, MemberState, ReplicaId, Timestamp, returning};
 
@@ -13,7 +15,7 @@ use crate::engine::Family;
 use crate::error::StoreError;
 use crate::part::{Part, Size};
 use crate::records::arrival;
-use crate::records::recovery::FormerLog;
+use crate::records::recovery::{Damage, FormerLog};
 
 const PART: Size = Size {
     records: 512,
@@ -26,14 +28,12 @@ impl Work<'_> {
         now: Timestamp,
         retired: u64,
     ) -> Result<Outcome, StoreError> {
-        let members = &self.catalog.regions;
-        let first = members
-            .present()
-            .find(|member| member.state == MemberState::Joining);
-        let is_its_turn = !self.is_copying()
-            && first.is_some_and(|first| first.replica == self.me())
-            && members.retired() == retired;
-        let Some(former) = self.recovery.former.clone().filter(|_| is_its_turn) else {
+        let Some(former) = self
+            .recovery
+            .former
+            .clone()
+            .filter(|_| self.is_its_turn(retired))
+        else {
             return Ok(Outcome::Done);
         };
         self.tx.set_now(now.millis());
@@ -52,9 +52,7 @@ impl Work<'_> {
         )?;
         for (key, value) in &part.pairs {
             let old = wire::decode_entry(&arrival::decode(key, value)?.frame)?;
-            if old.changes_data() && !self.has(&old)? {
-                self.return_entry(now, old, &mut forks)?;
-            }
+            self.return_entry(now, old, &mut forks)?;
         }
         let recovery = Arc::make_mut(&mut self.recovery);
         let Some(next) = part.next else {
@@ -76,6 +74,41 @@ impl Work<'_> {
         Ok(Outcome::Unfinished)
     }
 
+    pub(super) fn salvage(
+        &mut self,
+        now: Timestamp,
+        retired: u64,
+        damage: &Damage,
+        frames: &[Bytes],
+    ) -> Result<Outcome, StoreError> {
+        if !self.is_its_turn(retired) {
+            return Ok(Outcome::Unfinished);
+        }
+        self.tx.set_now(now.millis());
+        // The worst count stands: one that is repeated after a crash no longer sees the gaps.
+        let noted = &mut Arc::make_mut(&mut self.recovery).damage;
+        *noted = noted
+            .iter()
+            .chain([damage])
+            .max_by_key(|damage| damage.missing.unwrap_or(u64::MAX))
+            .cloned();
+        let mut forks = Vec::new();
+        for frame in frames {
+            self.return_entry(now, wire::decode_entry(frame)?, &mut forks)?;
+        }
+        Ok(Outcome::Done)
+    }
+
+    fn is_its_turn(&self, retired: u64) -> bool {
+        let members = &self.catalog.regions;
+        let first = members
+            .present()
+            .find(|member| member.state == MemberState::Joining);
+        !self.is_copying()
+            && first.is_some_and(|first| first.replica == self.me())
+            && members.retired() == retired
+    }
+
     /// Whether the store has this very entry. A region that ran on an old copy has used dots again, at later times.
     fn has(&self, old: &Entry) -> Result<bool, StoreError> {
         let (dot, written) = (old.version_dot(), returning::written(old));
@@ -92,6 +125,9 @@ impl Work<'_> {
         old: Entry,
         forks: &mut Vec<Dot>,
     ) -> Result<(), StoreError> {
+        if !old.changes_data() || self.has(&old)? {
+            return Ok(());
+        }
         let dot = old.version_dot();
         let is_free = self.catalog.regions.is_removed(dot.replica) && !self.next.vector.covers(dot);
         if !is_free && forks.iter().all(|fork| fork.replica != dot.replica) {

@@ -32,7 +32,7 @@ use super::{
     Batch, Change, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Visit,
     is_empty_range,
 };
-use crate::format;
+use crate::{damage, format};
 
 type Database = DBWithThreadMode<SingleThreaded>;
 
@@ -375,6 +375,7 @@ fn engine_error(directory: &Path, action: &'static str, error: rocksdb::Error) -
     }
     if kind == ErrorKind::Corruption {
         let file = named_file(directory, &detail).unwrap_or_else(|| directory.into());
+        damage::note(&file);
         return EngineError::Corrupt { file, detail };
     }
     EngineError::Io {

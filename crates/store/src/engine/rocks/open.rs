@@ -12,6 +12,7 @@ use rocksdb::{ReadOptions, WriteOptions};
 use super::{
     Database, EngineError, OpenError, RocksEngine, Settings, checkpoint, engine_error, options, wal,
 };
+use crate::damage;
 use crate::format::{self, Standing};
 
 pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine, OpenError> {
@@ -22,6 +23,8 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
         .create(directory);
     private.map_err(|error| EngineError::io("make", directory, &error))?;
     let lock = lock(directory)?;
+    damage::settle(directory)
+        .map_err(|error| EngineError::io("move the files of", directory, &error))?;
     let found = match format::examine(directory)? {
         Standing::Known(found) => {
             wal::settle(directory)?;

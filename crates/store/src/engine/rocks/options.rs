@@ -19,6 +19,8 @@ pub struct Settings {
     pub reserve_bytes: u64,
     /// Files that RocksDB keeps open.
     pub open_files: u16,
+    /// Whether table files are known to be damaged: they are opened when they are read, and never compacted.
+    pub salvages: bool,
 }
 
 impl Default for Settings {
@@ -27,6 +29,7 @@ impl Default for Settings {
             memory: Memory::default(),
             reserve_bytes: 256 << 20,
             open_files: 256,
+            salvages: false,
         }
     }
 }
@@ -82,6 +85,8 @@ pub(super) fn database(settings: &Settings, create: bool) -> Options {
     options.set_wal_recovery_mode(DBRecoveryMode::AbsoluteConsistency);
     // A write-ahead file that is missing, or shorter than what was synced of it, is corruption too.
     options.set_track_and_verify_wals_in_manifest(true);
+
+    options.set_paranoid_checks(!settings.salvages);
 
     options.set_write_buffer_manager(&settings.memory.buffers);
     options.set_max_background_jobs(2);
@@ -147,6 +152,7 @@ fn of_family(settings: &Settings, family: Family) -> Options {
         options.set_memtable_prefix_bloom_ratio(0.01);
         options.set_memtable_whole_key_filtering(true);
     }
+    options.set_disable_auto_compactions(settings.salvages);
     options.set_target_file_size_base(32 << 20);
     options.set_max_bytes_for_level_base(128 << 20);
 
