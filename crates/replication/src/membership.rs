@@ -362,6 +362,18 @@ impl Remains {
         self.held = self.held.max(held);
     }
 
+    /// What a member that does not answer was last heard to hold. One that drains may have left since, and taken it along.
+    pub fn take_unheard(&mut self, state: Option<MemberState>, held: u64) {
+        self.take(
+            held,
+            if state == Some(MemberState::Draining) {
+                0
+            } else {
+                held
+            },
+        );
+    }
+
     /// How many entries are known to be lost.
     #[must_use]
     pub fn lost(&self) -> u64 {

@@ -118,7 +118,10 @@ impl World {
                     }
                     None => {
                         let heard = node.knowledge.durable(place.replica);
-                        remains.take(0, heard.map_or(0, |vector| vector.get(replica)));
+                        remains.take_unheard(
+                            regions.state(place.replica),
+                            heard.map_or(0, |vector| vector.get(replica)),
+                        );
                     }
                 }
             }

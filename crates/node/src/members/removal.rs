@@ -210,7 +210,9 @@ impl Inner {
                 None if member.replica == replica => {}
                 None => {
                     let last_heard = self.peers.durable(member.replica).unwrap_or_default();
-                    found.remains.take(0, last_heard.get(replica));
+                    found
+                        .remains
+                        .take_unheard(Some(member.state), last_heard.get(replica));
                     found.unheard.push(by);
                 }
             }

@@ -455,3 +455,12 @@ fn a_region_gives_up_its_state_only_for_one_that_has_all_that_it_has_forgotten()
         (Some(Cause::Removed), None)
     );
 }
+
+/// Caught: a removal said that nothing is lost, and the only other copy had left the store.
+#[test]
+fn what_only_a_silent_draining_member_holds_counts_as_lost() {
+    let mut remains = Remains::default();
+    remains.take_unheard(Some(MemberState::Active), 15);
+    remains.take_unheard(Some(MemberState::Draining), 17);
+    assert_eq!((remains.held, remains.lost()), (15, 2));
+}
