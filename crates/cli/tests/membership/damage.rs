@@ -133,7 +133,8 @@ async fn a_damaged_state_is_replaced_and_what_only_that_node_had_returns() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn entries_that_cannot_be_read_are_counted_and_their_files_are_kept() {
-    let places: [(_, fn(usize) -> usize); 2] = [
+    type Offset = fn(usize) -> usize;
+    let places: [(_, Offset); 2] = [
         ("a block of the log", |_| 50),
         ("the footer of the log", |length| length - 1),
     ];
