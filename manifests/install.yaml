@@ -94,6 +94,36 @@ spec:
                 description: What is shown of concurrent writes.
                 nullable: true
                 properties:
+                  base:
+                    description: Whether siblings and ledger rows show their common
+                      ancestor. With Custom they always do.
+                    nullable: true
+                    type: boolean
+                  merge:
+                    description: 'Custom: the function.'
+                    nullable: true
+                    properties:
+                      engine:
+                        description: The language of a merge function.
+                        enum:
+                        - JavaScript
+                        nullable: true
+                        type: string
+                      otherwise:
+                        description: Which of several concurrent values is shown.
+                        enum:
+                        - LastWriterWins
+                        - OriginPriority
+                        - KeepSiblings
+                        nullable: true
+                        type: string
+                      source:
+                        description: Defines `function merge(base, versions)`.
+                        maxLength: 65536
+                        type: string
+                    required:
+                    - source
+                    type: object
                   origins:
                     description: 'OriginPriority: regions, highest first. Regions
                       not listed come last.'
@@ -112,6 +142,7 @@ spec:
                     - LastWriterWins
                     - OriginPriority
                     - KeepSiblings
+                    - Custom
                     nullable: true
                     type: string
                   updateDelete:
@@ -130,7 +161,104 @@ spec:
                 - message: 'origins belong to policy OriginPriority: remove them,
                     or change the policy'
                   rule: '!has(self.origins) || (has(self.policy) && self.policy ==
-                    ''OriginPriority'')'
+                    ''OriginPriority'') || (has(self.merge) && has(self.merge.otherwise)
+                    && self.merge.otherwise == ''OriginPriority'')'
+                - message: 'policy Custom and merge belong together: write both, or
+                    neither'
+                  rule: has(self.merge) == (has(self.policy) && self.policy == 'Custom')
+              deletes:
+                description: What a delete does.
+                enum:
+                - Hard
+                - Soft
+                nullable: true
+                type: string
+              fields:
+                description: 'Documents: fields that keys can be found by, and their
+                  constraints.'
+                items:
+                  description: A field that keys can be found by.
+                  properties:
+                    enforce:
+                      description: 'If false, no write is refused, and the ledger
+                        lists what breaks the constraints. Default: true.'
+                      nullable: true
+                      type: boolean
+                    path:
+                      description: Its JSON Pointer, such as /email.
+                      maxLength: 256
+                      pattern: ^/
+                      type: string
+                    references:
+                      description: It holds the key of a Document in this collection.
+                      maxLength: 63
+                      nullable: true
+                      pattern: ^[a-z0-9][a-z0-9._-]*$
+                      type: string
+                    unique:
+                      description: Whether no two keys may have one value there.
+                      nullable: true
+                      type: boolean
+                  required:
+                  - path
+                  type: object
+                maxItems: 32
+                nullable: true
+                type: array
+                x-kubernetes-list-map-keys:
+                - path
+                x-kubernetes-list-type: map
+              ids:
+                description: Which keys the store chooses for a POST.
+                nullable: true
+                properties:
+                  ranges:
+                    description: 'Range: the numbers of each region. They may not
+                      overlap.'
+                    items:
+                      description: Numbers of one region.
+                      properties:
+                        from:
+                          description: The first one.
+                          format: int64
+                          minimum: 1
+                          type: integer
+                        region:
+                          description: Who gives them out.
+                          maxLength: 40
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        to:
+                          description: The last one.
+                          format: int64
+                          type: integer
+                      required:
+                      - from
+                      - region
+                      - to
+                      type: object
+                    maxItems: 64
+                    minItems: 1
+                    nullable: true
+                    type: array
+                    x-kubernetes-validations:
+                    - message: 'ranges overlap, or one ends before it begins: give
+                        each its own numbers'
+                      rule: self.all(a, a.from <= a.to && self.exists_one(b, b.from
+                        <= a.to && a.from <= b.to))
+                  type:
+                    description: A kind of generated keys.
+                    enum:
+                    - UUID
+                    - Region
+                    - Range
+                    nullable: true
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: 'type Range and ranges belong together: write both, or
+                    neither'
+                  rule: has(self.ranges) == (has(self.type) && self.type == 'Range')
               name:
                 description: 'The collection''s name in its store, by which clients
                   ask for it. Default: the object''s name. Never changes.'
@@ -166,6 +294,71 @@ spec:
                 - message: 'the type of a collection never changes: make a new collection,
                     and copy with atoll export and atoll import'
                   rule: self == oldSelf
+              writes:
+                description: Where writes are decided.
+                nullable: true
+                properties:
+                  at:
+                    description: Where writes are decided.
+                    enum:
+                    - Anywhere
+                    - Home
+                    nullable: true
+                    type: string
+                  home:
+                    description: 'Home: which region is the home of a key.'
+                    nullable: true
+                    properties:
+                      by:
+                        description: What chooses a home.
+                        enum:
+                        - Key
+                        - Prefix
+                        - Field
+                        nullable: true
+                        type: string
+                      field:
+                        description: 'Field: its JSON Pointer, such as /tenant.'
+                        maxLength: 256
+                        nullable: true
+                        pattern: ^/
+                        type: string
+                      regions:
+                        description: 'The regions that are homes. Default: all that
+                          take writes.'
+                        items:
+                          maxLength: 40
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        maxItems: 16
+                        minItems: 1
+                        nullable: true
+                        type: array
+                        x-kubernetes-list-type: set
+                      separator:
+                        description: 'Prefix: where it ends. Default: "-".'
+                        maxLength: 16
+                        minLength: 1
+                        nullable: true
+                        type: string
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'by Field and field belong together: write both, such
+                        as field /tenant, or neither'
+                      rule: has(self.field) == (has(self.by) && self.by == 'Field')
+                  whenAway:
+                    description: What becomes of a write whose home cannot be reached.
+                    enum:
+                    - Refuse
+                    - WriteHere
+                    nullable: true
+                    type: string
+                type: object
+                x-kubernetes-validations:
+                - message: 'home and whenAway belong to at Home: write that, or remove
+                    them'
+                  rule: (has(self.at) && self.at == 'Home') || !(has(self.home) ||
+                    has(self.whenAway))
             required:
             - storeRef
             - type
@@ -180,6 +373,9 @@ spec:
               rule: '!(self.type in [''Counter'', ''Set'']) || !has(self.conflicts)
                 || !(has(self.conflicts.policy) || has(self.conflicts.origins) ||
                 has(self.conflicts.updateDelete))'
+            - message: 'fields and soft deletes are for Documents: remove them'
+              rule: self.type == 'Document' || (!has(self.fields) && (!has(self.deletes)
+                || self.deletes == 'Hard'))
           status:
             default:
               observedGeneration: -1

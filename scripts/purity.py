@@ -23,12 +23,13 @@ ARROWS = {
     "api": {"core"},
     "telemetry": {"core"},
     "client": {"core", "api", "telemetry"},
-    "node": {"core", "replication", "store", "api", "client"},
+    "node": {"core", "replication", "store", "api", "client", "functions"},
     "operator": {"api", "client"},
     "cli": {"api", "client", "node", "operator"},
     "sim": {"core", "replication", "store", "api", "node", "client", "dice"},
     "torture": {"core", "api", "client", "dice"},
     "dice": set(),
+    "functions": set(),
 }
 
 # Crates that one room alone may name.
@@ -37,6 +38,7 @@ OWNERS = {
     "reqwest": {"client"},
     "axum": {"node"},
     "openraft": {"node"},
+    "rquickjs": {"functions"},
     # Its client speaks to the API server and to nobody else.
     "kube": {"api", "operator"},
 }

@@ -91,24 +91,24 @@ def upgrade(store: Store, old: Path, new: Path) -> None:
     with store.step("all but one new again, window 0s", level=1):
         replace([first, *others], new)
         store.set_window("0s")
-    with store.step("the last one new, window 10s", level=3):
+    with store.step("the last one new, window 10s", level=4):
         store.set_window("10s")
         replace([last], new)
-        until("all nodes are at level 3", lambda: {node.level() for node in store.nodes} == {3})
+        until("all nodes are at level 4", lambda: {node.level() for node in store.nodes} == {4})
 
 
 def too_late(store: Store, old: Path, new: Path) -> None:
     node = store.nodes[-1]
-    with store.step("an old node is refused, a new one joins", level=3):
+    with store.step("an old node is refused, a new one joins", level=4):
         node.stop()
         refused = run(old, "node", "--config", node.file)
-        if refused.returncode == 0 or "format 3" not in " ".join(refused.stdout.split()):
+        if refused.returncode == 0 or "format 4" not in " ".join(refused.stdout.split()):
             sys.exit(f"mixed: FAILED: the old program did not refuse the directory by name:\n{refused.stdout}")
         shutil.rmtree(node.data)
         node.start(old)
-        until("an empty old node is refused a vote", lambda: "does not know level 3" in node.log.read_text())
+        until("an empty old node is refused a vote", lambda: "does not know level 4" in node.log.read_text())
         replace([node], new)
-    print(f"\nThe old program, on a directory of level 3:\n{refused.stdout}")
+    print(f"\nThe old program, on a directory of level 4:\n{refused.stdout}")
 
 
 def main() -> None:

@@ -106,6 +106,11 @@ CONFLICTS = Board("atoll-conflicts", "Atoll: Conflicts", "Which collection confl
         ], 8),
         Panel("Resolved", "A second.", "timeseries", "cps", [(f"max by (collection) (rate(atoll_conflict_resolution_seconds_count{{{C}}}[{WINDOW}]))", "{{collection}}")], 8),
     ]),
+    Row("Rules", [
+        Panel("Broken constraints", "Values that break `unique` or `references`.", "timeseries", "short", [(f"max by (collection) (atoll_constraints_broken{{{R}}}) or on () vector(0)", "{{collection}}")], 8),
+        Panel("Writes sent home", "A second.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_writes_sent_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} {{outcome}}")], 8),
+        Panel("Merge failures", "Reads a second.", "timeseries", "cps", [(f"sum by (collection) (rate(atoll_merge_failures_total{{{C}}}[{WINDOW}])) or on () vector(0)", "{{collection}}")], 8),
+    ]),
     Row("Against what is written", [
         Panel("Conflicts for a thousand writes", "In the store.", "timeseries", "short", [(f'1000 * max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}})) / sum(rate(atoll_http_server_request_duration_seconds_count{{{S},http_request_method=~"PUT|POST|PATCH|DELETE"}}[5m]))', "conflicts")], 12),
         Panel("Lag", "What is not seen yet can be conflicted with.", "timeseries", "s", [(f"max by (link_from, link_to) (atoll:link_lag_seconds{{{TO}}})", "{{link_from}} → {{link_to}}")], 12, (), ["Atoll: Replication"]),

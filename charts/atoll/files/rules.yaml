@@ -53,6 +53,34 @@ groups:
         annotations:
           summary: 'Collection {{ $labels.collection }} has {{ $value | printf "%.1f" }} conflicts a second, far more than usual'
           runbook: 'atoll doctor explain AtollConflictRateJump'
+      - alert: AtollConstraintBroken
+        expr: 'max by (namespace, atoll_store, collection) (atoll_constraints_broken) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} values break a constraint of {{ $labels.collection }}'
+          runbook: 'atoll doctor explain AtollConstraintBroken'
+      - alert: AtollRulesPending
+        expr: 'max by (namespace, atoll_store, atoll_region, collection) (atoll_rules_pending) == 1'
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The rules of {{ $labels.collection }} are not in force in region {{ $labels.atoll_region }}'
+          runbook: 'atoll doctor explain AtollRulesPending'
+      - alert: AtollHomeAway
+        expr: 'sum by (namespace, atoll_store, atoll_region, to) (rate(atoll_writes_sent_total{outcome="away"}[2m])) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Writes in region {{ $labels.atoll_region }} do not reach their home {{ $labels.to }}'
+          runbook: 'atoll doctor explain AtollHomeAway'
+      - alert: AtollMergeFailing
+        expr: 'sum by (namespace, atoll_store, collection) (rate(atoll_merge_failures_total[10m])) > 0'
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The merge function of {{ $labels.collection }} fails'
+          runbook: 'atoll doctor explain AtollMergeFailing'
       - alert: AtollNotConverged
         expr: 'max by (namespace, atoll_store, atoll_region, peer) (atoll_converged_age_seconds) > on (namespace, atoll_store) group_left clamp_min(10 * max by (namespace, atoll_store) (atoll_objective_lag_seconds), 60)'
         for: 2m

@@ -27,7 +27,7 @@ pub use self::telemetry::{LogRetentionConfig, OtlpConfig, TelemetryConfig};
 pub use self::tls::TlsConfig;
 pub use self::topology::{LinkConfig, LinkEnds, TopologyConfig};
 use crate::manifest::{
-    self, CollectionSettings, DeclaredCollection, RegionName, Role, TimeSpan, declare_collections,
+    self, CollectionDefinition, DeclaredCollection, RegionName, Role, TimeSpan, declare_collections,
 };
 
 // These two differ from a manifest's defaults, and existing files that omit the fields rely on them.
@@ -76,8 +76,15 @@ pub struct NodeConfig {
     #[serde(default = "failover_after")]
     pub failover_after: TimeSpan,
     /// The collections. Absent: as they were.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub collections: Option<Vec<CollectionSettings>>,
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "manifest::strictly"
+    )]
+    pub collections: Option<Vec<CollectionDefinition>>,
+    /// Whether collections may have merge functions.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub functions: Functions,
     /// What is aimed at.
     #[serde(default)]
     pub objectives: ObjectivesConfig,
@@ -153,6 +160,16 @@ pub struct PeerConfig {
     /// Of several of its nodes, tried in turn.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<String>,
+}
+
+/// Whether a node runs merge functions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum Functions {
+    /// It does.
+    #[default]
+    On,
+    /// It refuses to declare or run them.
+    Off,
 }
 
 /// What is aimed at.

@@ -347,6 +347,47 @@ fn collection_cases() -> Vec<Case> {
             "origins belong to policy OriginPriority",
             conflicts(json!({ "origins": ["eu"] })),
         ),
+        case(
+            "policy Custom and merge",
+            conflicts(json!({ "policy": "Custom" })),
+        ),
+        case(
+            "fields and soft deletes",
+            with(collection(), &[("/spec/deletes", json!("Soft"))]),
+        ),
+        case(
+            "home and whenAway",
+            with(
+                collection(),
+                &[("/spec/writes", json!({ "whenAway": "Refuse" }))],
+            ),
+        ),
+        case(
+            "by Field and field",
+            with(
+                collection(),
+                &[(
+                    "/spec/writes",
+                    json!({ "at": "Home", "home": { "by": "Field" } }),
+                )],
+            ),
+        ),
+        case(
+            "type Range and ranges",
+            with(collection(), &[("/spec/ids", json!({ "type": "Range" }))]),
+        ),
+        case(
+            "ranges overlap",
+            with(
+                collection(),
+                &[(
+                    "/spec/ids",
+                    json!({ "type": "Range", "ranges": [
+            { "region": "eu", "from": 1, "to": 5 }, { "region": "us", "from": 5, "to": 9 },
+        ] }),
+                )],
+            ),
+        ),
     ]
 }
 

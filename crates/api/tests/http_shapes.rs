@@ -39,6 +39,7 @@ fn sibling() -> Sibling {
         time: "2026-01-02T03:04:05.678Z".into(),
         deleted: true,
         field: text("/title"),
+        base: Some(raw("null")),
     }
 }
 
@@ -58,12 +59,41 @@ fn conflict() -> Conflict {
             media_type: text("image/png"),
             deleted: true,
             wins: Some(false),
+            key: text("b"),
         }],
         policy: "LastWriterWins".into(),
         outcome: "latest-kept".into(),
         detected: "2026-01-02T03:04:05.678Z".into(),
         resolved: text("2026-01-02T03:04:06.000Z"),
         seen_here: text("2026-01-02T03:04:07.000Z"),
+        base: Some(raw("0")),
+        failure: text("x"),
+        keys: Some(2),
+        replaced: true,
+    }
+}
+
+fn rules() -> RulesStatus {
+    let definition = json!({
+        "name": "users", "type": "Document", "deletes": "Soft",
+        "conflicts": {
+            "policy": "Custom", "origins": ["eu"], "updateDelete": "DeleteWins", "base": true,
+            "merge": {"engine": "JavaScript", "source": "x", "otherwise": "OriginPriority"},
+        },
+        "writes": {"at": "Home", "whenAway": "Refuse", "home": {"by": "Field", "separator": "-", "field": "/a", "regions": ["eu"]}},
+        "fields": [{"path": "/a", "unique": true, "references": "users", "enforce": false}],
+        "ids": {"type": "Range", "ranges": [{"region": "eu", "from": 1, "to": 9}]},
+    });
+    RulesStatus {
+        definition: serde_json::from_value(definition).unwrap(),
+        homes: vec!["eu".into()],
+        pending: text("x"),
+        constraints: vec![ConstraintStatus {
+            field: "/a".into(),
+            kind: "unique".into(),
+            exact: true,
+            broken: 1,
+        }],
     }
 }
 
@@ -191,6 +221,7 @@ fn status() -> Status {
             name: "pages".into(),
             data_type: DataType::Register,
             conflicts: Some(conflicts),
+            rules: Some(rules()),
         }],
         convergence: Convergence {
             converged: false,
@@ -410,13 +441,13 @@ fn every_shape_is_on_the_wire_as_promised() {
     let seen_by = Some(vec!["eu".to_owned()]);
     let shown = json!({
         "Problem": check("Problem", &problem()),
-        "Receipt": check("Receipt", &Receipt { dot: "a:1".into(), session: "x".into(), seen_by: seen_by.clone() }),
+        "Receipt": check("Receipt", &Receipt { dot: "a:1".into(), session: "x".into(), seen_by: seen_by.clone(), key: text("eu-1"), value: Some(3) }),
         "BatchRequest": check("BatchRequest", &BatchRequest { operations: vec![batch_operation()] }),
         "BatchOperation": check("BatchOperation", &batch_operation()),
         "BatchAnswer": check("BatchAnswer", &BatchAnswer { dot: "a:1".into(), session: "x".into(), operations: 1, seen_by }),
         "Siblings": check("Siblings", &Siblings { siblings: vec![sibling()] }),
         "Sibling": check("Sibling", &sibling()),
-        "KeyPage": check("KeyPage", &KeyPage { items: vec![item.clone()], next: text("b") }),
+        "KeyPage": check("KeyPage", &FoundPage { items: vec![item.clone()], count: 1, next: text("b") }),
         "KeyItem": check("KeyItem", &item),
         "KeyRef": check("KeyRef", &key),
         "ReadRequest": check("ReadRequest", &ReadRequest { keys: vec![key.clone()] }),
@@ -430,7 +461,11 @@ fn every_shape_is_on_the_wire_as_promised() {
         "PeerStatus": check("PeerStatus", &status().peers[0]),
         "ClockStatus": check("ClockStatus", &status().clock),
         "CollectionStatus": check("CollectionStatus", &status().collections[0]),
-        "Conflicts": check("Conflicts", &status().collections[0].conflicts.clone().unwrap()),
+        "Conflicts": check("Conflicts", &rules().definition.conflicts.unwrap()),
+        "CollectionDefinition": check("CollectionDefinition", &rules().definition),
+        "RulesStatus": check("RulesStatus", &rules()),
+        "PreviewRequest": check("PreviewRequest", &PreviewRequest { start: text("b"), ..PreviewRequest::default() }),
+        "PreviewPage": check("PreviewPage", &PreviewPage { items: vec![PreviewItem { key: "a".into(), before: Some(item.clone()), after: Some(item.clone()), failure: text("x") }], next: text("b") }),
         "Convergence": check("Convergence", &status().convergence),
         "CollectionList": check("CollectionList", &CollectionList { collections: vec![settings] }),
         "LinkList": check("LinkList", &LinkList { links: vec![link()] }),

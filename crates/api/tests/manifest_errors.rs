@@ -388,3 +388,24 @@ fn the_admin_list_refuses_fields_that_do_not_exist() {
     let text = r#"[{"name": "pages", "type": "Register", "conflicts": null}]"#;
     assert!(serde_json::from_str::<Vec<CollectionSettings>>(text).is_ok());
 }
+
+#[test]
+fn rules_that_make_no_sense() {
+    let cases = [
+        "type: Register, writes: {at: Majority}",
+        "type: Counter, min: 0",
+        "type: Register, writes: {at: Home, home: {regions: [sa]}}",
+        "type: Register, writes: {whenAway: WriteHere}",
+        "type: Document, writes: {at: Home, home: {by: Field}}",
+        "type: Document, fields: [{path: email}]",
+        "type: Document, fields: [{path: /a}, {path: /a/b}]",
+        "type: Document, fields: [{path: /a, references: users}]",
+        "type: Document, fields: [{path: /a, uniq: true}]",
+        "type: Set, fields: [{path: /a}], deletes: Soft",
+        "type: Register, ids: {type: Range, ranges: [{region: eu, from: 1, to: 5}, {region: us, from: 5, to: 9}]}",
+        "type: Register, ids: {type: Region}, writes: {at: Home}",
+        "type: Register, conflicts: {policy: Custom}",
+        "type: Register, conflicts: {merge: {source: x}}",
+    ];
+    insta::assert_snapshot!(check(&cases.map(|spec| (spec, with_collection(spec)))));
+}

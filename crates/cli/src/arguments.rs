@@ -57,14 +57,18 @@ pub(crate) enum StoreCommand {
     Get(commands::get::GetCommand),
     /// Set a Register or a whole Document
     Put(commands::put::PutCommand),
+    /// Write a Register or Document under a new key, and print that key
+    Create(commands::create::CreateCommand),
     /// Change the named fields of a Document
     Patch(commands::patch::PatchCommand),
     /// Delete a key
     Delete(commands::delete::DeleteCommand),
-    /// Apply typed operations to a Counter, a Set or a Map
+    /// Apply typed operations to a Counter, a Set or a Map; restore or purge a Document
     Op(commands::op::OpCommand),
     /// List the keys of a collection
     List(commands::list::ListCommand),
+    /// Find Documents by a declared field
+    Find(commands::find::FindCommand),
     /// Show what was changed, in order of arrival
     Changes(commands::changes::ChangesCommand),
     /// Write the keys of a file: NDJSON, JSON, CSV, TSV, mongoexport, CouchDB
@@ -83,6 +87,8 @@ pub(crate) enum StoreCommand {
     Links(commands::links::LinksCommand),
     /// Show and resolve conflicts
     Conflicts(commands::conflicts::ConflictsCommand),
+    /// Show the keys that a manifest's conflict policies would show differently
+    Preview(commands::preview::PreviewCommand),
     /// Prove that regions are equal, or name what differs
     Verify(commands::verify::VerifyCommand),
 }

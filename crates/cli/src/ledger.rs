@@ -4,11 +4,13 @@ use atoll_api::http::{
     BatchAnswer, BatchOperation, BatchRequest, Conflict, ConflictVersion, RawJson,
 };
 use atoll_api::manifest::DataType;
-use atoll_client::{Client, ReadOptions, WriteOptions};
+use atoll_client::{Client, Content, ReadOptions, WriteOptions};
 use serde_json::{Value, json};
 
 use crate::failure::Failure;
 use crate::transfer::import::data_type_of;
+
+const MENDING: &str = "unique: change one of the keys, or give --keep KEY; reference: write the target again, or change the referrers";
 
 /// What shall stand.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,8 +38,12 @@ pub(crate) async fn resolve(
     client: &Client,
     id: &str,
     choice: &Choice,
+    replaces: bool,
 ) -> Result<BatchAnswer, Failure> {
     let conflict = client.conflict(id).await?;
+    if conflict.keys.is_some() {
+        return Err(Failure::usage(format!("conflict {id} is a broken constraint")).help(MENDING));
+    }
     let data_type = data_type_of(client, &conflict.collection).await?;
     let options = ReadOptions {
         siblings: true,
@@ -48,11 +54,19 @@ pub(crate) async fn resolve(
         .await?;
     // Once more, after the key: what was written in between has not been seen, and stays.
     let conflict = client.conflict(id).await?;
-    if let Some(resolved) = &conflict.resolved {
-        return Err(
-            Failure::new(format!("conflict {id} was resolved at {resolved}"))
-                .help("an ordinary put changes what stands now"),
-        );
+    // A server that does not know level 4 does not say what was replaced.
+    let may_be_replaced = client
+        .status()
+        .await?
+        .level
+        .is_none_or(|level| level.next.unwrap_or(level.now) < 4);
+    if conflict.resolved.is_some() && (conflict.replaced || may_be_replaced) && !replaces {
+        return Err(Failure::new(format!(
+            "conflict {id} was resolved, and {} holds {} now",
+            conflict.key,
+            shown(&read.content)
+        ))
+        .help("--replace writes over that"));
     }
     let mut operation = operation(&conflict, data_type, choice)?;
     operation.context = read.context;
@@ -60,6 +74,78 @@ pub(crate) async fn resolve(
         operations: vec![operation],
     };
     Ok(client.batch(&batch, &WriteOptions::default()).await?)
+}
+
+/// Leaves a unique value to one key, and removes the field from the others that the row names.
+pub(crate) async fn keep(client: &Client, id: &str, kept: &str) -> Result<BatchAnswer, Failure> {
+    let conflict = client.conflict(id).await?;
+    let keys: Vec<&str> = conflict
+        .versions
+        .iter()
+        .filter_map(|version| version.key.as_deref())
+        .collect();
+    let Some(field) = conflict
+        .field
+        .as_deref()
+        .filter(|_| conflict.kind == "unique")
+    else {
+        return Err(Failure::usage(format!(
+            "conflict {id} is not about a unique value"
+        )));
+    };
+    if !keys.contains(&kept) {
+        return Err(Failure::usage(format!("{kept} does not have this value"))
+            .help(format!("these do: {}", keys.join(", "))));
+    }
+    let mut operations = Vec::new();
+    for key in keys.into_iter().filter(|key| *key != kept) {
+        // A patch would make a new document in the place of a soft-deleted one.
+        let etag = client
+            .get(&conflict.collection, key, &ReadOptions::default())
+            .await?
+            .etag;
+        let etag = etag.ok_or_else(|| {
+            Failure::new(format!("{key} is deleted")).help("restore or purge it with `atoll op`")
+        })?;
+        operations.push(BatchOperation {
+            collection: conflict.collection.clone(),
+            key: key.to_owned(),
+            patch: Some(patch(field, &raw(&Value::Null)?)?),
+            if_match: Some(etag),
+            ..BatchOperation::default()
+        });
+    }
+    if client.conflict(id).await? != conflict {
+        return Err(
+            Failure::new(format!("conflict {id} has changed meanwhile")).help("look at it again")
+        );
+    }
+    // One by one: the keys may have different homes.
+    let mut last = None;
+    for operation in operations {
+        last = Some(
+            client
+                .batch(
+                    &BatchRequest {
+                        operations: vec![operation],
+                    },
+                    &WriteOptions::default(),
+                )
+                .await?,
+        );
+    }
+    last.ok_or_else(|| Failure::new(format!("conflict {id} names no other key")))
+}
+
+fn shown(content: &Content) -> String {
+    let Content::Siblings(siblings) = content else {
+        return "nothing".to_owned();
+    };
+    let values = siblings
+        .iter()
+        .filter(|one| !one.deleted)
+        .map(|one| one.value.as_ref().map_or("bytes", RawJson::get));
+    crate::wording::short(&values.collect::<Vec<_>>().join(" and "), 400)
 }
 
 fn operation(

@@ -1,137 +1,16 @@
 //! `atoll dev` and the commands for people, as people run them.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+#[path = "support/dev.rs"]
+mod dev;
+
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Output, Stdio};
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
-const PATIENCE: Duration = Duration::from_secs(60);
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(50);
-const MANIFEST: &str = include_str!("../../../manifests/samples/three-regions.yaml");
-
-/// A running `atoll dev`; it is killed when it is dropped.
-struct Dev {
-    directory: TempDir,
-    manifest: PathBuf,
-    child: Child,
-}
-
-impl Dev {
-    fn start(directory: TempDir) -> Dev {
-        let manifest = directory.path().join("shop.yaml");
-        if !manifest.exists() {
-            fs::write(&manifest, MANIFEST).unwrap();
-        }
-        let log = fs::File::create(directory.path().join("log")).unwrap();
-        let child = atoll(directory.path())
-            .args(["dev", "--port", "0", "--file"])
-            .arg(&manifest)
-            .arg("--data")
-            .arg(directory.path().join("data"))
-            .stdout(log.try_clone().unwrap())
-            .stderr(log)
-            .spawn()
-            .unwrap();
-        let dev = Dev {
-            directory,
-            manifest,
-            child,
-        };
-        dev.until(&["status"], |output| {
-            output.contains("3 of 3 regions answer")
-        });
-        dev
-    }
-
-    fn run(&self, arguments: &[&str]) -> Output {
-        atoll(self.directory.path())
-            .args(arguments)
-            .output()
-            .unwrap()
-    }
-
-    /// What a command prints; it must succeed.
-    fn told(&self, arguments: &[&str]) -> String {
-        let output = self.run(arguments);
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{arguments:?}: {errors}");
-        String::from_utf8(output.stdout).unwrap()
-    }
-
-    fn json(&self, arguments: &[&str]) -> Value {
-        let told = self.told(&[arguments, &["-o", "json"]].concat());
-        serde_json::from_str(&told).unwrap()
-    }
-
-    /// Code and words of a command that must fail.
-    fn refused(&self, arguments: &[&str]) -> (i32, String) {
-        let output = self.run(arguments);
-        let errors = String::from_utf8(output.stderr).unwrap();
-        (output.status.code().unwrap(), errors)
-    }
-
-    fn until(&self, arguments: &[&str], holds: impl Fn(&str) -> bool) {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
-            let output = self.run(arguments);
-            let told = String::from_utf8_lossy(&output.stdout).into_owned();
-            if holds(&told) {
-                return;
-            }
-            let errors = String::from_utf8_lossy(&output.stderr);
-            assert!(
-                Instant::now() < deadline,
-                "{arguments:?}: {told}{errors}{}",
-                self.log()
-            );
-            sleep(LOOK_AGAIN_AFTER);
-        }
-    }
-
-    fn log(&self) -> String {
-        fs::read_to_string(self.directory.path().join("log")).unwrap()
-    }
-
-    fn signal(&self, name: &str) {
-        let pid = self.child.id().to_string();
-        assert!(
-            Command::new("kill")
-                .args([name, &pid])
-                .status()
-                .unwrap()
-                .success()
-        );
-    }
-
-    /// Ends it as Ctrl-C does.
-    fn end(mut self) -> TempDir {
-        self.signal("-INT");
-        let status = self.child.wait().unwrap();
-        assert!(status.success(), "{}", self.log());
-        std::mem::replace(&mut self.directory, tempfile::tempdir().unwrap())
-    }
-}
-
-impl Drop for Dev {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-fn atoll(directory: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_atoll"));
-    command
-        .env("ATOLL_DEV_FILE", directory.join("dev.json"))
-        .env_remove("ATOLL_SERVER")
-        .stdin(Stdio::null());
-    command
-}
+use dev::{Dev, LOOK_AGAIN_AFTER, MANIFEST, PATIENCE, atoll};
 
 #[test]
 fn a_partition_is_cut_healed_and_what_it_did_is_resolved() {

@@ -45,9 +45,10 @@ pub enum Content {
     Siblings(Vec<Sibling>),
 }
 
-/// Changes as they come.
+/// Changes, or rows of the ledger, as they come.
 #[derive(Debug)]
-pub struct Changes {
+pub struct Changes<T = ChangeLine> {
+    line: std::marker::PhantomData<fn() -> T>,
     client: Client,
     response: Response<Incoming>,
     buffer: BytesMut,
@@ -65,15 +66,30 @@ impl Client {
         key: &str,
         options: &ReadOptions,
     ) -> Result<Read, ClientError> {
+        let answer = self
+            .ask(self.get_request(collection, key, options)?)
+            .await?;
+        self.read_from(&answer, options.siblings)
+    }
+
+    pub(crate) fn get_request(
+        &self,
+        collection: &str,
+        key: &str,
+        options: &ReadOptions,
+    ) -> Result<Request, ClientError> {
         let request = Request::new(Method::GET, self.key(collection, key)?)
             .headers(options.headers()?)
             .patience(options.timeout)
             .query("siblings", options.siblings.then_some("true"));
-        let answer = self.ask(request.taking_absence()).await?;
-        self.read_from(&answer, options.siblings)
+        Ok(request.taking_absence())
     }
 
-    fn read_from(&self, answer: &Answer, are_siblings: bool) -> Result<Read, ClientError> {
+    pub(crate) fn read_from(
+        &self,
+        answer: &Answer,
+        are_siblings: bool,
+    ) -> Result<Read, ClientError> {
         let media_type =
             text(&answer.headers, header::CONTENT_TYPE).unwrap_or_else(|| media_type::BYTES.into());
         let content = match answer.status {
@@ -176,9 +192,20 @@ impl Client {
         operations: &Operations,
         options: &WriteOptions,
     ) -> Result<Receipt, ClientError> {
+        self.post_operations(collection, key, to_json(operations), options)
+            .await
+    }
+
+    pub(crate) async fn post_operations(
+        &self,
+        collection: &str,
+        key: &str,
+        operations: Bytes,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
         let url = self.address(&["v1", "collections", collection, "keys", key, "ops"])?;
         let request = Request::new(Method::POST, url);
-        self.write(request.body(media_type::JSON, to_json(operations)), options)
+        self.write(request.body(media_type::JSON, operations), options)
             .await
     }
 
@@ -198,7 +225,7 @@ impl Client {
         self.json(&self.ask(request).await?)
     }
 
-    async fn write(
+    pub(crate) async fn write(
         &self,
         request: Request,
         options: &WriteOptions,
@@ -280,7 +307,12 @@ impl Client {
             .query("collection", collection.as_deref())
             .query("limit", limit.map(|limit| limit.to_string()).as_deref())
             .query("follow", follow.then_some("true"));
+        self.lines(request).await
+    }
+
+    pub(crate) async fn lines<T>(&self, request: Request) -> Result<Changes<T>, ClientError> {
         Ok(Changes {
+            line: std::marker::PhantomData,
             response: self.open(request).await?,
             client: self.clone(),
             buffer: BytesMut::new(),
@@ -293,14 +325,14 @@ impl Client {
     }
 }
 
-impl Changes {
+impl<T: serde::de::DeserializeOwned> Changes<T> {
     /// The next change; `None` when the server has told them all.
     ///
     /// Cancel-safe: what has arrived is kept.
     ///
     /// # Errors
     /// When the connection breaks or a line is not understood; the stream ends there.
-    pub async fn next(&mut self) -> Option<Result<ChangeLine, ClientError>> {
+    pub async fn next(&mut self) -> Option<Result<T, ClientError>> {
         loop {
             if let Some(line) = self.buffered_line() {
                 if line.iter().all(u8::is_ascii_whitespace) {

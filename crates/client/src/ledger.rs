@@ -4,6 +4,7 @@ use atoll_api::http::{Conflict, ConflictList, ConflictQuery};
 use http::Method;
 
 use crate::client::Client;
+use crate::data::Changes;
 use crate::error::ClientError;
 use crate::request::Request;
 
@@ -13,6 +14,22 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn conflicts(&self, query: &ConflictQuery) -> Result<ConflictList, ClientError> {
+        self.json(&self.ask(self.conflicts_request(query)?).await?)
+    }
+
+    /// All open rows, and then each new one. When it ends, rows may have been missed: follow again.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn follow_conflicts(
+        &self,
+        query: &ConflictQuery,
+    ) -> Result<Changes<Conflict>, ClientError> {
+        self.lines(self.conflicts_request(query)?.query("follow", Some("true")))
+            .await
+    }
+
+    fn conflicts_request(&self, query: &ConflictQuery) -> Result<Request, ClientError> {
         let ConflictQuery {
             collection,
             kind,
@@ -26,7 +43,7 @@ impl Client {
             .query("state", state.as_deref())
             .query("since", since.as_deref())
             .query("limit", limit.map(|limit| limit.to_string()).as_deref());
-        self.json(&self.ask(request).await?)
+        Ok(request)
     }
 
     /// One conflict.

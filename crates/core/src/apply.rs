@@ -9,7 +9,7 @@ use crate::counter::{Discount, Floor, Position};
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
 use crate::path::Path;
-use crate::provenance::{Births, Provenance};
+use crate::provenance::{Births, Keeps, Provenance};
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
 use crate::state::{SlotName, WriteState};
 use crate::version_vector::VersionVector;
@@ -93,9 +93,10 @@ impl EntryWrite<'_> {
                     clear,
                     creates,
                     births,
+                    keeps,
                     ..
                 } => {
-                    conflicts += self.assign(state, &at, content, *creates, births)?;
+                    conflicts += self.assign(state, &at, content, *creates, births, keeps)?;
                     if *clear {
                         self.clear_below(state, &at)?;
                     }
@@ -136,6 +137,7 @@ impl EntryWrite<'_> {
         content: &Content,
         creates: bool,
         births: &Births,
+        keeps: &Keeps,
     ) -> Result<usize, S::Error> {
         let mut slot = state.slot(at)?;
         self.supersede(state, at, &mut slot);
@@ -149,6 +151,7 @@ impl EntryWrite<'_> {
                 written: self.entry.written,
                 lineage: self.operation.lineage.clone(),
                 births: births.clone(),
+                keeps: keeps.clone(),
             },
             conflict: ConflictMark::default(),
         };

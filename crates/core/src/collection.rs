@@ -1,5 +1,10 @@
 //! Collections: a named set of keys with one data type and one conflict policy.
 
+use std::sync::Arc;
+
+use crate::field::Field;
+use crate::generated::Ids;
+use crate::home::Homes;
 use crate::ids::{CollectionName, RegionName};
 
 pub use crate::member::Regions;
@@ -119,4 +124,33 @@ pub struct CollectionSpec {
     pub policy: Policy,
     /// How a delete against an update is shown.
     pub update_delete: UpdateDelete,
+    /// What else it declares.
+    pub rules: Rules,
+}
+
+/// What a collection may declare from level 4 on.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Rules {
+    /// Fields of its Documents that are indexed.
+    pub fields: Vec<Field>,
+    /// Where writes are decided; `None`: anywhere.
+    pub homes: Option<Homes>,
+    /// Whether any region takes the writes of a home that is away.
+    pub writes_when_away: bool,
+    /// Whether a deleted Document can be restored.
+    pub has_soft_deletes: bool,
+    /// Which keys it gives out.
+    pub ids: Ids,
+    /// The source of its merge function. The policy decides where that does not.
+    pub merge: Option<Arc<str>>,
+    /// Whether versions keep their ancestors, also without a function.
+    pub keeps_base: bool,
+}
+
+impl Rules {
+    /// Whether none is declared.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        *self == Rules::default()
+    }
 }

@@ -8,13 +8,15 @@ use std::sync::Arc;
 
 use crate::content::{Content, Value};
 use crate::counter::Floor;
+use crate::generated::Generated;
 use crate::hlc::Timestamp;
+use crate::home::Declaration;
 use crate::idempotency::Idempotency;
 use crate::ids::{CollectionName, Dot, Key, RegionName, ReplicaId};
 use crate::level::Level;
 use crate::member::MemberChange;
 use crate::path::Path;
-use crate::provenance::{Births, Lineage};
+use crate::provenance::{Births, Keeps, Lineage};
 use crate::returning::Returned;
 use crate::state::{ConflictId, SlotName};
 use crate::topology::DeclaredTopology;
@@ -50,6 +52,10 @@ pub struct Entry {
     pub quotes: Vec<Quote>,
     /// Set if it brings back an entry that never reached the store; from level 3 on.
     pub returns: Option<Returned>,
+    /// The homes that its region goes by from here on; from level 4 on.
+    pub declares: Option<Box<Declaration>>,
+    /// Set if the store chose the key of its operation; from level 4 on.
+    pub generated: Option<Box<Generated>>,
 }
 
 /// A version that a narrowed context passed over. Another region needs its value for the ledger, and may have replaced it
@@ -92,6 +98,8 @@ pub enum SlotWrite {
         creates: bool,
         /// Those of the object that it marks, or takes the place of; from level 2 on.
         births: Births,
+        /// What it keeps of the versions before it.
+        keeps: Keeps,
     },
     /// Marks an element of a set as present, in place of the marks that the context covers.
     Mark {
@@ -153,6 +161,8 @@ impl Entry {
             idempotency: None,
             quotes: Vec::new(),
             returns: None,
+            declares: None,
+            generated: None,
         }
     }
 
@@ -237,6 +247,7 @@ impl Entry {
                     content,
                     clear,
                     births,
+                    keeps,
                     ..
                 } = self.operations[i].writes[j].clone()
                 else {
@@ -253,7 +264,8 @@ impl Entry {
                     }
                     Some(&(first, at)) => {
                         gone.insert((i, j));
-                        self.operations[first].writes[at].become_later(content, clear, births);
+                        self.operations[first].writes[at]
+                            .become_later(content, clear, births, keeps);
                     }
                 }
             }
@@ -282,15 +294,23 @@ impl Entry {
 }
 
 impl SlotWrite {
-    fn become_later(&mut self, later: Content, clears: bool, later_births: Births) {
+    fn become_later(
+        &mut self,
+        later: Content,
+        clears: bool,
+        later_births: Births,
+        later_keeps: Keeps,
+    ) {
         if let SlotWrite::Assign {
             content,
             clear,
             births,
+            keeps,
             ..
         } = self
         {
             *births = later_births;
+            *keeps = later_keeps;
             *content = later;
             *clear |= clears;
         }
@@ -376,6 +396,7 @@ mod tests {
             clear,
             creates: false,
             births: Births::default(),
+            keeps: Keeps::Nothing,
         }
     }
 
@@ -404,6 +425,8 @@ mod tests {
             declared_topology: None,
             idempotency: None,
             written: None,
+            declares: None,
+            generated: None,
         }
     }
 

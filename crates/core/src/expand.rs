@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use crate::entry::{Entry, Operation};
 use crate::extent::Extent;
+use crate::field;
 use crate::intent::{self, Intent, Precondition, Rejection};
 use crate::path::{PATH_BYTES_MAX, Path};
 use crate::state::{ReadState, SlotName};
@@ -51,11 +52,12 @@ pub fn expand<S: ReadState>(
         entry,
         extent,
     };
-    let writes = types::expand(&keyed, intent, || {
+    let mut writes = types::expand(&keyed, intent, || {
         intent
             .precondition
             .map_or(Ok(()), |precondition| demand(&keyed, precondition))
     })?;
+    field::free_guarded(&keyed, &mut writes)?;
     // What was put there in several writes can be taken away in one.
     if writes.iter().filter(|write| !write.deletes()).count() > intent::PARTS_MAX {
         return Err(Rejection::TooLarge(format!("more than {} fields", intent::PARTS_MAX)).into());
@@ -74,6 +76,7 @@ pub fn expand<S: ReadState>(
         context,
         writes,
     };
+    field::check_values(lens.spec, &operation)?;
     extent.write(&operation)?;
     Ok(operation)
 }

@@ -39,7 +39,12 @@ pub struct Extent {
 impl Extent {
     /// Counts an operation.
     pub(crate) fn write(&self, operation: &Operation) -> Result<(), Rejection> {
-        let bytes = self.bytes.get() + size(operation);
+        self.add(size(operation))
+    }
+
+    /// Counts bytes of the entry.
+    pub(crate) fn add(&self, more: usize) -> Result<(), Rejection> {
+        let bytes = self.bytes.get() + more;
         self.bytes.set(bytes);
         if bytes > ENTRY_BYTES_MAX {
             let problem = format!(
@@ -83,7 +88,8 @@ pub fn check_versions<S: ReadState>(
         })?;
         let is_ours = |version: &&Version| version.dot.replica == entry.dot.replica;
         let ours = || slot.siblings.iter().filter(is_ours);
-        let bytes = ours().map(|version| version.content.value_bytes());
+        let bytes =
+            ours().map(|version| version.content.value_bytes() + version.provenance.keeps.bytes());
         if ours().count() > VERSIONS_MAX || bytes.sum::<usize>() > VERSIONS_BYTES_MAX {
             let problem = format!(
                 "key {:?} has many versions that the write's context has not seen: read the key, and write with the \

@@ -19,7 +19,7 @@ use bytes::Bytes;
 
 use crate::entry::{Entry, SlotWrite};
 use crate::hlc::Timestamp;
-use crate::ids::{Dot, InvalidName, ReplicaId};
+use crate::ids::{Dot, InvalidName, Key, ReplicaId};
 
 /// Longest idempotency key in bytes.
 pub const KEY_BYTES_MAX: usize = 128;
@@ -85,6 +85,8 @@ pub struct Idempotency {
     pub key: IdempotencyKey,
     /// A hash of what was asked for, see [`request_hash`].
     pub request: u128,
+    /// The value of a Counter that it was answered with. From level 4.
+    pub count: Option<i64>,
 }
 
 /// A hash of what a request asks for (FNV-1a, 128 bits): `intents` are its intents' bytes, in order.
@@ -106,7 +108,7 @@ pub fn request_hash<B: AsRef<[u8]>>(intents: impl IntoIterator<Item = B>) -> u12
 }
 
 /// One entry that carries a key, as it is remembered.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Application {
     /// The entry.
     pub dot: Dot,
@@ -118,6 +120,10 @@ pub struct Application {
     pub counts: bool,
     /// Whether it is a repeat: what it adds is not counted.
     pub repeats: bool,
+    /// The key that the store chose for it.
+    pub key: Option<Key>,
+    /// See [`Idempotency::count`].
+    pub count: Option<i64>,
 }
 
 impl Application {
@@ -166,6 +172,12 @@ impl Applications {
             request,
             counts: adds(entry),
             repeats: false,
+            count: entry.idempotency.as_ref().and_then(|asked| asked.count),
+            key: entry
+                .generated
+                .as_ref()
+                .and(entry.operations.first())
+                .map(|operation| operation.key.clone()),
         };
         let mut repeats = Vec::new();
         let is_twin = |a: &&mut Application| new.counts && a.is_twin_of(entry, request);
@@ -224,6 +236,8 @@ mod tests {
             declared_topology: None,
             idempotency: None,
             written: None,
+            declares: None,
+            generated: None,
         }
     }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 
 use crate::content::Value;
 use crate::ids::{CollectionName, Key};
-pub use crate::rejection::Rejection;
+pub use crate::rejection::{Refusal, Rejection};
 use crate::version_vector::VersionVector;
 
 /// Most fields, elements or operations of one key in one intent.

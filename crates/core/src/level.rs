@@ -15,8 +15,10 @@ impl Level {
     pub const SECOND: Level = Level(2);
     /// The log is truncated, tombstones are swept, and regions copy state and return writes.
     pub const THIRD: Level = Level(3);
+    /// Collections may have rules: fields, homes, soft deletes, merge functions, generated keys.
+    pub const FOURTH: Level = Level(4);
     /// The greatest that this program knows.
-    pub const NEWEST: Level = Level::THIRD;
+    pub const NEWEST: Level = Level::FOURTH;
 
     /// The level of that number, if this program knows it.
     #[must_use]

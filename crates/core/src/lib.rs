@@ -13,28 +13,35 @@
 //! - [`slot`]: the stored form of one register, field, element or counter
 //! - [`provenance`]: when a version was written, and to which document it belongs
 //! - [`view`]: which versions a declared policy shows
+//! - [`field`], [`constraint`], [`home`], [`merge`], [`generated`]: the rules that a collection may declare
 //! - [`types`]: one file a data type: what it takes, writes and answers
 
 pub mod apply;
 pub mod collection;
 pub mod conflict;
+pub mod constraint;
 pub mod content;
 pub mod counter;
 pub mod entry;
 pub mod expand;
 pub mod extent;
+pub mod field;
+pub mod generated;
 pub mod hash;
 pub mod hlc;
+pub mod home;
 pub mod idempotency;
 pub mod ids;
 pub mod intent;
 mod ledger_content;
 pub mod level;
 pub mod member;
+pub mod merge;
 pub mod path;
 pub mod provenance;
 mod rejection;
 pub mod returning;
+pub mod scalar;
 pub mod slot;
 pub mod state;
 pub mod sweep;

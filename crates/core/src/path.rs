@@ -38,6 +38,19 @@ impl Path {
         (bytes.len() <= PATH_BYTES_MAX).then_some(Path(bytes))
     }
 
+    /// From a JSON Pointer (RFC 6901) to a field; `None` when it is not one.
+    #[must_use]
+    pub fn from_pointer(pointer: &str) -> Option<Path> {
+        let names = pointer
+            .strip_prefix('/')
+            .filter(|_| pointer.len() <= PATH_BYTES_MAX / 2)?
+            .split('/');
+        let path = names.fold(Path::root(), |path, name| {
+            path.child(name.replace("~1", "/").replace("~0", "~").as_bytes())
+        });
+        (path.pointer() == pointer).then_some(path)
+    }
+
     /// The encoded form.
     #[must_use]
     pub fn as_bytes(&self) -> &[u8] {

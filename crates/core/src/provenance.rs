@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use crate::content::Value;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
@@ -21,6 +22,51 @@ pub struct Provenance {
     pub lineage: Option<Arc<Lineage>>,
     /// In a Document: the births of the object that it marks, or that it takes the place of.
     pub births: Births,
+    /// What it keeps of the versions before it, while it stands.
+    pub keeps: Keeps,
+}
+
+/// What a version keeps of those before it; from level 4 on.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum Keeps {
+    /// As most do.
+    #[default]
+    Nothing,
+    /// It is a soft delete.
+    Document,
+    /// Newest first: see [`crate::merge`].
+    Ancestors(Arc<Vec<Ancestor>>),
+}
+
+/// A version that another one descends from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Ancestor {
+    /// The entry that wrote it.
+    pub dot: Dot,
+    /// That entry's time.
+    pub time: Timestamp,
+    /// What it said.
+    pub value: Value,
+}
+
+impl Keeps {
+    /// The ancestors, if any.
+    #[must_use]
+    pub fn ancestors(&self) -> &[Ancestor] {
+        match self {
+            Keeps::Ancestors(all) => all,
+            Keeps::Nothing | Keeps::Document => &[],
+        }
+    }
+
+    /// About the bytes that it takes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.ancestors()
+            .iter()
+            .map(|one| 40 + one.value.media_type().len() + one.value.data.len())
+            .sum()
+    }
 }
 
 /// What a region knew of a Document when it wrote to it. It only grows from write to write.

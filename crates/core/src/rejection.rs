@@ -43,4 +43,68 @@ pub enum Rejection {
         "the idempotency key {0:?} was used for another request; give each request a key of its own"
     )]
     IdempotencyKeyReused(String),
+    /// By the rules of its collection.
+    #[error("{detail}")]
+    Rule {
+        /// By which.
+        refusal: Refusal,
+        /// What it names, and what to do.
+        detail: String,
+        /// The intent at fault, counted from 0.
+        operation: Option<usize>,
+    },
+}
+
+/// How the rules of a collection refuse. Nodes send each other the numbers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Refusal {
+    /// Another key holds the value.
+    NotUnique = 1,
+    /// The Document referred to is not there.
+    MissingReference = 2,
+    /// A key refers to the Document.
+    StillReferenced = 3,
+    /// An index that is needed is not whole yet.
+    IndexBuilding = 4,
+    /// The regions do not agree on the home yet.
+    NotInForce = 5,
+    /// The home cannot be reached.
+    HomeAway = 6,
+    /// The keys of a batch have different homes.
+    SeveralHomes = 7,
+    /// The region has no number left.
+    RangeUsedUp = 8,
+    /// The store has not reached level 4.
+    RegionTooOld = 9,
+}
+
+impl Refusal {
+    /// All of them.
+    pub const ALL: [Refusal; 9] = [
+        Refusal::NotUnique,
+        Refusal::MissingReference,
+        Refusal::StillReferenced,
+        Refusal::IndexBuilding,
+        Refusal::NotInForce,
+        Refusal::HomeAway,
+        Refusal::SeveralHomes,
+        Refusal::RangeUsedUp,
+        Refusal::RegionTooOld,
+    ];
+
+    /// Refuses a request as a whole.
+    #[must_use]
+    pub fn because(self, detail: String) -> Rejection {
+        self.of(None, detail)
+    }
+
+    /// Refuses it for one of its intents.
+    #[must_use]
+    pub fn of(self, operation: Option<usize>, detail: String) -> Rejection {
+        Rejection::Rule {
+            refusal: self,
+            detail,
+            operation,
+        }
+    }
 }

@@ -9,6 +9,7 @@ use crate::entry::{Entry, Operation, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::Dot;
 use crate::level::Level;
+use crate::provenance::Keeps;
 use crate::state::ReadState;
 use crate::version_vector::VersionVector;
 
@@ -60,6 +61,7 @@ pub fn carry<S: ReadState>(
         repeats: repeats || old.returns.is_some_and(|returned| returned.repeats),
     });
     entry.idempotency = old.idempotency;
+    entry.generated = old.generated;
     entry.operations = old.operations;
     for operation in &mut entry.operations {
         let seen = operation.context.as_ref().unwrap_or(&old.dependencies);
@@ -133,6 +135,7 @@ pub fn tombstones<S: ReadState>(state: &S, old: &Entry) -> Result<Vec<Operation>
                     clear: false,
                     creates: false,
                     births: births.clone(),
+                    keeps: Keeps::Nothing,
                 });
             }
         }

@@ -7,7 +7,7 @@ use crate::counter::Counter;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
-use crate::provenance::Provenance;
+use crate::provenance::{Keeps, Provenance};
 use crate::version_vector::VersionVector;
 
 /// The smallest version that is concurrent with another one: what its ledger row names.
@@ -120,10 +120,10 @@ impl Slot {
         self.siblings.iter().any(|v| v.content.is_live())
     }
 
-    /// Whether it has tombstones and no other siblings.
+    /// Whether it has tombstones and no other siblings, and cannot be restored.
     #[must_use]
     pub fn is_deleted(&self) -> bool {
-        !self.siblings.is_empty() && !self.has_live_sibling()
+        !self.siblings.is_empty() && !self.has_live_sibling() && !self.is_soft_deleted()
     }
 
     /// The siblings of the greatest exclusive creation. No policy shows the others.
@@ -222,7 +222,10 @@ impl Version {
             class: content.class(),
             creates,
             conflict,
-            provenance,
+            provenance: Provenance {
+                keeps: Keeps::Nothing,
+                ..provenance
+            },
             digest,
             by,
         }

@@ -20,6 +20,7 @@ mod intents;
 mod lineage;
 pub mod membership;
 mod returning;
+mod rules;
 mod writes;
 
 pub use frame::EntryFrame;
@@ -217,6 +218,7 @@ pub mod pb {
         DeclaredTopology, DeclaredTopologyLink, LinkedRegion, MemberChange,
     };
     pub use super::returning::pb::*;
+    pub use super::rules::pb::*;
     pub use super::writes::pb::*;
 
     /// A version vector: two lists of equal length.
@@ -320,6 +322,12 @@ pub mod pb {
         /// The entry that it brings back.
         #[prost(message, optional, tag = "15")]
         pub returns: Option<Returned>,
+        /// The homes that its region goes by.
+        #[prost(message, optional, boxed, tag = "16")]
+        pub declares: Option<Box<Declaration>>,
+        /// The store chose its key.
+        #[prost(message, optional, boxed, tag = "17")]
+        pub generated: Option<Box<Generated>>,
     }
 
     /// The request that an entry was made of.
@@ -331,6 +339,9 @@ pub mod pb {
         /// Hash of the request, 16 bytes little-endian.
         #[prost(bytes = "bytes", tag = "2")]
         pub request: Bytes,
+        /// The value of a Counter that it was answered with.
+        #[prost(sint64, optional, tag = "3")]
+        pub count: Option<i64>,
     }
 
     /// An operation.
@@ -418,6 +429,8 @@ impl From<&Entry> for pb::Entry {
             idempotency,
             quotes,
             returns,
+            declares,
+            generated,
         } = entry;
         pb::Entry {
             replica: dot.replica.0,
@@ -437,6 +450,12 @@ impl From<&Entry> for pb::Entry {
             idempotency: idempotency.as_ref().map(Into::into),
             quotes: quotes.iter().map(Into::into).collect(),
             returns: returns.map(Into::into),
+            declares: declares
+                .as_deref()
+                .map(|declares| Box::new(declares.into())),
+            generated: generated
+                .as_deref()
+                .map(|generated| Box::new(generated.into())),
         }
     }
 }
@@ -466,10 +485,15 @@ impl From<pb::TraceContext> for Option<TraceContext> {
 
 impl From<&Idempotency> for pb::Idempotency {
     fn from(idempotency: &Idempotency) -> Self {
-        let Idempotency { key, request } = idempotency;
+        let Idempotency {
+            key,
+            request,
+            count,
+        } = idempotency;
         pb::Idempotency {
             key: key.bytes(),
             request: Bytes::copy_from_slice(&request.to_le_bytes()),
+            count: *count,
         }
     }
 }
@@ -480,6 +504,7 @@ impl TryFrom<pb::Idempotency> for Idempotency {
         let request = idempotency.request[..].try_into();
         Ok(Idempotency {
             key: IdempotencyKey::new(idempotency.key).map_err(malformed)?,
+            count: idempotency.count,
             request: request
                 .map(u128::from_le_bytes)
                 .map_err(|_| malformed("a request's hash is not 16 bytes"))?,
@@ -505,6 +530,8 @@ impl TryFrom<pb::Entry> for Entry {
             idempotency,
             quotes,
             returns,
+            declares,
+            generated,
         } = entry;
         let time = Timestamp(time);
         if time > Timestamp::LATEST {
@@ -542,6 +569,10 @@ impl TryFrom<pb::Entry> for Entry {
             idempotency: idempotency.map(TryInto::try_into).transpose()?,
             quotes: quotes.into_iter().map(Into::into).collect(),
             returns: returns.map(TryInto::try_into).transpose()?,
+            declares: declares
+                .map(|declares| (*declares).try_into().map(Box::new))
+                .transpose()?,
+            generated: generated.map(|generated| Box::new((*generated).into())),
         })
     }
 }

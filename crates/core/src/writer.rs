@@ -5,7 +5,7 @@ use crate::entry::{Entry, SlotWrite};
 use crate::extent::Extent;
 use crate::ids::Dot;
 use crate::path::Path;
-use crate::provenance::Births;
+use crate::provenance::{Births, Keeps};
 use crate::rejection::Rejection;
 use crate::slot::Slot;
 use crate::state::{ReadState, SlotName};
@@ -91,6 +91,7 @@ impl<S: ReadState> Keyed<'_, S> {
             clear: false,
             creates,
             births: Births::default(),
+            keeps: Keeps::Nothing,
         }
     }
 
@@ -103,6 +104,7 @@ impl<S: ReadState> Keyed<'_, S> {
             clear: true,
             creates,
             births: Births::default(),
+            keeps: Keeps::Nothing,
         }
     }
 }

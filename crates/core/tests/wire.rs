@@ -6,7 +6,7 @@
 use atoll_core::counter::{Floor, Position};
 use atoll_core::idempotency::Idempotency;
 use atoll_core::intent::{Action, Intent, Parsed, Precondition};
-use atoll_core::provenance::Births;
+use atoll_core::provenance::{Births, Keeps};
 use atoll_core::topology::{LinkedRegion, Role, Topology};
 use atoll_core::wire::{
     BadFrame, EntryFrame, FRAME_HEADER_BYTES, Origin, decode_entry, decode_header, decode_origin,
@@ -73,6 +73,7 @@ fn any_write() -> impl Strategy<Value = SlotWrite> {
                 clear,
                 creates,
                 births: Births::default(),
+                keeps: Keeps::Nothing,
             }
         ),
         any_path().prop_map(|path| SlotWrite::Mark { path }),
@@ -148,9 +149,12 @@ fn any_topology() -> impl Strategy<Value = DeclaredTopology> {
 }
 
 fn any_idempotency() -> impl Strategy<Value = Idempotency> {
-    ("[!-~]{1,4}", any::<u128>()).prop_map(|(key, request)| Idempotency {
-        key: key.parse().unwrap(),
-        request,
+    ("[!-~]{1,4}", any::<u128>(), any::<Option<i64>>()).prop_map(|(key, request, count)| {
+        Idempotency {
+            count,
+            key: key.parse().unwrap(),
+            request,
+        }
     })
 }
 
@@ -209,6 +213,8 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                     declared_topology,
                     idempotency,
                     written: None,
+                    declares: None,
+                    generated: None,
                 }
             },
         )
@@ -384,6 +390,8 @@ fn small_entry(seq: u64) -> Entry {
         declared_topology: None,
         idempotency: None,
         written: None,
+        declares: None,
+        generated: None,
     }
 }
 
@@ -478,6 +486,7 @@ fn impossible_entries_are_named() {
                 idempotency: Some(pb::Idempotency {
                     key: "a b".into(),
                     request: vec![0; 16].into(),
+                    count: None,
                 }),
                 ..good()
             },
@@ -488,6 +497,7 @@ fn impossible_entries_are_named() {
                 idempotency: Some(pb::Idempotency {
                     key: "a".into(),
                     request: vec![0; 15].into(),
+                    count: None,
                 }),
                 ..good()
             },
@@ -605,11 +615,15 @@ fn impossible_intents_are_named() {
 #[test]
 fn a_newer_version_and_an_unknown_codec_are_named() {
     let mut newer = encode_entry(&small_entry(1)).to_vec();
-    newer[2] = 4;
+    let known = Level::NEWEST.0;
+    newer[2] = known + 1;
     let problem = decode_entry(&newer.into()).unwrap_err().to_string();
     assert_eq!(
         problem,
-        "an entry of format version 4; this node knows 3: upgrade it"
+        format!(
+            "an entry of format version {}; this node knows {known}: upgrade it",
+            known + 1
+        )
     );
     let mut packed = encode_entry(&small_entry(1)).to_vec();
     packed[3] = 9;
@@ -635,6 +649,7 @@ fn golden_entry() -> Entry {
         clear,
         creates,
         births: Births::default(),
+        keeps: Keeps::Nothing,
     };
     let picture = Value {
         media: Some("image/png".into()),
@@ -705,6 +720,8 @@ fn golden_entry() -> Entry {
         declared_topology: None,
         idempotency: None,
         written: None,
+        declares: None,
+        generated: None,
     }
 }
 
@@ -863,6 +880,7 @@ fn the_bytes_of_an_entry_with_an_idempotency_key_stay() {
         idempotency: Some(Idempotency {
             key: "order-7".parse().unwrap(),
             request: 0x0102 << 100,
+            count: None,
         }),
         ..small_entry(3)
     };

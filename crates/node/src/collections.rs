@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use atoll_api::http::MemberState;
+use atoll_core::collection::Rules;
 use atoll_core::intent::Rejection;
 use atoll_core::{CollectionSpec, DataType, Policy, RegionName, UpdateDelete};
 
@@ -67,6 +68,7 @@ impl Node {
                     data_type,
                     policy: Policy::LastWriterWins,
                     update_delete: UpdateDelete::UpdateWins,
+                    rules: Rules::default(),
                 };
             }
         }

@@ -46,6 +46,18 @@ impl Inner {
                 .members()
                 .filter(|member| self.is_let_go(&catalog, member))
                 .count() as u64,
+            rules: catalog
+                .collections
+                .values()
+                .filter_map(|spec| {
+                    let status = self.rules_status(&catalog, spec)?;
+                    Some((
+                        spec.name.to_string(),
+                        status.constraints.iter().map(|one| one.broken).sum(),
+                        status.pending.is_some(),
+                    ))
+                })
+                .collect(),
             copied_bytes: self.published.recovery().bytes,
             returned: self.published.recovery().returned,
             converged_ages: equal.map(|(r, since)| (shown(*r), age(since))).collect(),

@@ -7,6 +7,7 @@
 //! - `link`: pulling from and serving other regions
 //! - `members`: regions that join and leave, and the topology; `collections`: their types, which are the store's
 //! - `retention`: truncates the log; `recovery`: copies the state between regions, and returns what only one had
+//! - `rules`: builds indexes and declares homes; `functions`: runs merge functions
 //! - `level`: raises the store's level; `clock`, `clock_check`: the time, and whether it can be trusted
 //! - `status`: what a node says of itself, `wellbeing`: since when; `overview`: what all say, and what is wrong
 //! - [`surroundings`]: network, disk, wall clock and threads, which a simulator replaces
@@ -23,6 +24,7 @@ mod concern;
 pub mod config;
 mod data;
 mod formation;
+mod functions;
 mod gauge_values;
 mod http;
 mod level;
@@ -40,6 +42,7 @@ mod rates;
 mod recovery;
 mod retention;
 mod rollback;
+mod rules;
 mod start;
 mod status;
 pub mod surroundings;

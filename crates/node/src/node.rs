@@ -21,6 +21,7 @@ use atoll_store::{Catalog, Command, Identity, Outcome, Request, Upkeep, Written}
 
 use crate::clock::Clock;
 use crate::config::{NodeConfig, PeerConfig};
+use crate::functions::Functions;
 use crate::link::Peers;
 use crate::link::declared::Declared;
 use crate::link::overview::LinkBoard;
@@ -31,6 +32,7 @@ use crate::raft::member::RegionNode;
 use crate::raft::{Group, Proposal};
 use crate::recovery::give::Checkpoints;
 use crate::rollback::RollbackCheck;
+use crate::rules::status::Broken;
 use crate::surroundings::Surroundings;
 use crate::tasks::Tasks;
 use crate::telemetry::Metrics;
@@ -81,6 +83,8 @@ pub(crate) struct Inner {
     pub(crate) asking: Asking,
     /// Ledger rows that nobody has resolved, as counted a moment ago.
     pub(crate) open_conflicts: AtomicU64,
+    pub(crate) broken: Broken,
+    pub(crate) functions: Functions,
     /// What was known while this region joins.
     pub(crate) joining: Mutex<Joining>,
     /// Cancelled first of all in an orderly stop: no new requests, no links served.
@@ -144,6 +148,9 @@ impl Node {
         let inner = &self.0;
         inner.ask_for_the_past().await;
         inner.may_originate()?;
+        if request.generates_key {
+            inner.check_knows_rules("generated keys")?;
+        }
         inner.proposer.write(request).await
     }
 
@@ -208,6 +215,10 @@ impl Node {
     /// # Errors
     /// [`WriteError`]; the collections are as they were then.
     pub async fn configure(&self, collections: Vec<CollectionSpec>) -> Result<(), WriteError> {
+        if let Some(spec) = collections.iter().find(|spec| !spec.rules.is_empty()) {
+            self.0
+                .check_knows_rules(&format!("the rules of {}", spec.name))?;
+        }
         let command = Proposal::new(Command::Configure { collections });
         match self.0.group.propose_as_leader(&command).await? {
             Outcome::Configured(Err(problem)) => Err(Rejection::TypeMismatch(problem).into()),

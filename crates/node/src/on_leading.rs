@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::{MemberList, MemberStatus};
+use atoll_core::{CollectionSpec, Level};
 use atoll_store::{Catalog, Command};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
@@ -58,39 +59,56 @@ impl Node {
         let announced = inner.group.propose_as_leader(&announce).await;
         announced.map_err(|e| e.to_string())?;
         if !self.declare_as_configured(joins, found).await? {
-            tracing::info!("the collections are declared once a member has told their types");
-            let later = self.clone().declare_when_told(found.clone());
+            tracing::info!(
+                "the collections are declared once their types are known and the level allows their rules"
+            );
+            let later = self.clone().declare_when_told(joins, found.clone());
             inner.tasks.spawn_until_stopped(later);
         }
         Ok(())
     }
 
-    /// `false` when this region joins, and no member has told it the store's types.
+    /// `false` when this region joins, and no member has told it the store's types; or when rules wait for the level.
     async fn declare_as_configured(&self, joins: bool, found: &Catalog) -> Result<bool, String> {
         let Some(declared) = self.0.config.declared_collections()? else {
             return Ok(true);
         };
-        let mut specs = declared.into_iter().map(Into::into).collect();
+        let mut specs: Vec<CollectionSpec> = declared.into_iter().map(Into::into).collect();
         if joins {
             let Some(typed) = self.with_the_stores_types(specs).await else {
                 return Ok(false);
             };
             specs = typed;
         }
-        if self.catalog().collections != found.collections {
+        // Until then a collection with rules stays as it was, or absent: without them it would take writes that break them.
+        let for_now = |spec: &CollectionSpec| {
+            Some(spec)
+                .filter(|spec| spec.rules.is_empty())
+                .or(found.collections.get(&spec.name))
+                .cloned()
+        };
+        let mut so_far: Vec<_> = specs.iter().filter_map(for_now).collect();
+        so_far.sort_by(|a, b| a.name.cmp(&b.name));
+        let catalog = self.catalog();
+        let is_so_far = catalog.collections.values().eq(&so_far);
+        if catalog.collections != found.collections && !is_so_far {
             tracing::info!("the collections stay as they were declared since this node started");
             return Ok(true);
         }
-        self.configure(specs)
-            .await
-            .map_err(|error| error.to_string())?;
-        Ok(true)
+        let waits =
+            catalog.level < Level::FOURTH && specs.iter().any(|spec| !spec.rules.is_empty());
+        if !waits || !is_so_far {
+            self.configure(if waits { so_far } else { specs })
+                .await
+                .map_err(|error| error.to_string())?;
+        }
+        Ok(!waits)
     }
 
     /// Asks again for as long as this node leads; the next leader begins anew.
-    async fn declare_when_told(self, found: Catalog) {
+    async fn declare_when_told(self, joins: bool, found: Catalog) {
         while self.0.group.leads() {
-            match self.declare_as_configured(true, &found).await {
+            match self.declare_as_configured(joins, &found).await {
                 Ok(true) => return,
                 Ok(false) => {}
                 Err(why) => {

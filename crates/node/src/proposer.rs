@@ -185,6 +185,8 @@ mod tests {
                 intents: vec![intent],
                 trace: None,
                 idempotency: None,
+                generates_key: false,
+                is_away: false,
             },
             answer: oneshot::channel().0,
             followed: None,

@@ -6,11 +6,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use tokio::sync::{SetOnce, watch};
+use tokio::sync::{SetOnce, broadcast, watch};
 use tokio::time::Instant;
 
 use atoll_api::http::ConflictRate;
 use atoll_core::member::RolledBack;
+use atoll_core::state::ConflictId;
 use atoll_core::{ReplicaId, Timestamp, VersionVector};
 use atoll_store::records::recovery::Recovery;
 use atoll_store::records::retained::Retained;
@@ -22,6 +23,12 @@ use crate::telemetry::Metrics;
 
 /// Bytes of recent entries kept for links, so that a caught-up link reads no disk.
 const TAIL_BYTES: usize = 8 << 20;
+
+/// Commits with new ledger rows that a follower may be behind.
+const NOTICES_MAX: usize = 1024;
+
+/// The ledger rows of one commit; `None` when the state was replaced, and rows came without a notice.
+pub(crate) type Noticed = Option<Arc<[ConflictId]>>;
 
 /// How far the state is.
 #[derive(Debug, Clone)]
@@ -93,6 +100,7 @@ pub(crate) struct Published {
     metrics: Arc<Metrics>,
     began: Instant,
     conflict_rates: ConflictRates,
+    noticed: broadcast::Sender<Noticed>,
 }
 
 #[derive(Default)]
@@ -117,6 +125,7 @@ impl Published {
             metrics,
             began: Instant::now(),
             conflict_rates: ConflictRates::default(),
+            noticed: broadcast::Sender::new(NOTICES_MAX),
         }
     }
 
@@ -173,6 +182,7 @@ impl Published {
             let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
             if self.incarnation() != Incarnation::of(region) {
                 *tail = Tail::default();
+                let _ = self.noticed.send(None);
             }
             tail.extend(arrivals);
             drop(tail);
@@ -180,6 +190,11 @@ impl Published {
             self.arrivals.send_replace(applied.arrival);
         }
         self.end_change();
+        if !conflicts.is_empty() && self.noticed.receiver_count() > 0 {
+            let _ = self
+                .noticed
+                .send(Some(conflicts.iter().map(|new| new.id).collect()));
+        }
         outcomes
     }
 
@@ -199,6 +214,7 @@ impl Published {
         *self.tail.lock().unwrap_or_else(PoisonError::into_inner) = Tail::default();
         // Before anybody is woken: those who wait for progress read at once.
         self.set_replacing(false);
+        let _ = self.noticed.send(None);
         let applied = region.applied();
         self.progress.send_replace(Progress::of(region));
         self.arrivals.send_replace(applied.arrival);
@@ -222,6 +238,10 @@ impl Published {
 
     pub(crate) fn progress(&self) -> watch::Receiver<Progress> {
         self.progress.subscribe()
+    }
+
+    pub(crate) fn new_conflicts(&self) -> broadcast::Receiver<Noticed> {
+        self.noticed.subscribe()
     }
 
     pub(crate) fn arrivals(&self) -> watch::Receiver<u64> {

@@ -20,6 +20,7 @@ use crate::access::Door;
 use crate::clock::Clock;
 use crate::config::NodeConfig;
 use crate::formation::{self, Entrances};
+use crate::functions::{self, Functions};
 use crate::http;
 use crate::level;
 use crate::link::Peers;
@@ -38,6 +39,7 @@ use crate::raft::{self, levels::NodeLevels, network::Network, purging};
 use crate::recovery::{self, give::Checkpoints};
 use crate::retention;
 use crate::rollback::{self, RollbackCheck};
+use crate::rules;
 use crate::status;
 use crate::surroundings::{Listener, Surroundings};
 use crate::tasks::Tasks;
@@ -196,6 +198,9 @@ impl Node {
         let metrics =
             crate::config::metrics(&config, &surroundings, |name| std::env::var(name).ok());
         let metrics = Arc::new(metrics.map_err(|bad| StartError::Config(bad.to_string()))?);
+        let declared = config.declared_collections().map_err(StartError::Config)?;
+        let specs: Vec<_> = declared.into_iter().flatten().map(Into::into).collect();
+        functions::check(config.functions, &specs).map_err(StartError::Config)?;
         let tls = NodeTls::read(&config, &metrics).map_err(StartError::Config)?;
         let address = listener.address(config.listen);
         let address = address.map_err(|source| StartError::Listen {
@@ -289,6 +294,8 @@ impl Node {
             wellbeing: Wellbeing::default(),
             asking: Asking::default(),
             open_conflicts: AtomicU64::new(0),
+            broken: Mutex::default(),
+            functions: Functions::default(),
             joining: Mutex::default(),
             closing: CancellationToken::new(),
             config,
@@ -340,6 +347,7 @@ impl Node {
         let tasks = &inner.tasks;
         tasks.spawn_until_stopped(retention::truncate(Arc::clone(&inner)));
         tasks.spawn_until_stopped(retention::reclaim(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(rules::drive(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::drive(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::damage::watch(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::damage::clear_up(Arc::clone(&inner), set_aside));

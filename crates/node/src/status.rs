@@ -98,6 +98,7 @@ pub(crate) fn of(inner: &Inner) -> Status {
                     name: spec.name.to_string(),
                     data_type: declared.data_type,
                     conflicts: conflicts(declared),
+                    rules: inner.rules_status(&catalog, spec),
                 }
             })
             .collect(),
@@ -175,25 +176,34 @@ fn leader(inner: &Inner) -> Option<String> {
     inner.group.leader().map(|(_, member)| member.address)
 }
 
-/// Counts the ledger rows that nobody has resolved, now and then, after something arrived. Only policies that
-/// keep several versions leave any.
+/// Counts the ledger rows that nobody has resolved, now and then, after something arrived or was declared. Only
+/// constraints, and policies that keep several versions, leave any. Counting takes a tenth of the time at most.
 pub(crate) async fn count_open_conflicts(inner: Arc<Inner>) {
-    let mut arrivals = inner.published.arrivals();
     loop {
+        let (arrival, catalog, began) = (
+            inner.published.arrival(),
+            inner.published.catalog(),
+            inner.clock.elapsed(),
+        );
         let counting = Arc::clone(&inner);
         match inner
             .surroundings
             .work
-            .run(move || open_conflicts(&counting))
+            .run(move || {
+                Ok::<_, StoreError>(open_conflicts(&counting)? + counting.count_violations()?)
+            })
             .await
         {
             Ok(Ok(open)) => inner.open_conflicts.store(open, Ordering::Relaxed),
             Ok(Err(error)) => tracing::warn!(%error, "open conflicts could not be counted"),
             Err(error) => tracing::warn!(%error, "open conflicts were not counted"),
         }
-        tokio::time::sleep(COUNTED_EVERY).await;
-        if arrivals.changed().await.is_err() {
-            return;
+        tokio::time::sleep(COUNTED_EVERY.max(9 * inner.clock.elapsed().saturating_sub(began)))
+            .await;
+        while arrival == inner.published.arrival()
+            && Arc::ptr_eq(&catalog, &inner.published.catalog())
+        {
+            tokio::time::sleep(COUNTED_EVERY / 4).await;
         }
     }
 }
@@ -209,7 +219,7 @@ fn open_conflicts(inner: &Inner) -> Result<u64, StoreError> {
         collections: kept.map(|spec| (spec.name.clone(), spec.clone())).collect(),
         regions: catalog.regions.clone(),
         level: catalog.level,
-        declared_topology: None,
+        ..Catalog::default()
     };
     if catalog.collections.is_empty() {
         return Ok(0);

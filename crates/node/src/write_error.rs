@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use atoll_api::http::Reason;
-use atoll_core::intent::Rejection;
+use atoll_core::intent::{Refusal, Rejection};
 
 /// Why a write was not accepted. Nothing of it was applied, except where said.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -87,5 +87,16 @@ pub(crate) fn reason_of_rejection(rejection: &Rejection) -> Reason {
         Rejection::Leaving | Rejection::Retired => Reason::Draining,
         Rejection::RolledBack(_) => Reason::RolledBack,
         Rejection::IdempotencyKeyReused(_) => Reason::IdempotencyKeyReused,
+        Rejection::Rule { refusal, .. } => match refusal {
+            Refusal::NotUnique => Reason::NotUnique,
+            Refusal::MissingReference => Reason::MissingReference,
+            Refusal::StillReferenced => Reason::StillReferenced,
+            Refusal::IndexBuilding => Reason::IndexBuilding,
+            Refusal::NotInForce => Reason::NotInForce,
+            Refusal::HomeAway => Reason::HomeAway,
+            Refusal::SeveralHomes => Reason::SeveralHomes,
+            Refusal::RangeUsedUp => Reason::RangeUsedUp,
+            Refusal::RegionTooOld => Reason::RegionTooOld,
+        },
     }
 }

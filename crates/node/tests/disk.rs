@@ -55,6 +55,8 @@ async fn write(running: &Running) -> Result<Written, WriteError> {
         intents: vec![intent],
         trace: None,
         idempotency: None,
+        generates_key: false,
+        is_away: false,
     };
     running.node().write(request).await
 }

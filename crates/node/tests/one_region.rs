@@ -30,6 +30,8 @@ fn put(key: &str, value: &str) -> Request {
         intents: vec![intent],
         trace: None,
         idempotency: None,
+        generates_key: false,
+        is_away: false,
     }
 }
 

@@ -228,6 +228,8 @@ async fn change(node: &Node, collection: &str, action: Action) -> Result<Written
         intents: vec![intent],
         trace: None,
         idempotency: None,
+        generates_key: false,
+        is_away: false,
     };
     node.write(request).await
 }

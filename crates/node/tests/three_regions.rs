@@ -75,6 +75,8 @@ impl Store {
             intents: vec![intent],
             trace: None,
             idempotency: None,
+            generates_key: false,
+            is_away: false,
         };
         self.nodes[region]
             .node()

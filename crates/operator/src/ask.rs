@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use atoll_api::http::{Finding, Status, TlsStatus};
-use atoll_api::manifest::{CollectionSettings, RegionName};
+use atoll_api::manifest::RegionName;
 use atoll_client::tls::{Credentials, Expected, StoreId};
 use atoll_client::{Client, ClientError, Dialer, Network, Settings as ClientSettings};
 
@@ -312,14 +312,10 @@ async fn each(
 }
 
 fn said(status: Status) -> NodeReport {
-    let collections = status.collections.into_iter();
-    let collections = collections.filter_map(|collection| {
-        Some(CollectionSettings {
-            name: collection.name.parse().ok()?,
-            data_type: collection.data_type,
-            conflicts: collection.conflicts,
-        })
-    });
+    let collections = status
+        .collections
+        .iter()
+        .filter_map(atoll_api::http::CollectionStatus::definition);
     let (connectivity, sides) = match status.topology {
         Some(topology) => (Some(topology.state), topology.sides),
         None => (None, Vec::new()),
@@ -341,6 +337,11 @@ fn said(status: Status) -> NodeReport {
         recovery: status.recovery,
         rollback_window: status.level.map(|level| level.rollback_window),
         collections: collections.collect(),
+        rules: status
+            .collections
+            .into_iter()
+            .filter_map(|collection| collection.rules)
+            .collect(),
         ..NodeReport::default()
     }
 }

@@ -1,7 +1,7 @@
 //! Declares collections to a region: all at once, and one by one when it refuses some. And its settings.
 
-use atoll_api::http::{CollectionList, Reason, RegionSettings};
-use atoll_api::manifest::{CollectionSettings, RegionName};
+use atoll_api::http::{DefinitionList, Reason, RegionSettings};
+use atoll_api::manifest::{CollectionDefinition, RegionName};
 use atoll_client::{Client, ClientError};
 
 use crate::error::PassError;
@@ -10,32 +10,42 @@ use crate::error::PassError;
 pub(crate) async fn put(
     client: &Client,
     region: &RegionName,
-    has: &[CollectionSettings],
-    wanted: &CollectionList,
+    has: &[CollectionDefinition],
+    wanted: &DefinitionList,
 ) -> Vec<PassError> {
     let failed = |error: ClientError| {
         PassError::node(format!("declaring collections to region {region}"), error)
     };
-    match client.put_collections(wanted).await {
-        Ok(_) => return Vec::new(),
-        Err(error) if error.reason() == Some(Reason::TypeMismatch) => {}
+    match client.define_collections(wanted).await {
+        Ok(()) => return Vec::new(),
+        Err(error)
+            if matches!(
+                error.reason(),
+                Some(
+                    Reason::TypeMismatch
+                        | Reason::InvalidValue
+                        | Reason::RegionTooOld
+                        | Reason::WrongState
+                )
+            ) => {}
         Err(error) => return vec![failed(error)],
     }
-    // It has one of them with another type, or knows a region that has.
+    // It has one of them with another type, or cannot take its rules. One that refers to a later one waits for the next pass.
     let mut failures = Vec::new();
     let mut taken = has.to_vec();
     let new = wanted.collections.iter();
     for collection in new.filter(|wanted| !has.contains(wanted)) {
         let rest = taken.iter().filter(|has| has.name != collection.name);
         let collections: Vec<_> = rest.chain([collection]).cloned().collect();
-        let list = CollectionList {
+        let list = DefinitionList {
             collections: collections.clone(),
         };
-        match client.put_collections(&list).await {
-            Ok(_) => taken = collections,
+        match client.define_collections(&list).await {
+            Ok(()) => taken = collections,
             Err(ClientError::Refused(problem)) => failures.push(PassError::Collection {
                 region: region.clone(),
                 collection: collection.name.clone(),
+                reason: problem.reason(),
                 message: problem.detail.clone(),
             }),
             Err(error) => {

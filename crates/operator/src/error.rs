@@ -45,6 +45,7 @@ pub(crate) enum PassError {
     Collection {
         region: RegionName,
         collection: CollectionName,
+        reason: Option<atoll_api::http::Reason>,
         message: String,
     },
     /// The API server cannot be asked now.

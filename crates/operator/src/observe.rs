@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 use atoll_api::diagnosis::has_lost_its_majority;
 use atoll_api::http::{
     ClockState, ConnectivityState, Finding, JoinProgress, LinkStatus, MemberState, MemberStatus,
-    NodeStatus, RecoveryStatus, RetentionStatus, TlsStatus, TopologyStatus,
+    NodeStatus, RecoveryStatus, RetentionStatus, RulesStatus, TlsStatus, TopologyStatus,
 };
 use atoll_api::manifest::{
-    ByteSize, CollectionName, CollectionSettings, NodeTemplate, RegionName, TimeSpan,
+    ByteSize, CollectionDefinition, CollectionName, NodeTemplate, RegionName, TimeSpan,
 };
 use serde::{Deserialize, Serialize};
 
@@ -203,7 +203,9 @@ pub struct NodeReport {
     /// Its certificates.
     pub tls: Option<TlsStatus>,
     /// Its collections.
-    pub collections: Vec<CollectionSettings>,
+    pub collections: Vec<CollectionDefinition>,
+    /// How their rules stand.
+    pub rules: Vec<RulesStatus>,
     /// The members of the store, as it knows them.
     pub members: Vec<MemberStatus>,
     /// Its nodes.
@@ -218,7 +220,7 @@ pub struct NodeReport {
 
 impl NodeReport {
     /// A collection as it has it.
-    pub(crate) fn collection(&self, name: &CollectionName) -> Option<&CollectionSettings> {
+    pub(crate) fn collection(&self, name: &CollectionName) -> Option<&CollectionDefinition> {
         self.collections.iter().find(|has| has.name == *name)
     }
 

@@ -2,9 +2,9 @@
 
 use atoll_api::certificate::StoreId;
 use atoll_api::manifest::{
-    ClientTls, Collection, CollectionSettings, DeclaredRegion, DeletionPolicy, Endpoint, GeoStore,
-    ManifestError, RegionName, SecretRef, StoreManifest, TimeSpan, TlsMode, TlsSpec,
-    UpdateStrategySpec, declare_collections, declare_store,
+    ClientTls, Collection, CollectionDefinition, DataType, DeclaredRegion, DeletionPolicy,
+    Endpoint, GeoStore, ManifestError, Names, RegionName, SecretRef, StoreManifest, TimeSpan,
+    TlsMode, TlsSpec, UpdateStrategySpec, declare_store,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt as _;
@@ -41,7 +41,7 @@ pub struct Declared {
     /// How changes reach nodes.
     pub update: UpdateStrategySpec,
     /// The collections that make sense.
-    pub collections: Vec<CollectionSettings>,
+    pub collections: Vec<CollectionDefinition>,
     /// The name of this cluster.
     pub cluster: Option<String>,
     /// The certificates; absent: everybody talks plainly.
@@ -184,7 +184,7 @@ fn check_endpoints(manifest: &StoreManifest, has_tls: bool) -> Result<(), Vec<Ma
 fn judge_all(
     collections: &[impl AsRef<Collection>],
     regions: &[RegionName],
-) -> (Vec<CollectionSettings>, Vec<Verdict>) {
+) -> (Vec<CollectionDefinition>, Vec<Verdict>) {
     let mut by_age: Vec<&Collection> = collections.iter().map(AsRef::as_ref).collect();
     by_age.sort_by_key(|object| {
         (
@@ -192,11 +192,23 @@ fn judge_all(
             object.name_any(),
         )
     });
-    let mut good: Vec<(String, CollectionSettings)> = Vec::new();
+    let mut good: Vec<(String, CollectionDefinition)> = Vec::new();
+    let documents = by_age
+        .iter()
+        .filter(|object| object.spec.data_type == DataType::Document);
+    let documents: Vec<_> = documents
+        .flat_map(|object| names::collection(object).parse())
+        .collect();
     let mut verdicts = Vec::new();
     for object in by_age {
         let name = object.name_any();
-        let fault = match judge(object, regions) {
+        let fault = match judge(
+            object,
+            Names {
+                regions: Some(regions),
+                documents: &documents,
+            },
+        ) {
             Err(fault) => Some(fault),
             Ok(settings) => {
                 let mut known = good.iter();
@@ -219,30 +231,20 @@ fn judge_all(
     (good.collect(), verdicts)
 }
 
-fn judge(collection: &Collection, regions: &[RegionName]) -> Result<CollectionSettings, String> {
-    let name = names::collection(collection);
-    let settings = CollectionSettings {
-        name: name
-            .parse()
-            .map_err(|e: atoll_api::manifest::InvalidName| e.to_string())?,
-        data_type: collection.spec.data_type,
-        conflicts: collection.spec.conflicts.clone(),
-    };
-    match declare_collections(std::slice::from_ref(&settings), regions) {
+fn judge(collection: &Collection, known: Names<'_>) -> Result<CollectionDefinition, String> {
+    let name = names::collection(collection)
+        .parse()
+        .map_err(|e: atoll_api::manifest::InvalidName| e.to_string())?;
+    let (declared, faults) = collection.spec.definition(name).declare(known);
+    if faults.is_empty() {
         // With its defaults, as nodes say it back.
-        Ok(declared) => declared
-            .into_iter()
-            .next()
-            .map(CollectionSettings::from)
-            .ok_or_else(String::new),
-        Err(faults) => {
-            let told = faults.iter().map(|fault| {
-                let field = fault.field.trim_start_matches("collections[0].");
-                format!("spec.{field}: {}", fault.fault)
-            });
-            Err(told.collect::<Vec<_>>().join("; "))
-        }
+        return Ok(declared.into());
     }
+    Err(faults
+        .iter()
+        .map(|(field, fault)| format!("spec.{field}: {fault}"))
+        .collect::<Vec<_>>()
+        .join("; "))
 }
 
 impl Declared {

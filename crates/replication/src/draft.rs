@@ -77,6 +77,8 @@ mod tests {
                 idempotency: None,
                 level: Level(level),
                 written: None,
+                declares: None,
+                generated: None,
             }));
         }
         draft.finish(&mut 0).map(|batch| batch.min_reader)

@@ -228,17 +228,15 @@ fn what_cannot_be_read_is_refused_by_name() {
 
 #[test]
 fn a_batch_for_newer_readers_is_refused() {
+    let needed = (atoll_core::Level::NEWEST.0 + 1).into();
     let batch = Batch {
-        min_reader: 4,
+        min_reader: needed,
         count: 1,
         entries: Bytes::from_static(b"?"),
     };
     let mut decoder = Decoder::<Downstream>::new();
     decoder.push(&Encoder::new().encode(&Downstream::Batch(batch)));
-    assert_eq!(
-        decoder.next(),
-        Err(BadLinkFrame::NewerEntries { needed: 4 })
-    );
+    assert_eq!(decoder.next(), Err(BadLinkFrame::NewerEntries { needed }));
 }
 
 #[test]

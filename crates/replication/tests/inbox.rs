@@ -38,6 +38,8 @@ fn entry(replica: ReplicaId, seq: u64, dependencies: &[(ReplicaId, u64)]) -> Byt
         declared_topology: None,
         idempotency: None,
         written: None,
+        declares: None,
+        generated: None,
     })
 }
 

@@ -354,7 +354,7 @@ impl KeyBook {
                 content,
                 clear,
                 creates,
-                births: _,
+                ..
             } => {
                 slot.versions.push(written(content, *creates, false));
                 slot.takings.push(taking(false));

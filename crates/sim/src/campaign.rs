@@ -5,14 +5,19 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
-use crate::{Report, Violation, simulate};
+use crate::{Report, Trace, Violation};
 
 /// How often progress is told.
 const TELL_EVERY: Duration = Duration::from_secs(1);
 
+/// Plays the schedule of a seed.
+pub type Simulate = fn(u64, Option<Box<Trace>>) -> Result<Report, Violation>;
+
 /// Which schedules to play.
 #[derive(Debug, Clone, Copy)]
 pub struct Campaign {
+    /// What plays one.
+    pub simulate: Simulate,
     /// The first seed; the others follow it.
     pub first_seed: u64,
     /// How many seeds; `None`: as many as there is time for.
@@ -66,7 +71,7 @@ pub fn run(campaign: Campaign, mut progress: impl FnMut(&Progress)) -> Result<Pr
                         return;
                     }
                     let seed = campaign.first_seed.wrapping_add(nth);
-                    if tell.send((seed, play(seed))).is_err() {
+                    if tell.send((seed, play(campaign.simulate, seed))).is_err() {
                         return;
                     }
                 }
@@ -108,7 +113,7 @@ pub fn run(campaign: Campaign, mut progress: impl FnMut(&Progress)) -> Result<Pr
 }
 
 /// Plays one schedule; a panic is a violation like any other.
-fn play(seed: u64) -> Result<Report, Violation> {
+fn play(simulate: Simulate, seed: u64) -> Result<Report, Violation> {
     let played = catch_unwind(AssertUnwindSafe(|| simulate(seed, None)));
     played.unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str);

@@ -302,6 +302,7 @@ impl World {
                 entry,
                 session,
                 repeats: _,
+                ..
             }) => {
                 self.clients[client].session.merge(&session);
                 if let Some((dot, _)) = entry {
@@ -375,6 +376,8 @@ impl World {
             intents,
             trace: None,
             idempotency: None,
+            generates_key: false,
+            is_away: false,
         };
         self.name_sometimes(client, &mut request);
         request

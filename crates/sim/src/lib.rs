@@ -9,6 +9,7 @@
 //! - [`node`]: one region; [`clients`], [`retries`], [`commits`], [`faults`], [`members`]: what happens to it
 //! - [`links`], [`sources`], [`tending`], [`healing`]: how regions talk
 //! - [`book`]: what was seen, which the invariants ask
+//! - [`rules`]: schedules of their own for homes, indexes and constraints
 //! - [`campaign`]: many seeds on all cores
 
 mod book;
@@ -32,6 +33,7 @@ mod node;
 mod reach;
 mod retries;
 mod rounds;
+pub mod rules;
 mod schedule;
 mod snapshot;
 mod sources;

@@ -5,9 +5,9 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
-use atoll_sim::campaign::{Campaign, Failed, Progress, run};
+use atoll_sim::campaign::{Campaign, Failed, Progress, Simulate, run};
 use atoll_sim::whole::{self, Mischief, Scenario, Schedule, process};
-use atoll_sim::{Report, simulate};
+use atoll_sim::{Report, rules, simulate};
 use clap::Parser;
 
 /// Plays seeded schedules of faults against Atoll's core, replication and store, and some against whole nodes,
@@ -21,6 +21,9 @@ struct Arguments {
     /// Play schedules of whole nodes, Raft and HTTP included, and no others
     #[arg(long, conflicts_with = "minutes")]
     whole: bool,
+    /// Play schedules of homes, indexes and constraints, and no others
+    #[arg(long, conflicts_with = "whole")]
+    rules: bool,
     /// A fault put in by hand, to see it caught
     #[arg(long, hide = true, requires = "whole")]
     mischief: Option<String>,
@@ -53,7 +56,15 @@ fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
     match arguments.seed {
         Some(seed) if arguments.whole => replay_whole(seed, &arguments),
-        Some(seed) => Ok(replay(seed, arguments.trace)),
+        Some(seed) => Ok(replay(
+            if arguments.rules {
+                rules::simulate
+            } else {
+                simulate
+            },
+            seed,
+            arguments.trace,
+        )),
         None if arguments.whole => play_whole(
             &arguments,
             arguments.scenario.as_deref().unwrap_or("seeded"),
@@ -63,7 +74,7 @@ fn main() -> anyhow::Result<ExitCode> {
     }
 }
 
-fn replay(seed: u64, trace: bool) -> ExitCode {
+fn replay(simulate: Simulate, seed: u64, trace: bool) -> ExitCode {
     let tell: Option<Box<atoll_sim::Trace>> = if trace { Some(Box::new(say)) } else { None };
     match simulate(seed, tell) {
         Ok(report) => {
@@ -188,6 +199,7 @@ fn threads(arguments: &Arguments) -> anyhow::Result<usize> {
 
 fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let campaign = Campaign {
+        simulate,
         first_seed: arguments.first_seed,
         schedules: match (arguments.schedules, arguments.minutes) {
             (None, None) => Some(SCHEDULES),
@@ -198,6 +210,9 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             .map(|minutes| Duration::from_secs(60 * minutes)),
         threads: threads(arguments)?,
     };
+    if arguments.rules {
+        return Ok(play_rules(campaign));
+    }
     let shows_progress = std::io::stderr().is_terminal();
     let played = run(campaign, |progress| {
         if shows_progress {
@@ -211,6 +226,14 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Ok(progress) => {
             say(&line(&progress));
             say(&summary(&progress.report));
+            if play_rules(Campaign {
+                schedules: Some(progress.schedules),
+                time: None,
+                ..campaign
+            }) != ExitCode::SUCCESS
+            {
+                return Ok(ExitCode::FAILURE);
+            }
             let whole = (progress.schedules / WHOLE_ONE_IN).max(1);
             match play_whole(arguments, "seeded", whole)? {
                 code if code == ExitCode::SUCCESS => play_whole(arguments, "absence", whole)?,
@@ -224,6 +247,36 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             ExitCode::FAILURE
         }
     })
+}
+
+fn play_rules(campaign: Campaign) -> ExitCode {
+    match run(
+        Campaign {
+            simulate: rules::simulate,
+            ..campaign
+        },
+        |_| {},
+    ) {
+        Ok(progress) => {
+            let Report {
+                acknowledged,
+                refused,
+                conflicts,
+                ..
+            } = progress.report;
+            say(&format!(
+                "rules: {}\n{acknowledged} writes accepted, {refused} refused, {conflicts} broken constraints at rest",
+                line(&progress)
+            ));
+            ExitCode::SUCCESS
+        }
+        Err(Failed { seed, violation }) => {
+            say(&format!(
+                "seed {seed} of rules breaks {violation}\nreplay it: make sim SEED={seed} SIM_ARGS='--rules --trace'"
+            ));
+            ExitCode::FAILURE
+        }
+    }
 }
 
 /// Whoever closes the pipe has read enough.

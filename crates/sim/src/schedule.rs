@@ -6,6 +6,7 @@
 use std::fmt;
 use std::time::Duration;
 
+use atoll_core::collection::Rules;
 use atoll_core::{CollectionName, CollectionSpec, DataType, Policy, RegionName, UpdateDelete};
 use atoll_replication::delivery::InboxLimits;
 use atoll_replication::source::SourceLimits;
@@ -242,6 +243,7 @@ pub(crate) fn declare(
         data_type,
         policy: policy(regions, dice),
         update_delete: *dice.pick(&UpdateDelete::ALL),
+        rules: Rules::default(),
     };
     types.iter().map(|data_type| spec(*data_type)).collect()
 }

@@ -3,9 +3,16 @@
 use std::collections::BTreeMap;
 
 use atoll_core::collection::Regions;
+use atoll_core::field::Field;
+use atoll_core::home::Claims;
 use atoll_core::topology::AgreedTopology;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, CollectionSpec, Level};
+
+use crate::engine::{Batch, Family, Read};
+use crate::error::StoreError;
+use crate::records::index::{self, Index};
+use crate::records::{claims, collections, level, topology};
 
 /// What readers need to interpret the state: shared, replaced as a whole when it changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,9 +25,82 @@ pub struct Catalog {
     pub declared_topology: Option<AgreedTopology>,
     /// The greatest level of an applied entry: what apply may do.
     pub level: Level,
+    /// The homes that each region goes by.
+    pub claims: Claims,
+    /// The indexes that this region keeps.
+    pub indexes: Vec<Index>,
 }
 
 impl Catalog {
+    pub(crate) fn read(engine: &dyn Read) -> Result<Catalog, StoreError> {
+        let read = |key| engine.get(Family::Meta, key);
+        let regions = read(collections::REGIONS_KEY)?.map(collections::decode_regions);
+        let specs = read(collections::KEY)?
+            .map(collections::decode)
+            .transpose()?
+            .unwrap_or_default();
+        Ok(Catalog {
+            collections: by_name(specs),
+            level: read(level::KEY)?
+                .map(level::decode)
+                .transpose()?
+                .unwrap_or_default(),
+            regions: regions.transpose()?.unwrap_or_default(),
+            declared_topology: read(topology::KEY)?.map(topology::decode).transpose()?,
+            claims: claims::decode(read(claims::KEY)?)?,
+            indexes: index::decode(read(index::KEY)?)?,
+        })
+    }
+
+    /// Writes what differs from the one that is `stored`.
+    pub(crate) fn write(&self, stored: &Catalog, batch: &mut Batch) {
+        if self.collections != stored.collections {
+            let specs: Vec<CollectionSpec> = self.collections.values().cloned().collect();
+            batch.put(Family::Meta, collections::KEY, &collections::encode(&specs));
+        }
+        if self.regions != stored.regions {
+            let bytes = collections::encode_regions(&self.regions);
+            batch.put(Family::Meta, collections::REGIONS_KEY, &bytes);
+        }
+        if let Some(agreed) = &self.declared_topology
+            && self.declared_topology != stored.declared_topology
+        {
+            batch.put(Family::Meta, topology::KEY, &topology::encode(agreed));
+        }
+        if self.level != stored.level {
+            batch.put(Family::Meta, level::KEY, &level::encode(self.level));
+        }
+        if self.claims != stored.claims {
+            batch.put(Family::Meta, claims::KEY, &claims::encode(&self.claims));
+        }
+        if self.indexes != stored.indexes {
+            batch.put(Family::Meta, index::KEY, &index::encode(&self.indexes));
+        }
+    }
+
+    /// Whether an index has to be built or dropped.
+    #[must_use]
+    pub fn needs_indexing(&self) -> bool {
+        self.indexes != self.declared_indexes()
+    }
+
+    pub(crate) fn declared_indexes(&self) -> Vec<Index> {
+        let fields = self
+            .collections
+            .values()
+            .flat_map(|spec| spec.rules.fields.iter().map(move |field| (spec, field)));
+        let index = |(spec, field): (&CollectionSpec, &Field)| Index {
+            collection: spec.name.clone(),
+            field: Field {
+                is_enforced: false,
+                ..field.clone()
+            },
+            is_guarded: spec.guarded_field() == Some(&field.path),
+            building: None,
+        };
+        fields.map(index).collect()
+    }
+
     /// How to look at a collection; `None` when there is none of that name.
     #[must_use]
     pub fn lens(&self, collection: &CollectionName) -> Option<Lens<'_>> {
@@ -31,4 +111,11 @@ impl Catalog {
             level: self.level,
         })
     }
+}
+
+pub(crate) fn by_name(specs: Vec<CollectionSpec>) -> BTreeMap<CollectionName, CollectionSpec> {
+    specs
+        .into_iter()
+        .map(|spec| (spec.name.clone(), spec))
+        .collect()
 }

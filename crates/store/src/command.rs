@@ -101,7 +101,7 @@ pub enum Command {
     },
     /// The region has lost entries that others hold; the first such finding stays.
     RolledBack(RolledBack),
-    /// A step of truncating the log or of recovering. It is applied as a group of its own.
+    /// A step of truncating, recovering or indexing. It is applied as a group of its own.
     Upkeep(Upkeep),
 }
 
@@ -114,6 +114,10 @@ pub struct Request {
     pub trace: Option<TraceContext>,
     /// The client's name for it: a request that was written before is answered and not repeated.
     pub idempotency: Option<IdempotencyKey>,
+    /// Whether the store chooses the key of its one intent, which holds a UUID so far; from level 4 on.
+    pub generates_key: bool,
+    /// Its home is away: collections that allow it are written here.
+    pub is_away: bool,
 }
 
 impl Command {
@@ -135,6 +139,7 @@ impl Command {
         match self {
             Command::Level { level, .. } => *level,
             Command::Upkeep(upkeep) => upkeep.level(),
+            Command::Configure { .. } if self.declares_rules() => Level::FOURTH,
             Command::Remote { frames, .. } => {
                 let levels = frames.iter().map(|frame| wire::frame_level(frame.bytes()));
                 levels.max().unwrap_or_default()
@@ -155,7 +160,11 @@ impl Command {
     /// Whether it must be a group of its own: it reads and deletes ranges, past what other commands of a group change.
     #[must_use]
     pub fn stands_alone(&self) -> bool {
-        matches!(self, Command::Upkeep(_))
+        matches!(self, Command::Upkeep(_)) || self.declares_rules()
+    }
+
+    pub(crate) fn declares_rules(&self) -> bool {
+        matches!(self, Command::Configure { collections } if collections.iter().any(|spec| !spec.rules.is_empty()))
     }
 
     /// How many entries with data it may add.
@@ -209,6 +218,8 @@ impl Command {
                     .iter()
                     .map(|r| RequestPb {
                         intents: r.intents.iter().map(Into::into).collect(),
+                        generates_key: r.generates_key,
+                        is_away: r.is_away,
                         trace: r.trace.map(Into::into),
                         idempotency: r
                             .idempotency
@@ -282,6 +293,8 @@ fn from_pb(kind: KindPb) -> Result<Command, StoreError> {
                     intents,
                     trace: r.trace.and_then(Into::into),
                     idempotency: idempotency_key(r.idempotency)?,
+                    generates_key: r.generates_key,
+                    is_away: r.is_away,
                 })
             };
             let requests = wire::read_all(write.requests, request)?;
@@ -401,6 +414,10 @@ struct RequestPb {
     idempotency: Bytes,
     #[prost(message, optional, tag = "4")]
     trace: Option<pb::TraceContext>,
+    #[prost(bool, tag = "5")]
+    generates_key: bool,
+    #[prost(bool, tag = "6")]
+    is_away: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -8,7 +8,7 @@ mod message;
 use bytes::Bytes;
 use twox_hash::XxHash3_128;
 
-use atoll_core::RegionName;
+use atoll_core::{Level, RegionName};
 
 pub(crate) use self::message::Range;
 use self::message::RangeDigest;
@@ -17,8 +17,8 @@ use crate::engine::{Family, Read};
 use crate::error::StoreError;
 use crate::part::{END, Part, Size};
 use crate::records::{
-    BadRecord, applied, collections, damaged, due, forgotten, idempotency, level, retained,
-    topology,
+    BadRecord, applied, claims, collections, damaged, due, forgotten, idempotency, level, numbers,
+    retained, topology,
 };
 
 const KIND: &str = "state copy";
@@ -47,7 +47,7 @@ pub(crate) enum Keys {
     Arrivals,
 }
 
-const SECTIONS: [Section; 7] = [
+const SECTIONS: [Section; 8] = [
     Section::new(Family::State, b"", END, Keys::Shared),
     Section::new(Family::History, b"", END, Keys::Shared),
     Section::new(Family::Ledger, b"", END, Keys::Shared),
@@ -65,7 +65,10 @@ const SECTIONS: [Section; 7] = [
     ),
     Section::new(Family::Meta, due::PREFIX, due::END, Keys::Due),
     Section::new(Family::Arrival, b"", END, Keys::Arrivals),
+    Section::new(Family::Meta, numbers::PREFIX, numbers::END, Keys::Shared),
 ];
+/// A source of level 3 may not know the last one.
+const SECTIONS_OF_LEVEL_3: usize = 7;
 
 impl Section {
     const fn new(family: Family, from: &'static [u8], to: &'static [u8], keys: Keys) -> Section {
@@ -86,12 +89,17 @@ impl Position {
     }
 
     /// Where the copy goes on when it has come to `to`; `None` at the end.
-    pub(crate) fn after(&self, to: &[u8]) -> Option<Position> {
+    pub(crate) fn after(&self, to: &[u8], level: Level) -> Option<Position> {
+        let sections = if level < Level::FOURTH {
+            &SECTIONS[..SECTIONS_OF_LEVEL_3]
+        } else {
+            &SECTIONS
+        };
         let (section, from) = match to < self.in_section().ok()?.to {
             true => (self.section, to),
             false => (
                 self.section + 1,
-                SECTIONS.get(self.section as usize + 1)?.from,
+                sections.get(self.section as usize + 1)?.from,
             ),
         };
         Some(Position {
@@ -116,6 +124,7 @@ pub fn head(read: &dyn Read, checkpoint: u64, source: &RegionName) -> Result<Hea
         retained: get(retained::KEY)?,
         regions: get(collections::REGIONS_KEY)?,
         topology: read.get(Family::Meta, topology::KEY)?,
+        claims: read.get(Family::Meta, claims::KEY)?,
     })
 }
 

@@ -183,7 +183,8 @@ mod tests {
             "{error}"
         );
         assert!(
-            error.to_string().contains("data format 7") && error.to_string().contains("up to 3")
+            error.to_string().contains("data format 7")
+                && error.to_string().contains(&format!("up to {VERSION}"))
         );
     }
 

@@ -8,6 +8,7 @@
 //! - [`transfer`]: the whole state on its way to another node of the region
 //! - [`copy`]: the state on its way to another region
 //! - [`damage`], [`salvage`]: files that are set aside, and the entries that are read out of them
+//! - [`lookup`], [`violations`]: reading indexes; [`placement`]: which region decides a request
 //! - [`query`], [`listing`], [`log`]: reading keys, the ledger, and entries in order of arrival
 
 mod catalog;
@@ -19,7 +20,9 @@ mod error;
 pub mod format;
 pub mod listing;
 pub mod log;
+pub mod lookup;
 mod part;
+pub mod placement;
 pub mod query;
 pub mod raft_log;
 pub mod records;
@@ -27,6 +30,7 @@ pub mod region;
 pub mod salvage;
 mod transaction;
 pub mod transfer;
+pub mod violations;
 
 pub use catalog::Catalog;
 pub use command::{Command, Request, Upkeep};

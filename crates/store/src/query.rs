@@ -98,6 +98,21 @@ pub fn slots_within(
     Ok(Some(slots))
 }
 
+/// About the bytes of a key's paths and values.
+#[must_use]
+pub fn size_of(slots: &Slots) -> usize {
+    let values = |slot: &Slot| {
+        slot.siblings
+            .iter()
+            .map(|v| 32 + v.content.value_bytes() + v.provenance.keeps.bytes())
+            .sum::<usize>()
+    };
+    slots
+        .iter()
+        .map(|(path, slot)| path.as_bytes().len() + values(slot))
+        .sum()
+}
+
 /// Which keys a page shows.
 #[derive(Debug, Clone, Default)]
 pub struct PageBounds {

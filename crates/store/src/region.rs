@@ -5,32 +5,34 @@
 //! dependencies and corrected times are known only here, so the bytes of an entry are born here.
 
 use std::borrow::Borrow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
 
 use atoll_core::state::LedgerRow;
-use atoll_core::{CollectionName, CollectionSpec, Level, MemberState, ReplicaId, StoreId, view};
+use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId, StoreId, view};
 
-use crate::catalog::Catalog;
+use crate::catalog::{Catalog, by_name};
 use crate::command::{Command, Upkeep};
 use crate::engine::{Batch, Budgeted, Engine, Family, Read};
 use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival;
 use crate::records::identity::{self, Identity};
+use crate::records::log_index;
 use crate::records::recovery::{self, Recovery};
 use crate::records::retained::{self, Retained};
-use crate::records::{collections, level, log_index, topology};
 use crate::transaction::Transaction;
 use crate::transfer;
 
 mod backfill;
 mod copying;
 mod entries;
+mod fields;
+mod generated;
 mod idempotency;
+mod indexing;
 mod members;
 mod outcome;
 mod returning;
@@ -107,25 +109,12 @@ impl Region {
         let Some(identity) = Region::identity_in(&*engine)? else {
             return Ok(None);
         };
-        let read = |key| engine.get(Family::Meta, key);
-        let applied = read(applied::KEY)?
+        let applied = engine
+            .get(Family::Meta, applied::KEY)?
             .map(applied::decode)
             .transpose()?
             .unwrap_or_default();
-        let regions = read(collections::REGIONS_KEY)?.map(collections::decode_regions);
-        let specs = read(collections::KEY)?
-            .map(collections::decode)
-            .transpose()?
-            .unwrap_or_default();
-        let catalog = Catalog {
-            collections: by_name(specs),
-            level: read(level::KEY)?
-                .map(level::decode)
-                .transpose()?
-                .unwrap_or_default(),
-            regions: regions.transpose()?.unwrap_or_default(),
-            declared_topology: read(topology::KEY)?.map(topology::decode).transpose()?,
-        };
+        let catalog = Catalog::read(&*engine)?;
         Ok(Some(Region {
             retained: Arc::new(retained::read(&*engine)?),
             recovery: Arc::new(recovery::read(&*engine)?),
@@ -279,8 +268,8 @@ impl Region {
             ..
         } = work;
         next.raft = raft;
-        group.conflicts = new_conflicts(&mut tx, &catalog);
-        group.resolutions = resolutions(&mut tx, &catalog)?;
+        group.conflicts.extend(new_conflicts(&mut tx, &catalog));
+        group.resolutions.extend(resolutions(&mut tx, &catalog)?);
         next.ledger_rows = next.ledger_rows.saturating_add_signed(tx.ledger_growth());
         next.idempotency_keys = next.idempotency_keys.saturating_add_signed(tx.key_growth());
 
@@ -305,22 +294,8 @@ impl Region {
             );
         }
         batch.put(Family::Meta, applied::KEY, &applied::encode(&next));
-        let changed = !Arc::ptr_eq(&catalog, &self.catalog);
-        if changed && catalog.collections != self.catalog.collections {
-            let specs: Vec<CollectionSpec> = catalog.collections.values().cloned().collect();
-            batch.put(Family::Meta, collections::KEY, &collections::encode(&specs));
-        }
-        if changed && catalog.regions != self.catalog.regions {
-            let bytes = collections::encode_regions(&catalog.regions);
-            batch.put(Family::Meta, collections::REGIONS_KEY, &bytes);
-        }
-        if let Some(agreed) = &catalog.declared_topology
-            && catalog.declared_topology != self.catalog.declared_topology
-        {
-            batch.put(Family::Meta, topology::KEY, &topology::encode(agreed));
-        }
-        if catalog.level != self.catalog.level {
-            batch.put(Family::Meta, level::KEY, &level::encode(catalog.level));
+        if !Arc::ptr_eq(&catalog, &self.catalog) {
+            catalog.write(&self.catalog, &mut batch);
         }
         if !Arc::ptr_eq(&retained, &self.retained) {
             batch.put(Family::Meta, retained::KEY, &retained::encode(&retained));
@@ -389,7 +364,14 @@ impl Work<'_> {
                 self.tx.set_now(now.millis());
                 Outcome::Merged(self.merge(*sender, frames)?)
             }
-            Command::Configure { collections } => Outcome::Configured(self.configure(collections)),
+            Command::Configure { collections } => {
+                let before = Arc::clone(&self.catalog);
+                let configured = self.configure(collections);
+                if command.declares_rules() {
+                    self.index(|name| !before.collections.contains_key(name))?;
+                }
+                Outcome::Configured(configured)
+            }
             Command::Stable { vector } => {
                 self.next.stable.merge(vector);
                 Outcome::Done
@@ -430,6 +412,8 @@ impl Work<'_> {
                 former,
                 replica,
             } => self.begin_anew(*now, *former, *replica)?,
+            Upkeep::Index => return self.index(|_| false),
+            Upkeep::Declare { now, is_read_only } => self.declare(*now, *is_read_only),
             Upkeep::Copy(head) => self.begin_copy(head),
             Upkeep::Take(chunk) => self.take(chunk)?,
         }
@@ -466,17 +450,11 @@ impl Work<'_> {
     }
 }
 
-fn by_name(specs: Vec<CollectionSpec>) -> BTreeMap<CollectionName, CollectionSpec> {
-    specs
-        .into_iter()
-        .map(|spec| (spec.name.clone(), spec))
-        .collect()
-}
-
 fn new_conflicts(tx: &mut Transaction<'_>, catalog: &Catalog) -> Vec<NewConflict> {
-    let named = tx.fresh_rows().filter_map(|row| {
+    let named = tx.fresh_rows().filter_map(|(id, row)| {
         let verdict = view::verdict(&catalog.lens(&row.at.collection)?, row);
         Some(NewConflict {
+            id,
             collection: row.at.collection.clone(),
             kind: verdict.kind,
             outcome: verdict.outcome,
@@ -495,7 +473,7 @@ fn resolutions(tx: &mut Transaction<'_>, catalog: &Catalog) -> Result<Vec<Resolu
             after_ms,
         })
     };
-    let at_once = tx.fresh_rows().filter_map(|row| measure(row, 0, true));
+    let at_once = tx.fresh_rows().filter_map(|(_, row)| measure(row, 0, true));
     let mut resolutions: Vec<Resolution> = at_once.collect();
     let later = settled
         .iter()

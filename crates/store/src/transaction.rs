@@ -9,8 +9,10 @@ mod due;
 mod entries;
 mod forgotten;
 mod idempotency;
+mod index;
 mod ledger_values;
 mod prune;
+mod records;
 mod resolution;
 mod slots;
 mod trim;
@@ -28,6 +30,7 @@ use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
+pub(crate) use self::index::Review;
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
 use crate::query;
@@ -47,6 +50,7 @@ pub(crate) struct Transaction<'a> {
     values: ledger_values::Values,
     due: due::Due,
     forgotten: forgotten::Collections,
+    records: records::Records,
     undo: Vec<Undo>,
     /// Versions with a conflict that this group replaced, and how many of them before the entry at hand.
     replaced: Vec<(SlotName, Superseded)>,
@@ -65,6 +69,7 @@ struct CachedRow {
 
 enum Undo {
     Slot(slots::Replaced),
+    Record(Vec<u8>, Option<Option<Vec<u8>>>),
     History(Vec<u8>, Option<Box<Option<Superseded>>>),
     Ledger(ConflictId, Option<Box<CachedRow>>),
 }
@@ -82,6 +87,7 @@ impl<'a> Transaction<'a> {
             values: ledger_values::Values::default(),
             due: due::Due::default(),
             forgotten: forgotten::Collections::default(),
+            records: records::Records::default(),
             undo: Vec::new(),
             replaced: Vec::new(),
             replaced_before: 0,
@@ -108,6 +114,8 @@ impl<'a> Transaction<'a> {
         for step in self.undo.drain(..).rev() {
             match step {
                 Undo::Slot(replaced) => slots.undo(replaced),
+                Undo::Record(key, Some(before)) => drop(self.records.changes.insert(key, before)),
+                Undo::Record(key, None) => drop(self.records.changes.remove(&key)),
                 Undo::History(key, Some(before)) => drop(self.history.insert(key, *before)),
                 Undo::History(key, None) => drop(self.history.remove(&key)),
                 Undo::Ledger(id, Some(before)) => drop(ledger.insert(id, *before)),
@@ -122,9 +130,9 @@ impl<'a> Transaction<'a> {
     }
 
     /// Ledger rows that this group made.
-    pub(crate) fn fresh_rows(&mut self) -> impl Iterator<Item = &LedgerRow> {
-        let made = self.ledger.get_mut().values().filter(|row| !row.stored);
-        made.filter_map(|row| row.kept.as_ref().map(|kept| &kept.row))
+    pub(crate) fn fresh_rows(&mut self) -> impl Iterator<Item = (ConflictId, &LedgerRow)> {
+        let made = self.ledger.get_mut().iter().filter(|(_, row)| !row.stored);
+        made.filter_map(|(id, row)| Some((*id, &row.kept.as_ref()?.row)))
     }
 
     /// Ledger rows of which one entry of this group replaced both versions, and how long after the later of
@@ -188,6 +196,7 @@ impl<'a> Transaction<'a> {
             }
         }
         self.keys.into_batch(batch);
+        self.records.into_batch(batch);
         self.due.into_batch(batch);
         self.forgotten.into_batch(batch);
     }

@@ -1,4 +1,4 @@
-//! Collections that are declared differently, or conflict far more often than usual.
+//! Collections that are declared differently, have broken constraints, or conflict far more often than usual.
 
 use std::collections::BTreeMap;
 
@@ -14,6 +14,7 @@ const TIMES_USUAL: f64 = 4.0;
 pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     let mut found = declared_differently(world);
     found.extend(conflicting(world));
+    found.extend(broken(world));
     found
 }
 
@@ -105,7 +106,38 @@ fn way(collection: &CollectionStatus) -> String {
             way.push_str(&format!(", {update_delete:?}"));
         }
     }
+    if let Some(rules) = &collection.rules {
+        way.push_str(&format!(", {}", serde_json::json!(rules.definition)));
+    }
     way
+}
+
+/// Every region comes to the same rows: the first that has any speaks.
+fn broken(world: &World<'_>) -> Vec<Found> {
+    let mut found = BTreeMap::new();
+    for CollectionStatus { name, rules, .. } in
+        world.statuses().flat_map(|status| &status.collections)
+    {
+        let broken = rules
+            .iter()
+            .flat_map(|rules| &rules.constraints)
+            .filter(|constraint| constraint.broken > 0);
+        let told: Vec<_> = broken.map(ToString::to_string).collect();
+        if !told.is_empty() {
+            found.entry(name).or_insert_with(|| {
+                Found::new(
+                    Kind::ConstraintBroken,
+                    Subject::Collection(name.clone()),
+                    format!("a constraint of {name} is broken"),
+                )
+                .seen(told)
+                .remedy(format!(
+                    "see which keys: `atoll conflicts list --collection {name} --state open`"
+                ))
+            });
+        }
+    }
+    found.into_values().collect()
 }
 
 /// Every region counts the same conflicts: the one that has seen most speaks.

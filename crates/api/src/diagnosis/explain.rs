@@ -41,10 +41,10 @@ impl Found {
     fn explains(&self, other: &Found) -> bool {
         use Kind::{
             CannotLeave, CertificateExpiring, CertificateUnused, ClockSkew, CollectionsDiffer,
-            ConflictRateJump, DiskFilling, EntryQuarantined, FileDamaged, JoinWaits,
-            LagAboveObjective, LeaderMissing, LinkDown, LinkPaused, MajorityLost, NodeDown,
-            RegionSilent, RegionsCutOff, RolledBack, TelemetryDropped, UnknownCa, VolumePending,
-            WritesStopped, WrongEndpoint,
+            ConflictRateJump, ConstraintBroken, DiskFilling, EntryQuarantined, FileDamaged,
+            JoinWaits, LagAboveObjective, LeaderMissing, LinkDown, LinkPaused, MajorityLost,
+            NodeDown, RegionSilent, RegionsCutOff, RolledBack, TelemetryDropped, UnknownCa,
+            VolumePending, WritesStopped, WrongEndpoint,
         };
         let is_near = || {
             let regions = self.subject.regions();
@@ -82,9 +82,8 @@ impl Found {
                 matches!(other.kind, LinkDown | LagAboveObjective) && is_of_the_link
             }
             WritesStopped | NodeDown | CollectionsDiffer | LagAboveObjective
-            | CertificateUnused | CertificateExpiring | ConflictRateJump | TelemetryDropped => {
-                false
-            }
+            | CertificateUnused | CertificateExpiring | ConflictRateJump | ConstraintBroken
+            | TelemetryDropped => false,
         }
     }
 }

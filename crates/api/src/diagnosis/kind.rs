@@ -60,6 +60,8 @@ kinds! {
     NodeDown,
     /// Regions have declared a collection differently.
     CollectionsDiffer,
+    /// A value breaks a constraint.
+    ConstraintBroken,
     /// Nothing comes over a link.
     LinkDown,
     /// A person paused a link.

@@ -91,7 +91,7 @@ pub enum LinkState {
     Stopped,
 }
 
-/// Body and answer of `PUT /v1/admin/collections`: all collections of the store.
+/// A [`DefinitionList`](super::DefinitionList) without rules, as programs for the first release make it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CollectionList {

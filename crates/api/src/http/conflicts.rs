@@ -46,7 +46,7 @@ pub struct Conflict {
     pub kind: String,
     /// The collection.
     pub collection: String,
-    /// The key.
+    /// The key; of `unique` the first writer's, of `reference` the missing one.
     pub key: String,
     /// The field, as a JSON Pointer (RFC 6901); absent for the whole value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -66,6 +66,22 @@ pub struct Conflict {
     /// When this region noticed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_here: Option<String>,
+    /// The last value that both descend from, while they stand and the collection keeps it.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "present"
+    )]
+    pub base: Option<RawJson>,
+    /// Why the merge function fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
+    /// Of a constraint: how many keys break it. `versions` has up to 100 of them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<usize>,
+    /// Whether one of the two was replaced since; told only of a row that is asked for by its id.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub replaced: bool,
 }
 
 /// One side of a conflict. JSON is under `value`; other bytes are under `valueBase64`.
@@ -97,4 +113,7 @@ pub struct ConflictVersion {
     /// Whether the policy prefers this version to the other; absent when it keeps both.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wins: Option<bool>,
+    /// Of a constraint: the key that holds the value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
 }

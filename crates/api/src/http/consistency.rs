@@ -12,11 +12,13 @@ pub enum Consistency {
     Session,
     /// Whatever the node at hand has.
     Any,
+    /// As `Leader`, and all that the homes of the keys acknowledged before.
+    Home,
 }
 
-/// A word that is none of the three.
+/// A word that is none of them.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} is not a consistency level: write leader, session or any")]
+#[error("{0:?} is not a consistency level: write leader, session, any or home")]
 pub struct UnknownConsistency(String);
 
 impl Consistency {
@@ -27,6 +29,7 @@ impl Consistency {
             Consistency::Leader => "leader",
             Consistency::Session => "session",
             Consistency::Any => "any",
+            Consistency::Home => "home",
         }
     }
 }
@@ -39,6 +42,7 @@ impl FromStr for Consistency {
             "leader" => Ok(Consistency::Leader),
             "session" => Ok(Consistency::Session),
             "any" => Ok(Consistency::Any),
+            "home" => Ok(Consistency::Home),
             other => Err(UnknownConsistency(other.chars().take(64).collect())),
         }
     }

@@ -10,8 +10,12 @@ pub mod header {
     pub const DOT: &str = "atoll-dot";
     /// `region`, `regions=N`, `majority` or `all`: on writes, who must have it before the answer.
     pub const WRITE_CONCERN: &str = "atoll-write-concern";
-    /// `leader`, `session` or `any`: on reads, how current the answer has to be.
+    /// `leader`, `session`, `any` or `home`: on reads, how current the answer has to be.
     pub const CONSISTENCY: &str = "atoll-consistency";
+    /// On answers to writes: the home region that decided it.
+    pub const HOME: &str = "atoll-home";
+    /// On reads: why the merge function failed, so that the policy `otherwise` is shown.
+    pub const MERGE_FAILED: &str = "atoll-merge-failed";
     /// On requests that one node of a region hands on to another; clients do not send it.
     pub const FORWARDED: &str = "atoll-forwarded";
     /// 1 to 128 visible ASCII characters: on writes, the caller's name for the request, so that it can be

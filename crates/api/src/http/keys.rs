@@ -53,6 +53,13 @@ pub struct Sibling {
     /// The field that this is a version of, as a JSON Pointer (RFC 6901); absent for the whole value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub field: Option<String>,
+    /// The last value that it has in common with its siblings, where the collection keeps that and it is JSON.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "present"
+    )]
+    pub base: Option<RawJson>,
 }
 
 /// Query of `GET …/keys`. Bounds are keys; `start` is included, `end` is not.

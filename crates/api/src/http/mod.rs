@@ -22,6 +22,7 @@ mod raw_json;
 mod reason;
 mod receipt;
 mod recovery;
+mod rules;
 mod settings;
 mod status;
 mod wellbeing;
@@ -50,6 +51,10 @@ pub use raw_json::RawJson;
 pub use reason::{Reason, UnknownReason};
 pub use receipt::Receipt;
 pub use recovery::{RecoveryPhase, RecoveryStatus};
+pub use rules::{
+    ConstraintStatus, DefinitionList, FindQuery, FoundPage, PreviewItem, PreviewPage,
+    PreviewRequest, RulesStatus,
+};
 pub use settings::{RegionSettings, RetentionStatus};
 pub use status::{
     ClockState, ClockStatus, CollectionStatus, Connectivity, ConnectivityState, Convergence,

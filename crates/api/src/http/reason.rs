@@ -121,6 +121,24 @@ reasons! {
     WriteConcernTimeout = 504, "The write stands, but not in all regions demanded";
     /// The disk is nearly full: the node accepts no writes.
     DiskFull = 507, "The disk is nearly full, no writes are accepted";
+    /// Another key holds this value of a unique field.
+    NotUnique = 409, "Another key has this value";
+    /// A field refers to a Document that is not there.
+    MissingReference = 409, "The document referred to does not exist";
+    /// A field of another key refers to the Document that is to be deleted.
+    StillReferenced = 409, "Another key refers to this document";
+    /// The keys of a batch have different homes.
+    SeveralHomes = 409, "The keys have different homes";
+    /// The region has given out all of its numbers.
+    RangeUsedUp = 409, "The region has no number left";
+    /// The store has not reached the level that this needs.
+    RegionTooOld = 409, "Not all regions can do this yet";
+    /// The key's home cannot be reached.
+    HomeAway = 503, "The home region cannot be reached";
+    /// The regions do not agree on the key's home yet.
+    NotInForce = 503, "The homes are changing";
+    /// An index that is needed is not whole yet.
+    IndexBuilding = 503, "The index is being built";
 }
 
 /// A word that this version does not know.
@@ -144,6 +162,9 @@ impl Reason {
             | Reason::Joining
             | Reason::Draining
             | Reason::NoLeader
+            | Reason::HomeAway
+            | Reason::NotInForce
+            | Reason::IndexBuilding
             | Reason::Overloaded => true,
             Reason::InvalidKey
             | Reason::InvalidValue
@@ -177,6 +198,12 @@ impl Reason {
             | Reason::ChangeUnderWay
             | Reason::OutcomeUnknown
             | Reason::WriteConcernTimeout
+            | Reason::NotUnique
+            | Reason::MissingReference
+            | Reason::StillReferenced
+            | Reason::SeveralHomes
+            | Reason::RangeUsedUp
+            | Reason::RegionTooOld
             | Reason::DiskFull => false,
         }
     }

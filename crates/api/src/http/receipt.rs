@@ -13,4 +13,10 @@ pub struct Receipt {
     /// With a write concern beyond `region`: the regions known to have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_by: Option<Vec<String>>,
+    /// The key that the store chose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
+    /// What a Counter stands at now, in the region that decided the write.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub value: Option<i64>,
 }

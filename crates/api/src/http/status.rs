@@ -8,7 +8,7 @@ use super::{
     DiskStatus, DrainProgress, JoinProgress, LevelStatus, LogStatus, MemberState, Recent, Vector,
     WritesStopped,
 };
-use crate::manifest::{ConflictsSpec, DataType, Role};
+use crate::manifest::{CollectionDefinition, CollectionSettings, ConflictsSpec, DataType, Role};
 
 /// A node's view of its region and of the others.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -203,6 +203,26 @@ pub struct CollectionStatus {
     /// What is shown of concurrent writes; absent for types that merge.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflicts: Option<ConflictsSpec>,
+    /// Absent where it has none. With a merge function, `conflicts` says what is shown otherwise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rules: Option<super::RulesStatus>,
+}
+
+impl CollectionStatus {
+    /// The collection as it is declared there.
+    #[must_use]
+    pub fn definition(&self) -> Option<CollectionDefinition> {
+        let plain = CollectionSettings {
+            name: self.name.parse().ok()?,
+            data_type: self.data_type,
+            conflicts: self.conflicts.clone(),
+        };
+        Some(
+            self.rules
+                .as_ref()
+                .map_or_else(|| plain.into(), |rules| rules.definition.clone()),
+        )
+    }
 }
 
 /// How far the regions are apart, as seen from here.

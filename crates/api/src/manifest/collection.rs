@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::collection_rules::{Deletes, FieldSpec, IdsSpec, ResolutionSpec, WritesSpec};
 use super::names::{CollectionName, RegionName, StoreName};
 
 /// A set of keys with one data type and one conflict policy.
@@ -61,7 +62,20 @@ pub struct CollectionSpec {
     pub data_type: DataType,
     /// What is shown of concurrent writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub conflicts: Option<ConflictsSpec>,
+    pub conflicts: Option<ResolutionSpec>,
+    /// Where writes are decided.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub writes: Option<WritesSpec>,
+    /// Documents: fields that keys can be found by, and their constraints.
+    #[cfg_attr(feature = "k8s", schemars(length(max = 32), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["path"])))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fields: Option<Vec<FieldSpec>>,
+    /// Documents: what a delete does. Default: Hard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletes: Option<Deletes>,
+    /// Which keys the store chooses for a POST.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ids: Option<IdsSpec>,
 }
 
 /// Names a GeoStore of the same namespace.
@@ -111,7 +125,7 @@ impl DataType {
     }
 }
 
-/// What is shown of concurrent writes. Changing it changes the answers at once, and no stored version.
+/// What the built-in policies show of concurrent writes: the part of a [`ResolutionSpec`] that every version knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

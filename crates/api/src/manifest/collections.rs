@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::collection::{CollectionSpec, ConflictsSpec, DataType, Policy, UpdateDelete};
+use super::collection_rules::ResolutionSpec;
+use super::declare_rules::{self, Names};
 use super::declared::{DeclaredCollection, DeclaredConflicts, DeclaredPolicy};
+use super::definition::CollectionDefinition;
 use super::error::{Fault, ManifestError, Place, Report};
 use super::names::{CollectionName, RegionName};
 use super::object::Document;
@@ -14,7 +17,7 @@ use super::regions::StoreDocument;
 /// A document of kind Collection.
 pub(crate) type CollectionDocument = Document<CollectionName, CollectionSpec>;
 
-/// A collection as the admin API writes it: a manifest without its envelope.
+/// A [`CollectionDefinition`] without rules, as programs for the first release make it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CollectionSettings {
@@ -61,20 +64,19 @@ fn strict_conflicts<'de, D: Deserializer<'de>>(
 /// # Errors
 /// Every fault, under a field such as `collections[1].conflicts.origins[0]`.
 pub fn declare_collections(
-    settings: &[CollectionSettings],
+    settings: &[impl Clone + Into<CollectionDefinition>],
     regions: &[RegionName],
 ) -> Result<Vec<DeclaredCollection>, Vec<ManifestError>> {
     let mut report = Report::default();
     let (place, mut declared) = (Place::default(), Vec::<DeclaredCollection>::new());
-    for (
-        index,
-        CollectionSettings {
-            name,
-            data_type,
-            conflicts,
-        },
-    ) in settings.iter().enumerate()
-    {
+    let definitions: Vec<CollectionDefinition> = settings.iter().cloned().map(Into::into).collect();
+    let documents: Vec<_> = definitions
+        .iter()
+        .filter(|one| one.data_type == DataType::Document)
+        .map(|one| one.name.clone())
+        .collect();
+    for (index, definition) in definitions.iter().enumerate() {
+        let name = &definition.name;
         if declared.iter().any(|known| known.name == *name) {
             let first = Place {
                 object: Some("this list".to_owned()),
@@ -86,19 +88,14 @@ pub fn declare_collections(
             };
             report.add(&place, format!("collections[{index}].name"), fault);
         }
-        let (conflicts, faults) = declare_conflicts(*data_type, conflicts.as_ref(), Some(regions));
-        for (field, fault) in faults {
-            report.add(
-                &place,
-                format!("collections[{index}].conflicts.{field}"),
-                fault,
-            );
-        }
-        declared.push(DeclaredCollection {
-            name: name.clone(),
-            data_type: *data_type,
-            conflicts,
+        let (collection, faults) = definition.declare(Names {
+            regions: Some(regions),
+            documents: &documents,
         });
+        for (field, fault) in faults {
+            report.add(&place, format!("collections[{index}].{field}"), fault);
+        }
+        declared.push(collection);
     }
     if report.errors.is_empty() {
         Ok(declared)
@@ -124,6 +121,11 @@ pub(crate) fn declare(
                 .map(|region| region.name.clone())
                 .collect()
         });
+    let targets: Vec<_> = documents
+        .iter()
+        .filter(|one| one.object.spec.data_type == DataType::Document)
+        .map(|one| named(one).0.clone())
+        .collect();
     let mut first_places = BTreeMap::<&CollectionName, &Place>::new();
     let mut declared = Vec::new();
     for document in documents {
@@ -139,7 +141,14 @@ pub(crate) fn declare(
         if let Some(store) = store {
             check_store(document, store, report);
         }
-        declared.push(declare_one(document, regions.as_deref(), report));
+        declared.push(declare_one(
+            document,
+            Names {
+                regions: regions.as_deref(),
+                documents: &targets,
+            },
+            report,
+        ));
     }
     declared
 }
@@ -180,25 +189,45 @@ fn check_store(document: &CollectionDocument, store: &StoreDocument, report: &mu
 
 fn declare_one(
     document: &CollectionDocument,
-    regions: Option<&[RegionName]>,
+    names: Names<'_>,
     report: &mut Report,
 ) -> DeclaredCollection {
-    let CollectionSpec {
-        store_ref: _,
-        name: _,
-        data_type,
-        conflicts,
-    } = &document.object.spec;
-    let is_intact = document.is_intact("spec.conflicts");
-    let conflicts = conflicts.as_ref().filter(|_| is_intact);
-    let (conflicts, faults) = declare_conflicts(*data_type, conflicts, regions);
+    let (declared, faults) = document
+        .object
+        .spec
+        .definition(named(document).0.clone())
+        .declare(names);
     for (field, fault) in faults {
-        report.add(&document.place, format!("spec.conflicts.{field}"), fault);
+        // What could not be read was told already, and the rest may only follow from it.
+        let block = field.split(['.', '[']).next().unwrap_or_default();
+        if document.is_intact(&format!("spec.{block}")) {
+            report.add(&document.place, format!("spec.{field}"), fault);
+        }
     }
-    DeclaredCollection {
-        name: named(document).0.clone(),
-        data_type: *data_type,
-        conflicts,
+    declared
+}
+
+impl CollectionDefinition {
+    /// What it declares, which counts only if there are no faults; and those, each with its field.
+    #[must_use]
+    pub fn declare(&self, names: Names<'_>) -> (DeclaredCollection, Vec<(String, Fault)>) {
+        let built_in = self.conflicts.as_ref().map(ResolutionSpec::built_in);
+        let (conflicts, of_conflicts) =
+            declare_conflicts(self.data_type, built_in.as_ref(), names.regions);
+        let (rules, of_rules) = declare_rules::declare(self, names);
+        let faults = of_conflicts
+            .into_iter()
+            .map(|(field, fault)| (format!("conflicts.{field}"), fault))
+            .chain(of_rules);
+        (
+            DeclaredCollection {
+                name: self.name.clone(),
+                data_type: self.data_type,
+                conflicts,
+                rules,
+            },
+            faults.collect(),
+        )
     }
 }
 

@@ -57,6 +57,10 @@ words! {
         CertificatesValid,
         /// Volumes are bound, and as large as declared.
         StorageHealthy,
+        /// A collection's homes are agreed, and its indexes are built.
+        InForce,
+        /// No value breaks one of a collection's constraints.
+        ConstraintsHold,
     }
 }
 
@@ -159,6 +163,10 @@ words! {
         Paused,
         /// The link stands by.
         StandingBy,
+        /// Homes are changing, or an index is being built.
+        RulesPending,
+        /// The ledger has rows of broken constraints.
+        ConstraintBroken,
         /// Nobody can tell now.
         NotKnown,
     }

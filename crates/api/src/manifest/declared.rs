@@ -119,6 +119,8 @@ pub struct DeclaredCollection {
     pub data_type: DataType,
     /// What is shown of concurrent writes. For types that merge it is the default and never asked.
     pub conflicts: DeclaredConflicts,
+    /// What else it declares.
+    pub rules: atoll_core::collection::Rules,
 }
 
 /// What is shown of concurrent writes.

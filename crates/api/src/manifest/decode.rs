@@ -5,7 +5,8 @@
 //! struct does not have are noted on the way; serde's own `deny_unknown_fields` stays off, because
 //! operators must tolerate fields that a newer version of them wrote. [`super::node`] walks the values.
 
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize as _, Deserializer};
 use serde_yaml_ng::Value;
 
 use super::error::list;
@@ -92,6 +93,20 @@ pub(crate) fn decode<T: DeserializeOwned>(
         faults,
         damaged: sink.omitted.into_iter().collect(),
     }
+}
+
+/// For requests and files that hold specs: a field that does not exist is refused.
+pub(crate) fn strictly<'de, D: Deserializer<'de>, T: DeserializeOwned>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    let Decoded { object, faults, .. } = decode(&Value::deserialize(deserializer)?, &[]);
+    let told: Vec<_> = faults
+        .iter()
+        .map(|(path, fault)| format!("{path}: {fault}"))
+        .collect();
+    object
+        .filter(|_| told.is_empty())
+        .ok_or_else(|| D::Error::custom(told.join("; ")))
 }
 
 /// Whether a field is missing only because it was left out before.

@@ -5,6 +5,7 @@ use atoll_core::CollectionSpec as CoreCollection;
 use super::collection::{ConflictsSpec, DataType, Policy, UpdateDelete};
 use super::collections::CollectionSettings;
 use super::declared::{DeclaredCollection, DeclaredConflicts, DeclaredPolicy, StoreManifest};
+use super::definition::CollectionDefinition;
 
 impl From<DataType> for atoll_core::DataType {
     fn from(data_type: DataType) -> Self {
@@ -87,6 +88,7 @@ impl From<DeclaredCollection> for CoreCollection {
             name,
             data_type,
             conflicts,
+            rules,
         } = declared;
         let DeclaredConflicts {
             policy,
@@ -97,6 +99,7 @@ impl From<DeclaredCollection> for CoreCollection {
             data_type: data_type.into(),
             policy: policy.into(),
             update_delete: update_delete.into(),
+            rules,
         }
     }
 }
@@ -108,6 +111,7 @@ impl From<CoreCollection> for DeclaredCollection {
             data_type,
             policy,
             update_delete,
+            rules,
         } = collection;
         let conflicts = DeclaredConflicts {
             policy: policy.into(),
@@ -117,12 +121,19 @@ impl From<CoreCollection> for DeclaredCollection {
             name: name.into(),
             data_type: data_type.into(),
             conflicts,
+            rules,
         }
     }
 }
 
 impl StoreManifest {
     /// The collections as the admin API and a node's file take them.
+    #[must_use]
+    pub fn collection_definitions(&self) -> Vec<CollectionDefinition> {
+        self.collections.iter().cloned().map(Into::into).collect()
+    }
+
+    /// The same without their rules.
     #[must_use]
     pub fn collection_settings(&self) -> Vec<CollectionSettings> {
         self.collections.iter().cloned().map(Into::into).collect()
@@ -136,6 +147,7 @@ impl From<DeclaredCollection> for CollectionSettings {
             name,
             data_type,
             conflicts,
+            rules: _,
         } = declared;
         let conflicts = (!data_type.merges()).then(|| conflicts.into());
         CollectionSettings {
@@ -170,6 +182,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
     use super::*;
     use crate::manifest::{RegionName, declare_collections};
+    use atoll_core::collection::Rules;
 
     #[test]
     fn a_collection_survives_the_way_into_core_and_back() {
@@ -201,6 +214,7 @@ mod tests {
                     name,
                     data_type,
                     conflicts,
+                    rules: Rules::default(),
                 };
                 let core = CoreCollection::from(declared.clone());
                 assert_eq!(core.data_type.name(), data_type.name());

@@ -10,13 +10,16 @@
 
 mod byte_size;
 mod collection;
+mod collection_rules;
 mod collections;
 #[cfg(feature = "k8s")]
 pub mod conditions;
 #[cfg(feature = "k8s")]
 mod crds;
+mod declare_rules;
 mod declared;
 mod decode;
+mod definition;
 mod endpoint;
 mod error;
 mod geostore;
@@ -49,14 +52,21 @@ pub use byte_size::{ByteSize, InvalidByteSize};
 #[cfg(feature = "k8s")]
 pub use collection::Collection;
 pub use collection::{CollectionSpec, ConflictsSpec, DataType, Policy, StoreRef, UpdateDelete};
+pub use collection_rules::{
+    Deletes, FieldSpec, HomeBy, HomeSpec, IdKind, IdsSpec, MergeEngine, MergeSpec, PolicyKind,
+    RangeSpec, ResolutionSpec, WhenAway, WritesAt, WritesSpec,
+};
 pub use collections::{CollectionSettings, declare_collections};
 #[cfg(feature = "k8s")]
 pub use crds::crds;
+pub use declare_rules::Names;
 pub use declared::{
     ConflictRetention, DeclaredCollection, DeclaredConflicts, DeclaredPolicy, DeclaredRegion,
     LogRetention, Objectives, StoreManifest, Topology,
 };
 pub use decode::DecodeFault;
+pub(crate) use decode::strictly;
+pub use definition::CollectionDefinition;
 pub use endpoint::{Endpoint, InvalidEndpoint};
 pub use error::{Fault, ManifestError, Place};
 #[cfg(feature = "k8s")]

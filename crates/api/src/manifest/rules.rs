@@ -281,8 +281,44 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "Collection",
         path: "spec.conflicts",
-        rule: "!has(self.origins) || (has(self.policy) && self.policy == 'OriginPriority')",
+        rule: "!has(self.origins) || (has(self.policy) && self.policy == 'OriginPriority') || (has(self.merge) && has(self.merge.otherwise) && self.merge.otherwise == 'OriginPriority')",
         message: "origins belong to policy OriginPriority: remove them, or change the policy",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec.conflicts",
+        rule: "has(self.merge) == (has(self.policy) && self.policy == 'Custom')",
+        message: "policy Custom and merge belong together: write both, or neither",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec",
+        rule: "self.type == 'Document' || (!has(self.fields) && (!has(self.deletes) || self.deletes == 'Hard'))",
+        message: "fields and soft deletes are for Documents: remove them",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec.writes",
+        rule: "(has(self.at) && self.at == 'Home') || !(has(self.home) || has(self.whenAway))",
+        message: "home and whenAway belong to at Home: write that, or remove them",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec.writes.home",
+        rule: "has(self.field) == (has(self.by) && self.by == 'Field')",
+        message: "by Field and field belong together: write both, such as field /tenant, or neither",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec.ids",
+        rule: "has(self.ranges) == (has(self.type) && self.type == 'Range')",
+        message: "type Range and ranges belong together: write both, or neither",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec.ids.ranges",
+        rule: "self.all(a, a.from <= a.to && self.exists_one(b, b.from <= a.to && a.from <= b.to))",
+        message: "ranges overlap, or one ends before it begins: give each its own numbers",
     },
     Rule {
         kind: "ReplicationLink",

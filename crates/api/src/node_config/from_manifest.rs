@@ -40,6 +40,7 @@ impl NodeConfig {
             links: Vec::new(),
             failover_after: manifest.failover_after,
             collections: None,
+            functions: super::Functions::On,
             objectives: ObjectivesConfig {
                 max_clock_skew: manifest.objectives.max_clock_skew,
                 max_lag: manifest.objectives.max_lag,

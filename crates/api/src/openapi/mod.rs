@@ -8,6 +8,7 @@ mod overview;
 mod parameters;
 mod route;
 mod routes;
+mod rules;
 mod schema;
 mod schemas;
 

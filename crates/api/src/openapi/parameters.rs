@@ -14,6 +14,44 @@ pub(crate) fn all() -> Value {
             flag(),
             "Answer in the form of siblings, also when there is one value.",
         ),
+        (
+            "deleted",
+            "deleted",
+            flag(),
+            "Also show a Document that is soft-deleted.",
+        ),
+        (
+            "field",
+            "field",
+            text(),
+            "Find keys by this declared field, a JSON Pointer.",
+        ),
+        (
+            "equals",
+            "equals",
+            text(),
+            "Only this value of the field: JSON, or else a string.",
+        ),
+        ("from", "from", text(), "The least value of the field."),
+        ("to", "to", text(), "The greatest value of the field."),
+        (
+            "reverse",
+            "reverse",
+            flag(),
+            "The greatest value of the field first.",
+        ),
+        (
+            "count",
+            "count",
+            flag(),
+            "Only count the keys that are found.",
+        ),
+        (
+            "followConflicts",
+            "follow",
+            flag(),
+            "One row a line: all open ones, then each new one.",
+        ),
         ("prefix", "prefix", text(), "Only keys that begin so."),
         (
             "start",
@@ -96,10 +134,10 @@ pub(crate) fn all() -> Value {
         (
             "AtollConsistency",
             "Atoll-Consistency",
-            json!({ "type": "string", "enum": ["leader", "session", "any"] }),
+            json!({ "type": "string", "enum": ["leader", "session", "any", "home"] }),
             "How current the answer has to be: `leader` sees all that the region acknowledged before (the default \
              without a session), `session` what the session has seen (the default with one), `any` whatever the \
-             node at hand has.",
+             node at hand has, `home` also what the homes of the keys acknowledged before.",
         ),
         (
             "AtollTimeout",
@@ -176,6 +214,8 @@ pub(crate) fn answer_headers() -> Value {
         "AtollDot": { "schema": text(), "description": "The entry's name, `<replica>:<sequence>`." },
         "IdempotentReplayed": { "schema": json!({ "type": "string", "const": "true" }), "description": "The request had been applied before; this answers for the first time." },
         "AtollContext": { "schema": text(), "description": "What this answer saw; goes into a later write." },
+        "AtollHome": { "schema": text(), "description": "The home region that decided the write." },
+        "AtollMergeFailed": { "schema": text(), "description": "Why the merge function failed." },
         "ETag": { "schema": text(), "description": "The fingerprint of what was seen; goes into `If-Match`." },
     })
 }
@@ -190,6 +230,8 @@ pub(crate) fn headers_of(route: &Route) -> Value {
         ("Atoll-Dot", "AtollDot", writes),
         ("Idempotent-Replayed", "IdempotentReplayed", writes),
         ("Atoll-Context", "AtollContext", reads_key),
+        ("Atoll-Home", "AtollHome", writes),
+        ("Atoll-Merge-Failed", "AtollMergeFailed", reads_key),
         ("ETag", "ETag", reads_key),
     ] {
         if is_carried {

@@ -19,6 +19,7 @@ pub const REASONS_EVERYWHERE: &[Reason] = &[
 
 const READ_PARAMETERS: &[&str] = &[
     "siblings",
+    "deleted",
     "AtollSession",
     "AtollConsistency",
     "AtollTimeout",
@@ -31,6 +32,12 @@ const LIST_PARAMETERS: &[&str] = &[
     "end",
     "limit",
     "values",
+    "field",
+    "equals",
+    "from",
+    "to",
+    "reverse",
+    "count",
     "AtollSession",
     "AtollConsistency",
     "AtollTimeout",
@@ -48,6 +55,8 @@ const WRITE_PARAMETERS: &[&str] = &[
 ];
 
 const READ_REASONS: &[Reason] = &[
+    Reason::IndexBuilding,
+    Reason::HomeAway,
     Reason::InvalidKey,
     Reason::InvalidValue,
     Reason::InvalidToken,
@@ -69,6 +78,7 @@ const CHANGES_REASONS: &[Reason] = &[
     Reason::Joining,
 ];
 const GET_REASONS: &[Reason] = &[
+    Reason::HomeAway,
     Reason::Joining,
     Reason::InvalidKey,
     Reason::InvalidValue,
@@ -96,6 +106,15 @@ const WRITE_REASONS: &[Reason] = &[
     Reason::OutcomeUnknown,
     Reason::WriteConcernTimeout,
     Reason::DiskFull,
+    Reason::NotUnique,
+    Reason::MissingReference,
+    Reason::StillReferenced,
+    Reason::SeveralHomes,
+    Reason::RangeUsedUp,
+    Reason::RegionTooOld,
+    Reason::HomeAway,
+    Reason::NotInForce,
+    Reason::IndexBuilding,
 ];
 /// Only a delete tells that there was nothing.
 const DELETE_REASONS: &[Reason] = &{
@@ -104,6 +123,8 @@ const DELETE_REASONS: &[Reason] = &{
     reasons
 };
 const ADMIN_REASONS: &[Reason] = &[
+    Reason::RegionTooOld,
+    Reason::WrongState,
     Reason::InvalidValue,
     Reason::TypeMismatch,
     Reason::UnsupportedMediaType,
@@ -265,7 +286,7 @@ pub const ROUTES: &[Route] = &[
         Method::Post,
         "/v1/collections/{collection}/keys/{key}/ops",
         "operateOnKey",
-        "Applies typed operations to a Counter, a Set or a Map.",
+        "Applies typed operations to a Counter, a Set or a Map; restores or purges a Document.",
         Content::Json("Operations"),
     ),
     Route {
@@ -278,7 +299,48 @@ pub const ROUTES: &[Route] = &[
         ..route(
             "/v1/collections/{collection}/keys",
             "listKeys",
-            "Lists keys in order.",
+            "Lists keys in order, or finds them by a declared field.",
+        )
+    },
+    Route {
+        parameters: &[
+            "AtollSession",
+            "AtollWriteConcern",
+            "AtollTimeout",
+            "IdempotencyKey",
+            "Traceparent",
+        ],
+        answers: &[Answer {
+            status: 201,
+            meaning: "The write stands; `Location` and `key` name the new key.",
+            content: Content::Json("Receipt"),
+        }],
+        ..write(
+            Method::Post,
+            "/v1/collections/{collection}/keys",
+            "createKey",
+            "Writes a Register or Document under a key that the store chooses.",
+            Content::Any,
+        )
+    },
+    Route {
+        method: Method::Post,
+        tag: "admin",
+        body: Content::Json("PreviewRequest"),
+        answers: &[ok(
+            "The keys of one stretch that would show something else.",
+            Content::Json("PreviewPage"),
+        )],
+        reasons: &[
+            Reason::InvalidValue,
+            Reason::UnknownCollection,
+            Reason::UnsupportedMediaType,
+            Reason::NoLeader,
+        ],
+        ..route(
+            "/v1/collections/{collection}/preview",
+            "previewPolicy",
+            "Tries a conflict policy, and changes nothing.",
         )
     },
     Route {
@@ -343,6 +405,7 @@ pub const ROUTES: &[Route] = &[
             "collectionQuery",
             "kind",
             "state",
+            "followConflicts",
             "since",
             "limit",
             "AtollSession",
@@ -623,6 +686,7 @@ mod tests {
             "cancelDrain",
             "drainRegion",
             "pauseLink",
+            "previewPolicy",
             "putCollections",
             "putSettings",
             "putTopology",

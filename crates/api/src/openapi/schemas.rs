@@ -51,6 +51,7 @@ pub(crate) fn all() -> Value {
     .chain([node(), node_list(), nodes_changing(), node_address()])
     .chain(super::members::all())
     .chain(super::overview::all())
+    .chain(super::rules::all())
     {
         all.insert(name.to_owned(), object(required, optional));
     }
@@ -96,7 +97,11 @@ fn receipt() -> Shape {
     (
         "Receipt",
         vec![("dot", entry()), ("session", text())],
-        vec![("seenBy", list(&text()))],
+        vec![
+            ("seenBy", list(&text())),
+            ("key", text()),
+            ("value", integer()),
+        ],
     )
 }
 
@@ -117,6 +122,8 @@ fn operations() -> Shape {
             json!({ "oneOf": [list(&any()), by_name(&list(&any()))] }),
         ),
         ("put", by_name(&any())),
+        ("restore", json!({ "const": true })),
+        ("purge", json!({ "const": true })),
     ];
     ("Operations", vec![], fields)
 }
@@ -160,7 +167,7 @@ fn batch_answer() -> Shape {
 fn sibling() -> Shape {
     let required = vec![("dot", text()), ("region", text()), ("time", time())];
     let mut optional = value();
-    optional.extend([("deleted", flag()), ("field", text())]);
+    optional.extend([("deleted", flag()), ("field", text()), ("base", any())]);
     ("Sibling", required, optional)
 }
 
@@ -179,7 +186,7 @@ fn key_page() -> Shape {
     (
         "KeyPage",
         vec![("items", list(&of("KeyItem")))],
-        vec![("next", text())],
+        vec![("next", text()), ("count", integer())],
     )
 }
 
@@ -219,7 +226,7 @@ fn change_line() -> Shape {
 fn conflict_version() -> Shape {
     let required = vec![("dot", text()), ("region", text()), ("time", time())];
     let mut optional = value();
-    optional.extend([("deleted", flag()), ("wins", flag())]);
+    optional.extend([("deleted", flag()), ("wins", flag()), ("key", text())]);
     ("ConflictVersion", required, optional)
 }
 
@@ -237,6 +244,10 @@ fn conflict() -> Shape {
             ("field", text()),
             ("resolved", time()),
             ("seenHere", time()),
+            ("base", any()),
+            ("failure", text()),
+            ("keys", integer()),
+            ("replaced", flag()),
         ],
     )
 }
@@ -346,19 +357,19 @@ fn collection() -> Shape {
     (
         "CollectionStatus",
         vec![("name", text()), ("type", data_type())],
-        vec![("conflicts", of("Conflicts"))],
+        vec![("conflicts", of("Conflicts")), ("rules", of("RulesStatus"))],
     )
 }
 
 fn collection_list() -> Shape {
     (
         "CollectionList",
-        vec![("collections", list(&of("CollectionStatus")))],
+        vec![("collections", list(&of("CollectionDefinition")))],
         vec![],
     )
 }
 
-fn data_type() -> Value {
+pub(super) fn data_type() -> Value {
     choice(&["Register", "Document", "Counter", "Set", "Map"])
 }
 
@@ -366,9 +377,11 @@ fn conflicts() -> Shape {
     let optional = vec![
         (
             "policy",
-            choice(&["LastWriterWins", "OriginPriority", "KeepSiblings"]),
+            choice(&["LastWriterWins", "OriginPriority", "KeepSiblings", "Custom"]),
         ),
         ("origins", list(&text())),
+        ("merge", super::rules::merge()),
+        ("base", flag()),
         (
             "updateDelete",
             choice(&["UpdateWins", "DeleteWins", "KeepBoth"]),

@@ -50,7 +50,7 @@ struct List {
 
 #[derive(Args, Debug)]
 #[group(skip)]
-#[command(group = ArgGroup::new("choice").required(true).args(["take", "value", "delete"]))]
+#[command(group = ArgGroup::new("choice").required(true).args(["take", "value", "delete", "keep"]))]
 struct Resolve {
     /// Conflict
     id: String,
@@ -63,6 +63,12 @@ struct Resolve {
     /// Delete it
     #[arg(long)]
     delete: bool,
+    /// Of a unique value: this key keeps it, and the field is removed from the others
+    #[arg(long, value_name = "KEY")]
+    keep: Option<String>,
+    /// Also if it was written since
+    #[arg(long, conflicts_with = "keep")]
+    replace: bool,
 }
 
 impl ConflictsCommand {
@@ -80,14 +86,20 @@ impl ConflictsCommand {
 
 impl List {
     async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
-        let query = ConflictQuery {
+        let mut query = ConflictQuery {
             collection: self.collection,
             kind: self.kind,
             state: self.state,
             since: self.since,
             limit: Some(usize::from(self.limit)),
         };
-        let list = target.client().await?.conflicts(&query).await?;
+        let client = target.client().await?;
+        let mut list = client.conflicts(&query).await?;
+        // Rows that a function has resolved may leave a page empty.
+        while list.conflicts.is_empty() && list.next.is_some() {
+            query.since = list.next;
+            list = client.conflicts(&query).await?;
+        }
         output::show(target.format(), &list, listed)
     }
 }
@@ -105,7 +117,10 @@ impl Resolve {
             (None, None) => Choice::Delete,
         };
         let client = target.client().await?;
-        let answer = ledger::resolve(&client, &self.id, &choice).await?;
+        let answer = match &self.keep {
+            Some(key) => ledger::keep(&client, &self.id, key).await?,
+            None => ledger::resolve(&client, &self.id, &choice, self.replace).await?,
+        };
         output::show(target.format(), &answer, |answer| {
             format!("resolved by {}; every region will show it", answer.dot)
         })
@@ -137,11 +152,15 @@ fn listed(list: &ConflictList) -> String {
 }
 
 fn row(conflict: &Conflict) -> [String; 8] {
-    let regions: Vec<_> = conflict
+    let mut regions: Vec<_> = conflict
         .versions
         .iter()
         .map(|version| version.region.as_str())
         .collect();
+    if conflict.keys.is_some() {
+        regions.sort_unstable();
+        regions.dedup();
+    }
     let field = conflict.field.as_deref().unwrap_or_default();
     [
         conflict.id.clone(),
@@ -179,6 +198,19 @@ fn detail(conflict: &Conflict) -> String {
     if let Some(field) = &conflict.field {
         lines.insert(1, format!("field     {field}"));
     }
+    lines.extend(
+        conflict
+            .failure
+            .iter()
+            .map(|why| format!("failure   {why}")),
+    );
+    lines.extend(
+        conflict
+            .base
+            .iter()
+            .map(|base| format!("base      {}", wording::short(base.get(), 400))),
+    );
+    lines.extend(conflict.keys.map(|keys| format!("keys      {keys}")));
     if let Some(seen_here) = &conflict.seen_here {
         lines.push(format!("seen here {seen_here}"));
     }
@@ -201,7 +233,7 @@ fn version_row(version: &ConflictVersion) -> [String; 5] {
     let wins = match version.wins {
         Some(true) => "wins",
         Some(false) => "loses",
-        None => "kept",
+        None => version.key.as_deref().unwrap_or("kept"),
     };
     [
         wins.to_owned(),

@@ -20,6 +20,12 @@ pub(crate) struct GetCommand {
     /// Show all versions, also when there is only one
     #[arg(long)]
     siblings: bool,
+    /// Also show a Document that is soft-deleted
+    #[arg(long, conflicts_with = "home")]
+    deleted: bool,
+    /// See all that the key's home has acknowledged
+    #[arg(long)]
+    home: bool,
     /// Wait until the region covers this session
     #[arg(long, value_name = "TOKEN")]
     session: Option<String>,
@@ -49,7 +55,17 @@ impl GetCommand {
             timeout: self.timeout.map(TimeSpan::as_duration),
         };
         let client = target.client().await?;
-        let read = client.get(&self.collection, &self.key, &options).await?;
+        let read = if self.deleted {
+            client
+                .get_deleted(&self.collection, &self.key, &options)
+                .await?
+        } else if self.home {
+            client
+                .get_at_home(&self.collection, &self.key, &options)
+                .await?
+        } else {
+            client.get(&self.collection, &self.key, &options).await?
+        };
         if read.content == Content::Absent {
             return Err(Failure::new(format!(
                 "{} holds nothing under {}",

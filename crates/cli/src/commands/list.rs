@@ -11,7 +11,7 @@ use crate::output::{self, Format};
 use crate::target::TargetArguments;
 
 /// Keys asked for at once.
-const PAGE_KEYS: u64 = 1000;
+pub(super) const PAGE_KEYS: u64 = 1000;
 
 #[derive(Args, Debug)]
 pub(crate) struct ListCommand {
@@ -87,7 +87,7 @@ impl ListCommand {
     }
 }
 
-fn value(item: &KeyItem) -> String {
+pub(super) fn value(item: &KeyItem) -> String {
     match &item.siblings {
         Some(siblings) if item.value.is_none() => format!("({} siblings)", siblings.len()),
         _ => get::shown(&item.value, &item.value_base64, &item.media_type),

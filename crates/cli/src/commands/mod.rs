@@ -6,11 +6,13 @@ pub(crate) mod completion;
 pub(crate) mod conditions;
 pub(crate) mod conflicts;
 pub(crate) mod crds;
+pub(crate) mod create;
 pub(crate) mod delete;
 pub(crate) mod demo;
 pub(crate) mod dev;
 pub(crate) mod doctor;
 pub(crate) mod export;
+pub(crate) mod find;
 pub(crate) mod get;
 pub(crate) mod import;
 mod leaving;
@@ -21,6 +23,7 @@ pub(crate) mod nodes;
 pub(crate) mod op;
 pub(crate) mod operator;
 pub(crate) mod patch;
+pub(crate) mod preview;
 pub(crate) mod proxy;
 pub(crate) mod put;
 pub(crate) mod region;
@@ -61,6 +64,9 @@ pub(crate) async fn run_on(command: StoreCommand, target: &TargetArguments) -> R
         StoreCommand::Patch(command) => command.run(target).await,
         StoreCommand::Delete(command) => command.run(target).await,
         StoreCommand::Op(command) => command.run(target).await,
+        StoreCommand::Create(command) => command.run(target).await,
+        StoreCommand::Find(command) => command.run(target).await,
+        StoreCommand::Preview(command) => command.run(target).await,
         StoreCommand::List(command) => command.run(target).await,
         StoreCommand::Changes(command) => command.run(target).await,
         StoreCommand::Import(command) => command.run(target).await,

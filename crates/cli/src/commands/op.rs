@@ -1,4 +1,4 @@
-//! `atoll op`: typed operations on a Counter, a Set or a Map.
+//! `atoll op`: typed operations on a Counter, a Set or a Map; restoring and purging a Document.
 
 use atoll_api::http::{Add, Increment, Operations, Remove};
 use clap::Args;
@@ -8,6 +8,15 @@ use super::conditions::{self, WriteArguments};
 use crate::failure::Failure;
 use crate::input;
 use crate::target::TargetArguments;
+
+const TYPED: [&str; 6] = [
+    "operations",
+    "increment",
+    "decrement",
+    "reset",
+    "add",
+    "remove",
+];
 
 #[derive(Args, Debug)]
 pub(crate) struct OpCommand {
@@ -33,18 +42,33 @@ pub(crate) struct OpCommand {
     /// Remove elements from a set, or fields from a map
     #[arg(long, value_name = "ELEMENT", num_args = 1..)]
     remove: Vec<String>,
+    /// Bring a soft-deleted Document back
+    #[arg(long, conflicts_with_all = TYPED)]
+    restore: bool,
+    /// Delete a Document for good
+    #[arg(long, conflicts_with_all = TYPED, conflicts_with = "restore")]
+    purge: bool,
     #[command(flatten)]
     write: WriteArguments,
 }
 
 impl OpCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
-        let operations = self.operations()?;
+        let operations = (!self.restore && !self.purge)
+            .then(|| self.operations())
+            .transpose()?;
         let client = target.client().await?;
         let options = self.write.options();
-        let receipt = client
-            .operate(&self.collection, &self.key, &operations, &options)
-            .await?;
+        let (collection, key) = (&self.collection, &self.key);
+        let receipt = match operations {
+            Some(operations) => {
+                client
+                    .operate(collection, key, &operations, &options)
+                    .await?
+            }
+            None if self.restore => client.restore(collection, key, &options).await?,
+            None => client.purge(collection, key, &options).await?,
+        };
         conditions::show_receipt(target, &receipt)
     }
 

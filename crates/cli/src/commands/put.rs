@@ -18,6 +18,14 @@ pub(crate) struct PutCommand {
     collection: String,
     /// Key
     key: String,
+    #[command(flatten)]
+    value: ValueArguments,
+    #[command(flatten)]
+    write: WriteArguments,
+}
+
+#[derive(Args, Debug)]
+pub(super) struct ValueArguments {
     /// Value: JSON when it can be read as JSON, otherwise text
     #[arg(required_unless_present = "file", conflicts_with = "file")]
     value: Option<String>,
@@ -28,18 +36,23 @@ pub(crate) struct PutCommand {
     /// Media type of the value
     #[arg(long, value_name = "MEDIA-TYPE")]
     media_type: Option<String>,
-    #[command(flatten)]
-    write: WriteArguments,
 }
 
-impl PutCommand {
-    pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
+impl ValueArguments {
+    /// Its media type and bytes.
+    pub(super) fn read(&self) -> Result<(String, Vec<u8>), Failure> {
         let bytes = match (&self.value, &self.file) {
             (Some(value), _) => value.clone().into_bytes(),
             (None, Some(file)) => input::bytes(file)?,
             (None, None) => return Err(Failure::usage("no value is given")),
         };
-        let (media_type, bytes) = taken(self.media_type.clone(), bytes);
+        Ok(taken(self.media_type.clone(), bytes))
+    }
+}
+
+impl PutCommand {
+    pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
+        let (media_type, bytes) = self.value.read()?;
         let client = target.client().await?;
         let receipt = client
             .put(

@@ -78,6 +78,7 @@ fn table(overview: &Overview) -> String {
     ]);
     parts.extend(errors(overview));
     parts.push(collections_table(overview));
+    parts.extend(statuses(overview).next().and_then(rules));
     parts.retain(|part| !part.is_empty());
     parts.join("\n\n")
 }
@@ -228,11 +229,21 @@ fn collections_table(overview: &Overview) -> String {
         .map(|collection| {
             let conflicts = collection.conflicts.as_ref();
             let policy = conflicts.map(|conflicts| policy_word(conflicts.policy));
+            let has_function = collection
+                .rules
+                .iter()
+                .flat_map(|rules| &rules.definition.conflicts)
+                .any(|declared| declared.merge.is_some());
             let update_delete = conflicts.and_then(|conflicts| conflicts.update_delete);
             [
                 collection.name.clone(),
                 collection.data_type.name().to_owned(),
-                policy.unwrap_or("merges").to_owned(),
+                if has_function {
+                    "Custom"
+                } else {
+                    policy.unwrap_or("merges")
+                }
+                .to_owned(),
                 update_delete.map_or(String::new(), |word| format!("{word:?}")),
             ]
         })
@@ -246,6 +257,25 @@ fn collections_table(overview: &Overview) -> String {
         ],
         &rows,
     )
+}
+
+/// A line for each collection with homes or constraints.
+fn rules(status: &Status) -> Option<String> {
+    let lines = status
+        .collections
+        .iter()
+        .flat_map(|collection| &collection.rules)
+        .filter_map(|rules| {
+            let homes =
+                (!rules.homes.is_empty()).then(|| format!("at home in {}", rules.homes.join(", ")));
+            let told: Vec<_> = homes
+                .into_iter()
+                .chain(rules.constraints.iter().map(ToString::to_string))
+                .chain(rules.pending.clone())
+                .collect();
+            (!told.is_empty()).then(|| format!("{}: {}", rules.definition.name, told.join("; ")))
+        });
+    lines.reduce(|all, line| format!("{all}\n{line}"))
 }
 
 /// The leader by name, when it is known.

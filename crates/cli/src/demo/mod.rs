@@ -5,6 +5,7 @@
 //! - `votes`: counters raised everywhere at once; `figures`: lag, visibility, conflicts
 //! - `members`: a region that joins and leaves; `deaths`: what is killed and comes back
 //! - `absence`: a region that is away for longer than the log is kept
+//! - `rules`: constraints, homes and a merge function through a cut
 //! - `look`: how the demo looks at a store
 
 mod absence;
@@ -14,6 +15,7 @@ mod deaths;
 mod figures;
 mod look;
 mod members;
+mod rules;
 mod store;
 mod stories;
 mod votes;
@@ -63,6 +65,7 @@ async fn tell(small: bool) -> Result<(), Failure> {
     output::line(&claims::indented(&figures::table(&store.places).await?));
     members::tell(&mut store, files::SAMPLE, &mut claims).await?;
     store.stop().await?;
+    Box::pin(rules::tell(&mut claims)).await?;
     dying(&mut claims).await?;
     Box::pin(absence::tell(&mut claims)).await?;
     other_topology(

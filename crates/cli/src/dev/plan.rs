@@ -39,7 +39,7 @@ impl NodePlan<'_> {
         let mut config = NodeConfig {
             join: self.joins,
             peers: peers.collect(),
-            collections: Some(self.manifest.collection_settings()),
+            collections: Some(self.manifest.collection_definitions()),
             ..NodeConfig::for_region(self.manifest, store_id, self.region, self.listen, data)
         };
         if self.nodes.len() > 1 {

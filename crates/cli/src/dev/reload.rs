@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use atoll_api::http::CollectionList;
+use atoll_api::http::DefinitionList;
 use atoll_api::manifest::{DeclaredRegion, StoreManifest};
 use atoll_client::Client;
 
@@ -46,13 +46,13 @@ impl Running<'_> {
         if Change::between(self.manifest, &new).is_some() {
             told.push(self.change_regions(&new).await?);
         }
-        if self.manifest.collection_settings() != new.collection_settings() {
-            let collections = CollectionList {
-                collections: new.collection_settings(),
+        if self.manifest.collection_definitions() != new.collection_definitions() {
+            let collections = DefinitionList {
+                collections: new.collection_definitions(),
             };
             for region in &self.entry.regions {
                 let client = Client::new(&region.server)?;
-                client.put_collections(&collections).await?;
+                client.define_collections(&collections).await?;
             }
             let count = new.collections.len() as u64;
             let count = wording::counted(count, "collection", "collections");
@@ -158,7 +158,7 @@ mod tests {
             ],
         );
         assert!(not_possible_online(&old, &new).is_empty());
-        assert_ne!(old.collection_settings(), new.collection_settings());
+        assert_ne!(old.collection_definitions(), new.collection_definitions());
     }
 
     /// Caught: a store that has to end for it.
@@ -196,7 +196,7 @@ mod tests {
             .map(|region| region.name.clone())
             .collect();
         let again =
-            atoll_api::manifest::declare_collections(&declared.collection_settings(), &regions)
+            atoll_api::manifest::declare_collections(&declared.collection_definitions(), &regions)
                 .unwrap();
         assert_eq!(again, declared.collections);
     }

@@ -94,11 +94,20 @@ impl LocalStore {
         }
     }
 
-    /// Waits for the newest level, so that the first write is merged like all later ones.
+    /// Waits for the newest level, and the collections that need it, so that the first write is like all later ones.
     async fn newest_level(&self) {
         let waits = |(_, running): &(RegionName, Running)| {
-            let level = running.node().status().level;
-            level.is_some_and(|level| level.next.is_some())
+            let (status, declared) = (
+                running.node().status(),
+                running.node().config().collections.as_ref(),
+            );
+            status.level.is_some_and(|level| level.next.is_some())
+                || status.collections.len() < declared.map_or(0, Vec::len)
+                || status
+                    .collections
+                    .iter()
+                    .flat_map(|one| &one.rules)
+                    .any(|rules| rules.pending.is_some())
         };
         let reached = async {
             while self.nodes.iter().any(waits) {

@@ -2,6 +2,7 @@
 //!
 //! - [`process`]: one node, started, killed and started again on the same port and data
 //! - [`store`]: regions of one node each; [`nodes`]: regions of several
+//! - [`dev`]: all regions in one `atoll dev`
 //! - [`ports`]: ports that no other test takes meanwhile
 //! - [`proxy`]: delays, damages ([`harm`]) or cuts what passes between two regions
 //! - [`pace`]: writes at a fixed rate, and what they took
@@ -17,6 +18,7 @@
     reason = "shared by several test files, each of which uses a part; a test may print, and fail by panicking"
 )]
 
+pub(crate) mod dev;
 pub(crate) mod equal;
 pub(crate) mod harm;
 pub(crate) mod history;

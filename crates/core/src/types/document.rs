@@ -11,7 +11,12 @@
 mod edit;
 mod level_one;
 mod lineage;
+mod soft;
 
+use bytes::Bytes;
+use serde_json::{Value as Json, json};
+
+pub(crate) use self::lineage::{belonging, births_of, members};
 use super::fields::{self, Node, tree, write_fields, write_name};
 use super::parse::{Fields, mismatch, parse_object};
 use super::rules::Rules;
@@ -19,11 +24,12 @@ use crate::collection::DataType;
 use crate::content::{Content, Value};
 use crate::entry::SlotWrite;
 use crate::extent;
-use crate::intent::Action;
+use crate::intent::{Action, Intent};
 use crate::level::Level;
 use crate::path::Path;
 use crate::provenance::Lineage;
 use crate::rejection::Rejection;
+use crate::scalar::Scalar;
 use crate::slot::Slot;
 use crate::state::ReadState;
 use crate::view::{self, Answer, Choice, Lens, Sibling, choose};
@@ -44,7 +50,12 @@ impl Rules for Document {
             )),
             Action::Put(value) => parse_fields(&value.data).map(Change::Put),
             Action::Patch(text) => parse_fields(text).map(Change::Patch),
-            Action::Ops(_) | Action::Delete => Err(mismatch(action, DataType::Document, "PATCH")),
+            Action::Ops(text) => match serde_json::from_slice::<Json>(text) {
+                Ok(ops) if ops == json!({"restore": true}) => Ok(Change::Restore),
+                Ok(ops) if ops == json!({"purge": true}) => Ok(Change::Purge),
+                _ => Err(no_such_operation()),
+            },
+            Action::Delete => Err(mismatch(action, DataType::Document, "PATCH")),
         }
     }
 
@@ -54,12 +65,16 @@ impl Rules for Document {
             (Change::Patch(fields), Level::FIRST) => level_one::patch(keyed, fields),
             (Change::Put(fields), _) => edit::put(keyed, fields),
             (Change::Patch(fields), _) => edit::patch(keyed, fields),
+            (_, level) if level < Level::FOURTH => Err(no_such_operation().into()),
+            (Change::Restore, _) => soft::restore(keyed),
+            (Change::Purge, _) => soft::purge(keyed),
         }
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
         match keyed.lens.level {
             Level::FIRST => level_one::delete(keyed),
+            _ if keyed.lens.spec.rules.has_soft_deletes => soft::delete(keyed),
             _ => edit::delete(keyed),
         }
     }
@@ -98,10 +113,34 @@ impl Rules for Document {
     }
 }
 
-/// The whole document, or a merge patch.
+/// The whole document, a merge patch, or what follows a soft delete.
 pub(super) enum Change {
     Put(Fields),
     Patch(Fields),
+    Restore,
+    Purge,
+}
+
+/// The value that a PUT or PATCH gives a field.
+pub(crate) fn written_field(intent: &Intent, path: &Path) -> Option<Scalar> {
+    let change = match intent.parsed.0.as_ref().and_then(|any| any.downcast_ref()) {
+        Some(change) => change,
+        None => &Document::parse(&intent.action).ok()?,
+    };
+    let (Change::Put(fields) | Change::Patch(fields)) = change else {
+        return None;
+    };
+    let mut names = path.segments().into_iter().flat_map(String::from_utf8);
+    let first = fields.get(&names.next()?)?;
+    Scalar::new(
+        names
+            .try_fold(first, |value, name| value.get(name))?
+            .clone(),
+    )
+}
+
+fn no_such_operation() -> Rejection {
+    mismatch(&Action::Ops(Bytes::new()), DataType::Document, "PATCH")
 }
 
 fn parse_fields(text: &[u8]) -> Result<Fields, Rejection> {

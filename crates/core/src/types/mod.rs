@@ -16,6 +16,7 @@ mod tests;
 
 use std::sync::Arc;
 
+pub(crate) use self::document::{belonging, births_of, members, written_field};
 pub use self::map::{FieldKind, field_kinds};
 use self::rules::Rules;
 use crate::collection::DataType;

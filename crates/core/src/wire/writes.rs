@@ -30,6 +30,9 @@ pub(super) mod pb {
         /// Assign: the births of the object.
         #[prost(message, repeated, tag = "11")]
         pub births: Vec<crate::wire::pb::Dot>,
+        /// Assign: what it keeps of earlier versions.
+        #[prost(message, optional, boxed, tag = "13")]
+        pub keeps: Option<Box<crate::wire::pb::Keeps>>,
     }
 
     /// Kinds of slot writes.
@@ -131,6 +134,7 @@ impl From<&SlotWrite> for pb::SlotWrite {
             clear: false,
             creates: false,
             births: Vec::new(),
+            keeps: None,
         };
         match write {
             SlotWrite::Assign {
@@ -139,6 +143,7 @@ impl From<&SlotWrite> for pb::SlotWrite {
                 clear,
                 creates,
                 births,
+                keeps,
             } => {
                 let kind = match content {
                     Content::Value(value) => Kind::Value(value.into()),
@@ -149,6 +154,7 @@ impl From<&SlotWrite> for pb::SlotWrite {
                     clear: *clear,
                     creates: *creates,
                     births: births.into(),
+                    keeps: keeps.into(),
                     ..plain(kind)
                 }
             }
@@ -173,6 +179,7 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
             clear,
             creates,
             births,
+            keeps,
         } = write;
         let path = Path::from_encoded(path).ok_or_else(|| malformed("a path that is none"))?;
         let assign = |path, content| SlotWrite::Assign {
@@ -181,6 +188,7 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
             clear,
             creates,
             births: births.into(),
+            keeps: keeps.into(),
         };
         Ok(
             match kind.ok_or_else(|| malformed("a slot write of an unknown kind"))? {

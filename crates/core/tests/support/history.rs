@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use atoll_core::collection::Regions;
+use atoll_core::collection::{Regions, Rules};
 use atoll_core::intent::{Action, Intent, Parsed, Precondition, Rejection};
 use atoll_core::view::Lens;
 use atoll_core::{
@@ -164,6 +164,7 @@ pub(crate) fn spec(
         data_type,
         policy,
         update_delete,
+        rules: Rules::default(),
     }
 }
 

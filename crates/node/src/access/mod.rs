@@ -6,7 +6,7 @@
 //! | state: status, links, members, metrics | yes | yes | yes | yes |
 //! | data | yes | yes: handed on | no | yes |
 //! | administration | no | yes: handed on | no | yes |
-//! | links, copies of the state | no | yes | yes | no |
+//! | links, copies of the state, writes for a home | no | yes | yes | no |
 //! | the region's own: Raft, formation | no | yes | no | no |
 
 mod door;

@@ -78,7 +78,7 @@ impl Data {
         lens(&self.node().catalog(), collection).map(|_| ())
     }
 
-    fn follower(&self) -> Result<OwnedSemaphorePermit, DataError> {
+    pub(super) fn follower(&self) -> Result<OwnedSemaphorePermit, DataError> {
         let place = Arc::clone(&self.0.followers).try_acquire_owned();
         place.map_err(|_| DataError::TooManyFollowers)
     }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use atoll_api::http::WriteConcern;
-use atoll_core::VersionVector;
 use atoll_core::intent::Intent;
+use atoll_core::{RegionName, VersionVector};
 use atoll_store::{Request, Written};
 
 use super::session::shown_regions;
@@ -21,6 +21,8 @@ pub(crate) struct Write {
     pub(crate) concern: WriteConcern,
     /// The timeout of each wait: for a vector, and for the concern.
     pub(crate) within: Duration,
+    /// Another region has sent it here, so it is sent to no third one.
+    pub(crate) is_at_home: bool,
 }
 
 /// A committed write.
@@ -29,6 +31,8 @@ pub(crate) struct Receipt {
     pub(crate) written: Written,
     /// The regions that have it, where a concern asked for them.
     pub(crate) seen_by: Option<Vec<String>>,
+    /// The home that decided it.
+    pub(crate) home: Option<RegionName>,
 }
 
 /// How a write ended.
@@ -59,13 +63,22 @@ impl From<Result<Receipt, DataError>> for WriteOutcome {
 }
 
 impl Data {
-    /// Writes, once the region has what the caller has seen. A concern that can never be met is refused before.
+    /// Has a write decided where its collections want that.
     pub(super) async fn commit(&self, write: Write) -> Result<Receipt, DataError> {
+        if !write.is_at_home && self.node().catalog().has_homes_for(&write.request) {
+            return Box::pin(self.commit_at_home(write)).await;
+        }
+        self.commit_here(write).await
+    }
+
+    /// Writes, once the region has what the caller has seen. A concern that can never be met is refused before.
+    pub(super) async fn commit_here(&self, write: Write) -> Result<Receipt, DataError> {
         let Write {
             request,
             seen,
             concern,
             within,
+            is_at_home: _,
         } = write;
         self.check(concern)?;
         for seen in seen.iter().chain(contexts(&request.intents)) {
@@ -73,7 +86,11 @@ impl Data {
         }
         let written = self.node().write(request).await?;
         let seen_by = self.confirm(&written, concern, within).await?;
-        Ok(Receipt { written, seen_by })
+        Ok(Receipt {
+            written,
+            seen_by,
+            home: None,
+        })
     }
 
     fn check(&self, concern: WriteConcern) -> Result<(), DataError> {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use atoll_api::http::{Vector, WriteConcern};
+use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{CollectionName, Dot};
 use atoll_store::StoreError;
 
@@ -62,10 +63,30 @@ pub(crate) enum DataError {
          and drop the keys that are not named then"
     )]
     CursorExpired,
+    #[error("the merge functions are busy; try again")]
+    FunctionsBusy,
     #[error("the read ended early")]
     EndedEarly,
     #[error("the state could not be read; see the node's log, and ask another node")]
     Storage(#[from] StoreError),
+}
+
+impl From<Rejection> for DataError {
+    fn from(rejection: Rejection) -> Self {
+        DataError::Write(rejection.into())
+    }
+}
+
+impl DataError {
+    /// The rule that has refused, if one has.
+    pub(super) fn refusal(&self) -> Option<Refusal> {
+        match self {
+            DataError::Write(WriteError::Rejected(Rejection::Rule { refusal, .. })) => {
+                Some(*refusal)
+            }
+            _ => None,
+        }
+    }
 }
 
 fn named(missing: &Vector) -> String {

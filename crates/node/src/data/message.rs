@@ -9,10 +9,10 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_api::http::RequestTimeout;
-use atoll_core::intent::Rejection;
+use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::member::RolledBack;
 use atoll_core::wire::pb;
-use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector};
+use atoll_core::{Dot, Key, ReplicaId, Timestamp, VersionVector};
 use atoll_store::{Command, Written};
 
 use super::DataError;
@@ -30,6 +30,8 @@ struct WritePb {
     concern: String,
     #[prost(uint64, tag = "4")]
     within_ns: u64,
+    #[prost(bool, tag = "5")]
+    is_at_home: bool,
 }
 
 /// Has a receipt or an error.
@@ -54,6 +56,12 @@ struct ReceiptPb {
     /// Empty when no concern asked: one that is met names a region at least.
     #[prost(string, repeated, tag = "4")]
     seen_by: Vec<String>,
+    #[prost(bytes = "bytes", optional, tag = "5")]
+    key: Option<Bytes>,
+    #[prost(sint64, optional, tag = "6")]
+    count: Option<i64>,
+    #[prost(string, optional, tag = "7")]
+    home: Option<String>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -89,6 +97,7 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         seen,
         concern,
         within,
+        is_at_home,
     } = write;
     let command = Command::Write {
         now: Timestamp(0),
@@ -99,6 +108,7 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         seen: seen.iter().map(Into::into).collect(),
         concern: concern.to_string(),
         within_ns: nanoseconds(*within),
+        is_at_home: *is_at_home,
     };
     message.encode_to_vec().into()
 }
@@ -115,6 +125,7 @@ pub(super) fn decode_write(bytes: Bytes) -> Option<Write> {
         seen: seen.collect::<Option<_>>()?,
         concern: message.concern.parse().ok()?,
         within: Duration::from_nanos(message.within_ns).min(RequestTimeout::MAX.as_duration()),
+        is_at_home: message.is_at_home,
     })
 }
 
@@ -150,11 +161,19 @@ pub(super) fn decode_read_index(bytes: Bytes) -> Option<u64> {
     ReadIndexPb::decode(bytes).ok()?.index
 }
 
-fn encode_receipt(Receipt { written, seen_by }: &Receipt) -> ReceiptPb {
+fn encode_receipt(
+    Receipt {
+        written,
+        seen_by,
+        home,
+    }: &Receipt,
+) -> ReceiptPb {
     let Written {
         entry,
         session,
         repeats,
+        key,
+        count,
     } = written;
     ReceiptPb {
         entry: entry.map(|(dot, time)| EntryPb {
@@ -164,6 +183,9 @@ fn encode_receipt(Receipt { written, seen_by }: &Receipt) -> ReceiptPb {
         }),
         session: Some(session.into()),
         repeats: *repeats,
+        key: key.as_ref().map(Key::bytes),
+        count: *count,
+        home: home.as_ref().map(ToString::to_string),
         seen_by: seen_by.clone().unwrap_or_default(),
     }
 }
@@ -175,7 +197,10 @@ fn decode_receipt(receipt: ReceiptPb) -> Option<Receipt> {
             entry: receipt.entry.map(entry),
             session: receipt.session?.try_into().ok()?,
             repeats: receipt.repeats,
+            key: receipt.key.map(Key::new).transpose().ok()?,
+            count: receipt.count,
         },
+        home: receipt.home.and_then(|home| home.parse().ok()),
         seen_by: Some(receipt.seen_by).filter(|regions| !regions.is_empty()),
     })
 }
@@ -203,15 +228,16 @@ fn encode_error(error: &DataError) -> ErrorPb {
             &Vec::from_iter(seen_by),
             &[dot.replica.0, dot.seq],
         ),
-        DataError::NoLeader => encode_write_error(&WriteError::NoLeader),
-        // Errors of reads and of followers: a commit does not end in them.
+        DataError::Unanswered => coded("unanswered", &[], &[]),
+        DataError::Recovering => encode_rejection(&Rejection::Joining),
+        DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
+            encode_write_error(&WriteError::NoLeader)
+        }
+        // Errors of reads: a commit does not end in them.
         DataError::UnknownCollection(_)
-        | DataError::LeaderOutdated
-        | DataError::Lagging
-        | DataError::Unanswered
+        | DataError::FunctionsBusy
         | DataError::AnswerTooLarge { .. }
         | DataError::TooManyFollowers
-        | DataError::Recovering
         | DataError::CursorExpired
         | DataError::EndedEarly
         | DataError::Storage(_) => encode_write_error(&WriteError::Failed(error.to_string())),
@@ -235,6 +261,7 @@ fn decode_error(error: &ErrorPb, write: &Write) -> Option<DataError> {
             within,
             seen_by: seen_by.to_vec(),
         },
+        ("unanswered", ..) => DataError::Unanswered,
         _ => decode_write_error(error)?.into(),
     })
 }
@@ -293,6 +320,16 @@ fn encode_rejection(rejection: &Rejection) -> ErrorPb {
             coded("rolled-back", &[], &[*has, *held])
         }
         Rejection::IdempotencyKeyReused(key) => coded("key-reused", &[key], &[]),
+        Rejection::Rule {
+            refusal,
+            detail,
+            operation,
+        } => {
+            let numbers = [*refusal as u64]
+                .into_iter()
+                .chain(operation.map(|n| n as u64));
+            coded("rule", &[detail], &Vec::from_iter(numbers))
+        }
     }
 }
 
@@ -309,6 +346,15 @@ fn decode_rejection(error: &ErrorPb) -> Option<Rejection> {
         ("retired", ..) => Rejection::Retired,
         ("rolled-back", _, &[has, held]) => RolledBack { has, held }.into(),
         ("key-reused", [key], _) => Rejection::IdempotencyKeyReused(key.clone()),
+        ("rule", [detail], [number, operation @ ..]) => {
+            let refusal = Refusal::ALL
+                .into_iter()
+                .find(|refusal| *refusal as u64 == *number)?;
+            refusal.of(
+                operation.first().and_then(|&n| n.try_into().ok()),
+                detail.clone(),
+            )
+        }
         _ => return None,
     })
 }

@@ -4,7 +4,9 @@
 //! |---|---|
 //! | [`read`] | one key, or several, as they are at one instant |
 //! | [`list`] | keys in order |
-//! | [`conflicts`] | the ledger |
+//! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
+//! | [`merging`] | merge functions and previews |
+//! | [`home`] | has a write decided in another region |
 //! | [`changes`] | what changes, in order of arrival; [`feed`] reads it from a [`cursor`] on |
 //! | [`mod@write`] | one atomic write, at any node; [`commit`] is the leader's part |
 //! | [`current`] | waits until this node has all that the region acknowledged |
@@ -21,9 +23,13 @@ mod current;
 mod cursor;
 mod error;
 mod feed;
+mod home;
+pub(crate) mod home_call;
 pub(crate) mod leader;
 mod list;
+mod merging;
 mod message;
+mod new_conflicts;
 mod read;
 mod session;
 mod write;
@@ -39,12 +45,14 @@ use atoll_store::{Catalog, StoreError};
 
 pub(crate) use self::changes::{ChangeFilter, Changes, More};
 pub(crate) use self::commit::{Receipt, Write};
-pub(crate) use self::conflicts::{ConflictFilter, KINDS};
+pub(crate) use self::conflicts::{ConflictFilter, KINDS, Row, Versions};
 pub(crate) use self::cursor::Cursor;
 pub(crate) use self::error::DataError;
 pub(crate) use self::feed::Change;
 use self::leader::CallError;
-pub(crate) use self::read::Found;
+pub(crate) use self::merging::Difference;
+pub(crate) use self::new_conflicts::NewConflicts;
+pub(crate) use self::read::{Found, Wanted};
 use crate::node::Node;
 use crate::raft::group::Leader;
 use crate::raft::rounds::Rounds;
@@ -67,6 +75,7 @@ struct Shared {
     read_index: Rounds<Result<u64, CallError>>,
     /// The last leader that lacked the calls of followers.
     outdated: Mutex<Option<Leader>>,
+    home_clients: home_call::Clients,
 }
 
 impl Data {
@@ -77,6 +86,7 @@ impl Data {
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             read_index: Rounds::default(),
             outdated: Mutex::default(),
+            home_clients: Mutex::default(),
         }))
     }
 

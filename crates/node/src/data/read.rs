@@ -1,10 +1,12 @@
 //! Keys as they are at one instant.
 
+use std::sync::Arc;
+
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, VersionVector};
-use atoll_store::StoreError;
 use atoll_store::engine::Read;
 use atoll_store::query::{self, Slots};
+use atoll_store::{Catalog, StoreError};
 
 use super::{Data, DataError, lens};
 
@@ -17,6 +19,18 @@ pub(crate) struct Found<'a> {
     pub(crate) slots: &'a Slots,
     /// How far the state was.
     pub(crate) vector: &'a VersionVector,
+    /// Why the merge function has failed on it.
+    pub(crate) failure: Option<&'a str>,
+}
+
+/// What a reader wants beside the key's value.
+#[derive(Clone, Copy, Default, serde::Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Wanted {
+    /// All versions; those of a Register as they are stored.
+    pub(crate) siblings: bool,
+    /// Also a Document that is soft-deleted.
+    deleted: bool,
 }
 
 impl Data {
@@ -25,10 +39,18 @@ impl Data {
         &self,
         collection: CollectionName,
         key: Key,
+        wanted: Wanted,
         show: impl Fn(&Found<'_>) -> T + Send + 'static,
     ) -> Result<T, DataError> {
         let catalog = self.node().catalog();
-        if let Some(answer) = self.read_at_once(&lens(&catalog, &collection)?, &key, &show)? {
+        let view = lens(&catalog, &collection)?;
+        if wanted.deleted
+            || (view.spec.rules.merge.is_some()
+                && !(wanted.siblings && view.spec.data_type.is_one_slot()))
+        {
+            return Box::pin(self.read_with_rules(collection, key, wanted, show)).await;
+        }
+        if let Some(answer) = self.read_at_once(&view, &key, &show)? {
             return Ok(answer);
         }
         Box::pin(self.run(move |data| {
@@ -38,9 +60,53 @@ impl Data {
                 lens: &lens,
                 slots: &slots,
                 vector: &vector,
+                failure: None,
             }))
         }))
         .await
+    }
+
+    /// For slots that are changed before they are shown.
+    async fn read_with_rules<T: Send + 'static>(
+        &self,
+        collection: CollectionName,
+        key: Key,
+        wanted: Wanted,
+        show: impl Fn(&Found<'_>) -> T + Send + 'static,
+    ) -> Result<T, DataError> {
+        let (catalog, name) = (self.node().catalog(), collection.clone());
+        let (mut slots, vector) = self
+            .read_items(
+                1,
+                move |read| {
+                    catalog
+                        .lens(&name)
+                        .map_or(Ok(Vec::new()), |lens| slots_of(read, &lens, &key))
+                },
+                Ok,
+            )
+            .await?;
+        if let Some((_, root)) = slots.first_mut().filter(|_| wanted.deleted) {
+            root.reveal();
+        }
+        let catalog = self.node().catalog();
+        let failure = self
+            .merge(&lens(&catalog, &collection)?, &mut slots)
+            .await?;
+        let is_small = query::size_of(&slots) <= READ_AT_ONCE_BYTES;
+        let answer = move |_: &Data| {
+            Ok(show(&Found {
+                lens: &lens(&catalog, &collection)?,
+                slots: &slots,
+                vector: &vector,
+                failure: failure.as_deref(),
+            }))
+        };
+        if is_small {
+            answer(self)
+        } else {
+            self.run(answer).await
+        }
     }
 
     /// `None` when there is much to read.
@@ -57,6 +123,7 @@ impl Data {
                 lens,
                 slots: &slots,
                 vector: &vector,
+                failure: None,
             })
         });
         Ok(answer)
@@ -70,10 +137,38 @@ impl Data {
         bytes_max: usize,
         show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
     ) -> Result<(Vec<T>, VersionVector), DataError> {
-        let catalog = self.node().catalog();
+        let (catalog, mut merges) = (self.node().catalog(), false);
         for (collection, _) in &keys {
-            lens(&catalog, collection)?;
+            merges |= lens(&catalog, collection)?.spec.rules.merge.is_some();
         }
+        if !merges {
+            return self.read_all(catalog, keys, bytes_max, show).await;
+        }
+        let stored = |_: &Lens<'_>, _: &Key, slots: &Slots| (slots.clone(), query::size_of(slots));
+        let (mut all, vector) = self
+            .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, stored)
+            .await?;
+        for ((collection, _), slots) in keys.iter().zip(&mut all) {
+            Box::pin(self.merge(&lens(&catalog, collection)?, slots)).await?;
+        }
+        let items = self.run(move |_| {
+            keys.iter()
+                .zip(&all)
+                .map(|((collection, key), slots)| {
+                    Ok(show(&lens(&catalog, collection)?, key, slots).0)
+                })
+                .collect()
+        });
+        Ok((items.await?, vector))
+    }
+
+    async fn read_all<T: Send + 'static>(
+        &self,
+        catalog: Arc<Catalog>,
+        keys: Vec<(CollectionName, Key)>,
+        bytes_max: usize,
+        show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
+    ) -> Result<(Vec<T>, VersionVector), DataError> {
         let count = keys.len();
         let read_all = move |read: &dyn Read| {
             let (mut items, mut bytes) = (Vec::with_capacity(keys.len()), 0);

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use axum::extract::{Request, State};
 use http::StatusCode;
 
-use atoll_api::http::{CollectionList, REQUEST_BYTES_MAX, Reason, RegionSettings};
+use atoll_api::http::{DefinitionList, REQUEST_BYTES_MAX, Reason, RegionSettings};
 use atoll_api::manifest::{
-    CollectionSettings, DeclaredCollection, RegionName, declare_collections,
+    CollectionDefinition, DeclaredCollection, RegionName, declare_collections,
 };
 
 use super::bounds::JSON_DEPTH_MAX;
@@ -40,19 +40,24 @@ pub(crate) async fn put_collections(State(http): State<Http>, request: Request) 
     query::none(&parts.uri)?;
     head.media.json_only()?;
     let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
-    let CollectionList { collections } = json::shape(&body)?;
+    let DefinitionList { collections } = json::shape(&body)?;
     let declared = declare_collections(&collections, &regions(&http)).map_err(|errors| {
         let problems: Vec<String> = errors.iter().map(ToString::to_string).collect();
         invalid(problems.join("; "))
     })?;
     let specs: Vec<_> = declared.into_iter().map(Into::into).collect();
     http.node().check_types(&specs).await?;
+    http.node().0.check_functions(specs.clone()).await?;
+    http.node()
+        .0
+        .check_homes_can_change(&specs)
+        .map_err(|why| Refused::new(Reason::WrongState, why))?;
     http.node().configure(specs).await?;
     let catalog = http.node().catalog();
     let specs = catalog.collections.values().cloned();
-    let collections = specs.map(|spec| CollectionSettings::from(DeclaredCollection::from(spec)));
+    let collections = specs.map(|spec| CollectionDefinition::from(DeclaredCollection::from(spec)));
     let collections = collections.collect();
-    reply::json(StatusCode::OK, &CollectionList { collections })
+    reply::json(StatusCode::OK, &DefinitionList { collections })
 }
 
 pub(crate) async fn put_settings(State(http): State<Http>, request: Request) -> Answer {
@@ -69,7 +74,7 @@ pub(crate) async fn put_settings(State(http): State<Http>, request: Request) -> 
 
 /// The regions that a policy may name: members, also those that have left versions behind, and declared ones that
 /// are still to come.
-fn regions(http: &Http) -> Vec<RegionName> {
+pub(super) fn regions(http: &Http) -> Vec<RegionName> {
     let (catalog, config) = (http.node().catalog(), http.node().config());
     let peers = config.peers.iter().map(|peer| peer.region.as_str());
     let members = catalog.regions.iter().map(|(_, name)| name.as_str());

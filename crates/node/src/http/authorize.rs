@@ -33,7 +33,13 @@ pub(crate) async fn check(State(http): State<Http>, request: Request, next: Next
 /// What a request is about; `None` where there is nothing.
 pub(super) fn matter_of(path: Option<&str>, method: &Method) -> Option<Matter> {
     let path = path?;
-    if path == LINK_PATH || path == crate::recovery::message::PATH {
+    if [
+        LINK_PATH,
+        crate::recovery::message::PATH,
+        crate::data::home_call::PATH,
+    ]
+    .contains(&path)
+    {
         return Some(Matter::Link);
     }
     if path.starts_with("/internal/") {

@@ -18,7 +18,7 @@ use super::{Answer, Http, path, session};
 use crate::data::{Change, ChangeFilter, Changes, Cursor, More};
 
 /// A follower that there is nothing for gets an empty line this often: each side learns that the other one is gone.
-const SILENT_FOR: Duration = Duration::from_secs(20);
+pub(super) const SILENT_FOR: Duration = Duration::from_secs(20);
 
 /// Whether proxies collect an answer before they pass it on.
 const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
@@ -36,15 +36,20 @@ pub(crate) async fn changes(State(http): State<Http>, request: Request) -> Answe
         true => Bytes::new(),
         false => next(&mut changes).await?.unwrap_or_default(),
     };
-    let mut response = Response::new(body(first, changes));
+    Ok(lines(body(first, changes), query.follow))
+}
+
+/// An answer of one JSON object a line.
+pub(super) fn lines(body: Body, follows: bool) -> Response {
+    let mut response = Response::new(body);
     let media = HeaderValue::from_static(media_type::NDJSON);
     let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, media);
-    if query.follow {
+    if follows {
         // nginx would keep lines back until it has a few kilobytes of them.
         headers.insert(BUFFERING, HeaderValue::from_static("no"));
     }
-    Ok(response)
+    response
 }
 
 fn filter(http: &Http, query: &ChangesQuery) -> Result<ChangeFilter, Refused> {

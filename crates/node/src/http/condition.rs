@@ -132,13 +132,17 @@ fn salt(spec: &CollectionSpec) -> u128 {
             feed(origin.as_str());
         }
     }
-    u128::from(hash) << 64 | u128::from(hash)
+    let function = spec.rules.merge.as_ref().map_or(0, |source| {
+        twox_hash::XxHash3_128::oneshot(source.as_bytes())
+    });
+    (u128::from(hash) << 64 | u128::from(hash)) ^ function
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
     use super::*;
+    use atoll_core::collection::Rules;
     use atoll_core::{DataType, UpdateDelete};
 
     fn spec(policy: Policy) -> CollectionSpec {
@@ -147,6 +151,7 @@ mod tests {
             data_type: DataType::Register,
             policy,
             update_delete: UpdateDelete::UpdateWins,
+            rules: Rules::default(),
         }
     }
 

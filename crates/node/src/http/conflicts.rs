@@ -1,23 +1,38 @@
 //! The ledger: `GET /v1/conflicts` and `/v1/conflicts/{id}`.
 
+use axum::body::Body;
 use axum::extract::{Request, State};
+use axum::response::Response;
+use bytes::Bytes;
+use futures_util::stream;
 use http::StatusCode;
+use serde::Deserialize;
+use tokio::time::Instant;
 
-use atoll_api::http::{Conflict, ConflictList, ConflictQuery, ConflictVersion, Reason};
-use atoll_core::collection::Regions;
-use atoll_core::provenance::Precedence;
-use atoll_core::slot::Partner;
+use atoll_api::http::{ConflictList, Reason};
+use atoll_core::Timestamp;
 use atoll_core::state::ConflictId;
-use atoll_core::{CollectionName, Content, Dot, Path, Timestamp};
-use atoll_store::{Catalog, query};
 
 use super::bounds::ANSWER_BYTES_MAX;
+use super::changes::{SILENT_FOR, lines};
 use super::head::Head;
+use super::ledger_row::shown;
 use super::problem::Refused;
 use super::query::invalid;
-use super::shown::Shown;
 use super::{Answer, Http, path, reply, session, time};
-use crate::data::{ConflictFilter, KINDS};
+use crate::data::{ConflictFilter, KINDS, NewConflicts};
+
+/// [`atoll_api::http::ConflictQuery`], and whether to follow.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ConflictQuery {
+    collection: Option<String>,
+    kind: Option<String>,
+    state: Option<String>,
+    since: Option<String>,
+    limit: Option<usize>,
+    follow: bool,
+}
 
 pub(crate) async fn list_conflicts(State(http): State<Http>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
@@ -25,6 +40,12 @@ pub(crate) async fn list_conflicts(State(http): State<Http>, request: Request) -
     let query: ConflictQuery = super::query::read(&parts.uri)?;
     let wanted = wanted(&query)?;
     session::reach(&http, &head).await?;
+    if query.follow {
+        return Ok(followed(
+            http.clone(),
+            http.data().follow_conflicts(wanted)?,
+        ));
+    }
     let (page, vector) = http.data().conflicts(wanted, shown).await?;
     let list = ConflictList {
         conflicts: page.rows,
@@ -42,14 +63,50 @@ pub(crate) async fn get_conflict(State(http): State<Http>, request: Request) -> 
     let id = id(path::conflict(parts.uri.path()))
         .ok_or_else(|| invalid("a conflict's id has 32 hexadecimal digits"))?;
     session::reach(&http, &head).await?;
-    let (found, vector) = http.data().conflict(id, shown)?;
+    let (found, vector) = http.data().conflict(id).await?;
     let found = found.ok_or_else(|| {
         let detail = "there is no such conflict; it may have been dropped from the ledger";
         Refused::new(Reason::NotFound, detail)
     })?;
-    let mut response = reply::json(StatusCode::OK, &found)?;
+    let mut response = reply::json(StatusCode::OK, &shown(&http.node().catalog(), &found))?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)
+}
+
+fn followed(http: Http, rows: NewConflicts) -> Response {
+    let chunks = stream::try_unfold((http, rows), |(http, mut rows)| async move {
+        let next = http
+            .0
+            .stopping
+            .run_until_cancelled(next_lines(&mut rows))
+            .await
+            .transpose()
+            .map_err(|refused| refused.0)?;
+        Ok::<_, axum::BoxError>(next.flatten().map(|lines| (lines, (http, rows))))
+    });
+    lines(Body::from_stream(chunks), true)
+}
+
+/// An empty line when there was nothing for a while; `None` at the end.
+async fn next_lines(rows: &mut NewConflicts) -> Result<Option<Bytes>, Refused> {
+    let (until, mut text) = (Instant::now() + SILENT_FOR, Vec::new());
+    while text.is_empty() {
+        match tokio::time::timeout_at(until, rows.wait()).await {
+            Ok(true) => {}
+            Ok(false) => return Ok(None),
+            Err(_) => text.push(b'\n'),
+        }
+        for row in rows.read(shown).await? {
+            // Values keep their white space, and a line break can only be that.
+            let line = serde_json::to_vec(&row).unwrap_or_default();
+            text.extend(
+                line.into_iter()
+                    .filter(|byte| !b"\r\n".contains(byte))
+                    .chain(*b"\n"),
+            );
+        }
+    }
+    Ok(Some(text.into()))
 }
 
 fn wanted(query: &ConflictQuery) -> Result<ConflictFilter, Refused> {
@@ -105,76 +162,6 @@ fn id(text: &str) -> Option<ConflictId> {
         .ok()
         .filter(|_| is_plain)
         .map(ConflictId)
-}
-
-fn shown(catalog: &Catalog, conflict: &query::Conflict) -> Conflict {
-    let query::Conflict {
-        id,
-        row,
-        contents,
-        verdict,
-        detected,
-        resolved,
-        seen_here_ms,
-    } = conflict;
-    let version = |partner: &Partner, precedence: Precedence, content: &Option<Content>| {
-        let written = precedence.written.unwrap_or(partner.time);
-        let wins = verdict.winner.map(|winner| winner == partner.dot);
-        version(
-            &catalog.regions,
-            partner.dot,
-            written,
-            content.as_ref(),
-            wins,
-        )
-    };
-    Conflict {
-        id: format!("{:032x}", id.0),
-        kind: verdict.kind.to_owned(),
-        collection: row.at.collection.to_string(),
-        key: row.at.key.as_str().to_owned(),
-        field: field(catalog, &row.at.collection, &row.at.path),
-        versions: vec![
-            version(&row.first, row.precedence.0, &contents[0]),
-            version(&row.second, row.precedence.1, &contents[1]),
-        ],
-        policy: verdict.policy.to_owned(),
-        outcome: verdict.outcome.to_owned(),
-        detected: detected.to_string(),
-        resolved: resolved.map(|time| time.to_string()),
-        seen_here: Some(Timestamp::from_millis(*seen_here_ms).to_string()),
-    }
-}
-
-fn version(
-    regions: &Regions,
-    dot: Dot,
-    written: Timestamp,
-    content: Option<&Content>,
-    wins: Option<bool>,
-) -> ConflictVersion {
-    let shown = match content {
-        Some(Content::Value(value)) => Shown::of(value),
-        Some(Content::Object | Content::Tombstone) | None => Shown::default(),
-    };
-    ConflictVersion {
-        dot: dot.to_string(),
-        region: regions.shown(dot.replica),
-        time: written.to_string(),
-        value: shown.value,
-        value_base64: shown.value_base64,
-        media_type: shown.media_type,
-        deleted: content == Some(&Content::Tombstone),
-        wins,
-    }
-}
-
-/// The field as people know it.
-fn field(catalog: &Catalog, collection: &CollectionName, path: &Path) -> Option<String> {
-    if path.is_root() {
-        return None;
-    }
-    Some(catalog.lens(collection)?.spec.data_type.field(path))
 }
 
 #[cfg(test)]

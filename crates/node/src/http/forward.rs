@@ -151,7 +151,7 @@ fn need(request: &Request) -> Result<Need, Refused> {
         AnsweredBy::Write => Need::Write,
         AnsweredBy::Group => Need::Group,
         AnsweredBy::Consistency => match consistency(request.headers())? {
-            Consistency::Leader => Need::CurrentState,
+            Consistency::Leader | Consistency::Home => Need::CurrentState,
             Consistency::Session | Consistency::Any => Need::LocalState,
         },
     })

@@ -39,6 +39,10 @@ pub(crate) struct Head {
     pub(crate) media: Media,
     /// `Atoll-Forwarded`: another node replays the request.
     pub(crate) was_forwarded: bool,
+    /// `Atoll-Consistency: home`.
+    pub(crate) reads_at_home: bool,
+    /// The route has the store choose the key.
+    pub(crate) generates_key: bool,
 }
 
 impl Head {
@@ -104,7 +108,8 @@ impl Head {
             }
             // Which node answers is decided before; a wrong word is refused wherever it comes.
             header::CONSISTENCY => {
-                let _: Consistency = text(name, value)?.parse().map_err(invalid)?;
+                self.reads_at_home =
+                    Consistency::Home == text(name, value)?.parse().map_err(invalid)?;
                 Ok(())
             }
             header::FORWARDED => {
@@ -133,7 +138,10 @@ impl Head {
                 intents,
                 trace: otlp::current(),
                 idempotency: self.idempotency,
+                generates_key: self.generates_key,
+                is_away: false,
             },
+            is_at_home: false,
             seen: self.session.into_iter().chain(self.context).collect(),
         }
     }

@@ -16,17 +16,24 @@ use super::bounds::ANSWER_BYTES_MAX;
 use super::head::Head;
 use super::problem::Refused;
 use super::shown::{self, Shown};
-use super::{Answer, Http, path, reply, session};
+use super::{Answer, Http, find, path, reply, session};
 
 pub(crate) async fn list_keys(State(http): State<Http>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
+    if find::is_asked_for(&parts.uri) {
+        return Box::pin(find::find_keys(&http, &head, &parts.uri)).await;
+    }
     let query: KeyQuery = super::query::read(&parts.uri)?;
     let collection = path::collection(parts.uri.path())?;
     let bounds = page_bounds(&query)?;
     session::reach(&http, &head).await?;
+    session::reach_homes(&http, &head, || vec![(collection.clone(), None)]).await?;
     let show = move |lens: &Lens<'_>, keys, next| shown_page(lens, keys, next, query.values);
-    let (page, vector) = http.data().list(collection, bounds, show).await?;
+    let (page, vector) = http
+        .data()
+        .list(collection, bounds, query.values, show)
+        .await?;
     let mut response = reply::json(StatusCode::OK, &page)?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)
@@ -56,7 +63,7 @@ fn shown_page(
     }
 }
 
-fn item(lens: &Lens<'_>, key: &Key, slots: &Slots, with_values: bool) -> KeyItem {
+pub(super) fn item(lens: &Lens<'_>, key: &Key, slots: &Slots, with_values: bool) -> KeyItem {
     let mut item = KeyItem {
         key: key.as_str().to_owned(),
         ..KeyItem::default()
@@ -97,7 +104,7 @@ pub(crate) fn shown_view(
             let is_merged = siblings.iter().any(|sibling| sibling.field.is_some());
             let merged = siblings.first().and_then(|first| first.value.as_ref());
             let merged = merged.filter(|_| is_merged).map(Shown::of);
-            let siblings = shown::siblings(lens.regions, &siblings);
+            let siblings = shown::siblings(lens, slots, &siblings);
             (merged.unwrap_or_default(), Some(siblings))
         }
     }

@@ -32,11 +32,11 @@ pub(crate) fn key_of_operations(path: &str) -> Result<(CollectionName, Key), Ref
     key(path.strip_suffix("/ops").unwrap_or(path))
 }
 
-/// The collection of `/v1/collections/{collection}/keys`.
+/// The collection of `/v1/collections/{collection}/keys` and `…/preview`.
 pub(crate) fn collection(path: &str) -> Result<CollectionName, Refused> {
     let name = path
         .strip_prefix(COLLECTIONS)
-        .and_then(|rest| rest.strip_suffix("/keys"))
+        .and_then(|rest| rest.strip_suffix("/keys").or(rest.strip_suffix("/preview")))
         .ok_or_else(|| nothing_at(path))?;
     collection_in_path(name)
 }

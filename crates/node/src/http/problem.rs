@@ -94,7 +94,11 @@ impl IntoResponse for Refused {
 
 impl From<Rejection> for Refused {
     fn from(rejection: Rejection) -> Refused {
-        Refused::new(reason_of_rejection(&rejection), rejection.to_string())
+        let mut refused = Refused::new(reason_of_rejection(&rejection), rejection.to_string());
+        if let Rejection::Rule { operation, .. } = rejection {
+            refused.0.operation = operation;
+        }
+        refused
     }
 }
 
@@ -170,7 +174,7 @@ impl From<DataError> for Refused {
             DataError::ImpossibleConcern { .. } => Reason::InvalidHeader,
             DataError::ConcernNotMet { .. } => Reason::WriteConcernTimeout,
             DataError::AnswerTooLarge { .. } => Reason::TooLarge,
-            DataError::TooManyFollowers => Reason::Overloaded,
+            DataError::TooManyFollowers | DataError::FunctionsBusy => Reason::Overloaded,
             DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
                 Reason::NoLeader
             }

@@ -5,7 +5,7 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 
-use atoll_api::http::{ReadQuery, Reason, Siblings};
+use atoll_api::http::{Reason, Siblings, header};
 use atoll_core::types;
 use atoll_core::view::{self, Answer as View, Lens};
 use atoll_store::query::Slots;
@@ -13,17 +13,21 @@ use atoll_store::query::Slots;
 use super::head::Head;
 use super::problem::Refused;
 use super::{Answer, Http, condition, path, reply, session, shown};
-use crate::data::Found;
+use crate::data::{Found, Wanted};
 
 pub(crate) async fn get_key(State(http): State<Http>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
-    let ReadQuery { siblings } = super::query::read(&parts.uri)?;
+    let wanted: Wanted = super::query::read(&parts.uri)?;
     let (collection, key) = path::key(parts.uri.path())?;
     session::reach(&http, &head).await?;
+    session::reach_homes(&http, &head, || {
+        vec![(collection.clone(), Some(key.clone()))]
+    })
+    .await?;
     let answering = http.clone();
-    let show = move |found: &Found<'_>| answer(&answering, &head, found, siblings);
-    http.data().read(collection, key, show).await?
+    let show = move |found: &Found<'_>| answer(&answering, &head, found, wanted.siblings);
+    http.data().read(collection, key, wanted, show).await?
 }
 
 fn answer(http: &Http, head: &Head, found: &Found<'_>, siblings_wanted: bool) -> Answer {
@@ -31,6 +35,7 @@ fn answer(http: &Http, head: &Head, found: &Found<'_>, siblings_wanted: bool) ->
         lens,
         slots,
         vector,
+        failure,
     } = found;
     let tag = condition::tag(lens, slots);
     let mut response = if siblings_wanted {
@@ -47,6 +52,14 @@ fn answer(http: &Http, head: &Head, found: &Found<'_>, siblings_wanted: bool) ->
         }
         reply::tag(&mut response, tag);
     }
+    // The text is the function's own, and a header takes only visible ASCII.
+    if let Some(why) = failure.and_then(|why| {
+        why.replace(|c: char| !c.is_ascii_graphic(), " ")
+            .try_into()
+            .ok()
+    }) {
+        response.headers_mut().insert(header::MERGE_FAILED, why);
+    }
     reply::saw(http, &mut response, vector);
     Ok(response)
 }
@@ -55,7 +68,7 @@ fn by_policy(lens: &Lens<'_>, slots: &Slots) -> Answer {
     match types::answer(lens, slots) {
         View::Absent => Ok(absent()),
         View::One(value) => Ok(reply::value(value)),
-        View::Several(siblings) => several(StatusCode::MULTIPLE_CHOICES, lens, &siblings),
+        View::Several(siblings) => several(StatusCode::MULTIPLE_CHOICES, lens, slots, &siblings),
     }
 }
 
@@ -65,11 +78,16 @@ fn all_versions(lens: &Lens<'_>, slots: &Slots) -> Answer {
     if siblings.iter().all(|sibling| sibling.value.is_none()) {
         return Ok(absent());
     }
-    several(StatusCode::OK, lens, &siblings)
+    several(StatusCode::OK, lens, slots, &siblings)
 }
 
-fn several(status: StatusCode, lens: &Lens<'_>, siblings: &[view::Sibling]) -> Answer {
-    let siblings = shown::siblings(lens.regions, siblings);
+fn several(
+    status: StatusCode,
+    lens: &Lens<'_>,
+    slots: &Slots,
+    siblings: &[view::Sibling],
+) -> Answer {
+    let siblings = shown::siblings(lens, slots, siblings);
     reply::json(status, &Siblings { siblings })
 }
 

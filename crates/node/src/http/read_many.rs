@@ -28,6 +28,12 @@ pub(crate) async fn read_keys(State(http): State<Http>, request: Request) -> Ans
     }
     session::reach(&http, &head).await?;
     let keys = named(&http, keys)?;
+    session::reach_homes(&http, &head, || {
+        keys.iter()
+            .map(|(collection, key)| (collection.clone(), Some(key.clone())))
+            .collect()
+    })
+    .await?;
     let data = http.data();
     let (items, vector) = data.read_many(keys, ANSWER_BYTES_MAX, sized_item).await?;
     let mut response = reply::json(StatusCode::OK, &ReadAnswer { items })?;

@@ -18,10 +18,11 @@ use super::forward::Forward;
 use super::observe::Observe;
 use super::problem::Refused;
 use super::{
-    Answer, Http, admin, authorize, batch, changes, conflicts, members, page, path, probes, read,
-    read_many, region_nodes, state, status, write,
+    Answer, Http, admin, authorize, batch, changes, conflicts, members, page, path, preview,
+    probes, read, read_many, region_nodes, state, status, write,
 };
 use crate::access::{Caller, Door};
+use crate::data::home_call;
 use crate::link::serve::serve;
 use crate::recovery;
 
@@ -30,7 +31,9 @@ pub(crate) const LINK_PATH: &str = "/internal/v1/link";
 
 /// The router of a node; the routes among nodes are there when they come by this door.
 pub(crate) fn router(http: Http, door: &Door) -> Router {
-    let mut router = Router::new().route(recovery::message::PATH, routing::post(state::give));
+    let mut router = Router::new()
+        .route(recovery::message::PATH, routing::post(state::give))
+        .route(home_call::PATH, routing::post(write::at_home));
     if door.takes_region_nodes() {
         router = router.merge(region_nodes::routes());
     }
@@ -64,6 +67,8 @@ fn handler(route: &Route) -> Option<MethodRouter<Http>> {
         "patchKey" => routing::patch(write::patch_key),
         "deleteKey" => routing::delete(write::delete_key),
         "operateOnKey" => routing::post(write::operate_on_key),
+        "createKey" => routing::post(write::create_key),
+        "previewPolicy" => routing::post(preview::preview),
         "listKeys" => routing::get(page::list_keys),
         "readKeys" => routing::post(read_many::read_keys),
         "batch" => routing::post(batch::batch),

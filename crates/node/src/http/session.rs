@@ -4,8 +4,8 @@ use std::sync::{Mutex, PoisonError};
 
 use http::HeaderValue;
 
-use atoll_core::VersionVector;
 use atoll_core::token::{self, TokenKind};
+use atoll_core::{CollectionName, Key, VersionVector};
 
 use super::Http;
 use super::head::Head;
@@ -15,6 +15,18 @@ use super::problem::Refused;
 pub(crate) async fn reach(http: &Http, head: &Head) -> Result<(), Refused> {
     for vector in [&head.session, &head.context].into_iter().flatten() {
         http.data().reach(vector, head.timeout()).await?;
+    }
+    Ok(())
+}
+
+/// With `Atoll-Consistency: home`, waits for the homes of these keys, or of whole collections.
+pub(crate) async fn reach_homes(
+    http: &Http,
+    head: &Head,
+    keys: impl FnOnce() -> Vec<(CollectionName, Option<Key>)>,
+) -> Result<(), Refused> {
+    if head.reads_at_home {
+        Box::pin(http.data().reach_homes(&keys(), head.timeout())).await?;
     }
     Ok(())
 }

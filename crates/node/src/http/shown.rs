@@ -1,11 +1,14 @@
 //! Stored values in the shapes that answers have: JSON as it is, other bytes in base64.
 
+use std::collections::BTreeMap;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 
 use atoll_api::http::{RawJson, Sibling};
 use atoll_core::collection::Regions;
-use atoll_core::{Value, view};
+use atoll_core::{Path, Value, merge, view};
+use atoll_store::query::Slots;
 
 /// A value: JSON, or bytes with a media type.
 #[derive(Default)]
@@ -38,14 +41,28 @@ impl Shown {
 }
 
 /// Versions as people read them.
-pub(crate) fn siblings(regions: &Regions, siblings: &[view::Sibling]) -> Vec<Sibling> {
+pub(crate) fn siblings(
+    lens: &view::Lens<'_>,
+    slots: &Slots,
+    siblings: &[view::Sibling],
+) -> Vec<Sibling> {
+    let contests = lens
+        .spec
+        .keeps_ancestors()
+        .then(|| merge::contests(lens, slots));
+    let field = |path: &Path| (!path.is_root()).then(|| lens.spec.data_type.field(path));
+    let bases: BTreeMap<_, _> = contests
+        .into_iter()
+        .flatten()
+        .filter_map(|contest| Some((field(&slots[contest.slot].0), contest.base?)))
+        .collect();
     siblings
         .iter()
-        .map(|sibling| sibling_of(regions, sibling))
+        .map(|sibling| sibling_of(lens.regions, sibling, bases.get(&sibling.field)))
         .collect()
 }
 
-fn sibling_of(regions: &Regions, sibling: &view::Sibling) -> Sibling {
+fn sibling_of(regions: &Regions, sibling: &view::Sibling, base: Option<&Value>) -> Sibling {
     let view::Sibling {
         field,
         value,
@@ -62,5 +79,6 @@ fn sibling_of(regions: &Regions, sibling: &view::Sibling) -> Sibling {
         time: time.to_string(),
         deleted: value.is_none(),
         field: field.clone(),
+        base: base.and_then(|base| Shown::of(base).value),
     }
 }

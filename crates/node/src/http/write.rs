@@ -1,4 +1,4 @@
-//! Writes of one key: `PUT`, `PATCH`, `DELETE` and `POST …/ops`.
+//! Writes of one key: `PUT`, `PATCH`, `DELETE`, `POST …/ops` and `POST …/keys`.
 //!
 //! headers → key and collection → body → [`Action`], checked → [`Data::write`](crate::data::Data::write) → receipt.
 //! Nothing is proposed before everything that can be checked has been.
@@ -21,10 +21,47 @@ use super::media::Media;
 use super::problem::Refused;
 use super::{Answer, Http, body, condition, json, path, reply, session};
 use crate::data::{self, Receipt};
+use crate::raft::network::MESSAGE_BYTES_MAX;
 
 pub(crate) async fn put_key(State(http): State<Http>, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
-    let body = body::read(&http, body, VALUE_BYTES_MAX).await?;
+    put(&http, target, body).await
+}
+
+pub(crate) async fn create_key(State(http): State<Http>, request: Request) -> Answer {
+    let uuid = uuid::Builder::from_unix_timestamp_millis(
+        http.node().0.clock.timestamp().millis(),
+        &rand::random(),
+    )
+    .into_uuid();
+    let name = |address: &str| {
+        Ok((
+            path::collection(address)?,
+            path::key_in_body(uuid.to_string())?,
+        ))
+    };
+    let (mut target, body) = Target::of(&http, request, name).await?;
+    target.head.generates_key = true;
+    // A leader of an older version would take it for a PUT.
+    http.node().0.check_knows_rules("generated keys")?;
+    put(&http, target, body).await
+}
+
+/// `POST /internal/v1/writes`; no part of what is promised to people.
+pub(super) async fn at_home(State(http): State<Http>, request: Request) -> Answer {
+    let call = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
+    let answer = http.data().serve_home(call.clone()).await;
+    let foreign = || {
+        Refused::new(
+            Reason::InvalidValue,
+            "the call cannot be read, or is for another store or region",
+        )
+    };
+    Ok(Response::new(answer.ok_or_else(foreign)??.into()))
+}
+
+async fn put(http: &Http, target: Target, body: Body) -> Answer {
+    let body = body::read(http, body, VALUE_BYTES_MAX).await?;
     let put = |head: &Head, spec: &CollectionSpec| {
         if spec.data_type.puts_json() {
             head.media.json_only()?;
@@ -33,7 +70,7 @@ pub(crate) async fn put_key(State(http): State<Http>, request: Request) -> Answe
         }
         value_of(&head.media, body.clone()).map(Action::Put)
     };
-    commit(&http, target, put).await
+    commit(http, target, put).await
 }
 
 pub(crate) async fn patch_key(State(http): State<Http>, request: Request) -> Answer {
@@ -66,7 +103,7 @@ impl Target {
     async fn of(
         http: &Http,
         request: Request,
-        name: fn(&str) -> Result<(CollectionName, Key), Refused>,
+        name: impl FnOnce(&str) -> Result<(CollectionName, Key), Refused>,
     ) -> Result<(Target, Body), Refused> {
         let (parts, body) = request.into_parts();
         let head = Head::read(http.node().identity().store, &parts.headers)?;
@@ -139,9 +176,25 @@ async fn commit(
             let detail = "there was nothing to delete under this key";
             return Err(Refused::new(Reason::NotFound, detail));
         }
-        Ok(receipt(http, &committed, ""))
+        Ok(match (&committed.written.key, committed.written.count) {
+            (Some(key), _) => created(http, &committed, &target.collection, key),
+            (None, Some(count)) => receipt(http, &committed, &format!(r#","value":{count}"#)),
+            (None, None) => receipt(http, &committed, ""),
+        })
     };
     Ok(submit(http, target.head, intents, answer).await)
+}
+
+/// Generated keys hold nothing that JSON or an address escapes.
+fn created(http: &Http, committed: &Receipt, collection: &CollectionName, key: &Key) -> Response {
+    let mut response = receipt(http, committed, &format!(r#","key":"{}""#, key.as_str()));
+    *response.status_mut() = StatusCode::CREATED;
+    if let Ok(location) = format!("/v1/collections/{collection}/keys/{}", key.as_str()).try_into() {
+        response
+            .headers_mut()
+            .insert(http::header::LOCATION, location);
+    }
+    response
 }
 
 /// Makes a request's write. `answer` makes the response to one that was committed.
@@ -168,7 +221,11 @@ pub(crate) async fn submit(
 
 /// A write that stands. Written by hand, as it is the most frequent answer; `more` is further fields.
 pub(crate) fn receipt(http: &Http, committed: &Receipt, more: &str) -> Response {
-    let Receipt { written, seen_by } = committed;
+    let Receipt {
+        written,
+        seen_by,
+        home,
+    } = committed;
     let session = session::token(http, TokenKind::Session, &written.session);
     let dot = written
         .entry
@@ -200,6 +257,9 @@ pub(crate) fn receipt(http: &Http, committed: &Receipt, more: &str) -> Response 
         .filter(|dot| !dot.is_empty())
     {
         headers.insert(reply::DOT, dot);
+    }
+    if let Some(home) = home.as_ref().and_then(|home| home.as_str().try_into().ok()) {
+        headers.insert(reply::HOME, home);
     }
     if written.repeats {
         headers.insert(reply::REPLAYED, HeaderValue::from_static("true"));

@@ -32,6 +32,8 @@ pub struct Gauges {
     pub damaged: bool,
     /// Regions that were let go, and are expected back.
     pub let_go: u64,
+    /// Collection with rules → the rows of its broken constraints, and whether some rule is not in force yet.
+    pub rules: Vec<(String, u64, bool)>,
     /// Peer → seconds since equality with it was last proved.
     pub converged_ages: Vec<(String, f64)>,
     /// Whether there is a way between all regions; `None` while that is not known.
@@ -366,6 +368,29 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "Time since equality with a peer was last proved.",
         |gauges, tell| {
             each_peer(&gauges.converged_ages, tell);
+        },
+    );
+    gauges.counts(
+        "atoll.constraints.broken",
+        "{value}",
+        "Values that break a constraint.",
+        |gauges, tell| {
+            for (name, broken, _) in &gauges.rules {
+                tell(*broken, &[KeyValue::new("collection", name.clone())]);
+            }
+        },
+    );
+    gauges.counts(
+        "atoll.rules.pending",
+        "{collection}",
+        "1: its homes are not agreed, or an index is being built.",
+        |gauges, tell| {
+            for (name, _, pending) in &gauges.rules {
+                tell(
+                    (*pending).into(),
+                    &[KeyValue::new("collection", name.clone())],
+                );
+            }
         },
     );
     gauges.counts(

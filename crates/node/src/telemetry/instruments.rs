@@ -22,6 +22,8 @@ const MINUTES: [f64; 14] = [
 
 pub(super) struct Instruments {
     pub(super) conflicts: Counter<u64>,
+    pub(super) writes_sent: Counter<u64>,
+    pub(super) merge_failures: Counter<u64>,
     pub(super) resolution: Histogram<f64>,
     pub(super) entries: Counter<u64>,
     pub(super) visibility: Series<String>,
@@ -69,6 +71,18 @@ impl Instruments {
                 "atoll.conflicts",
                 "{conflict}",
                 "Conflicts noticed here.",
+            ),
+            writes_sent: counter(
+                meter,
+                "atoll.writes.sent",
+                "{write}",
+                "Attempts to have a write decided at its home.",
+            ),
+            merge_failures: counter(
+                meter,
+                "atoll.merge.failures",
+                "{read}",
+                "Reads on which a merge function failed.",
             ),
             resolution: wait(
                 meter,

@@ -208,6 +208,7 @@ impl Metrics {
             collection,
             kind,
             outcome,
+            id: _,
         } = new;
         let attributes = [
             KeyValue::new("collection", names.shared(collection.as_str())),
@@ -215,6 +216,28 @@ impl Metrics {
             KeyValue::new("outcome", *outcome),
         ];
         instruments.conflicts.add(1, &attributes);
+    }
+
+    /// A write was sent to its home.
+    pub fn write_sent(&self, to: &str, outcome: &'static str) {
+        if let Some((instruments, names)) = self.shown() {
+            instruments.writes_sent.add(
+                1,
+                &[
+                    KeyValue::new("to", names.shared(to)),
+                    KeyValue::new("outcome", outcome),
+                ],
+            );
+        }
+    }
+
+    /// A merge function has failed on a read.
+    pub fn merge_failed(&self, collection: &str) {
+        if let Some((instruments, names)) = self.shown() {
+            instruments
+                .merge_failures
+                .add(1, &[KeyValue::new("collection", names.shared(collection))]);
+        }
     }
 
     /// A conflict was resolved so long after it was detected.

@@ -56,6 +56,7 @@ fn gauges() -> Gauges {
         returned: 2,
         damaged: false,
         let_go: 1,
+        rules: vec![("users".into(), 2, false)],
         links: vec![LinkGauge {
             from: "us".into(),
             to: "eu".into(),
@@ -103,7 +104,10 @@ fn used() -> Metrics {
         counted.fetch_add(1, Ordering::Relaxed);
         gauges()
     }));
+    metrics.write_sent("us", "written");
+    metrics.merge_failed("notes");
     metrics.conflict(&NewConflict {
+        id: atoll_core::state::ConflictId(1),
         collection: "pages".parse().unwrap(),
         kind: "write-write",
         outcome: "latest-kept",
@@ -288,6 +292,7 @@ fn series_are_bounded() {
         for kind in ["write-write", "create-create", "update-delete"] {
             for outcome in ["latest-kept", "siblings-kept"] {
                 metrics.conflict(&NewConflict {
+                    id: atoll_core::state::ConflictId(1),
                     collection: name.parse().unwrap(),
                     kind,
                     outcome,

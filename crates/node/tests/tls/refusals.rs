@@ -152,8 +152,10 @@ async fn nobody_may_have_what_is_not_theirs() {
         (&ada, Reason::Forbidden),
         (&other, Reason::MethodNotAllowed),
     ] {
-        let state = caller.text("/internal/v1/state").await.unwrap_err();
-        assert_eq!(state.reason(), Some(reason), "{state}");
+        for path in ["/internal/v1/state", "/internal/v1/writes"] {
+            let refused = caller.text(path).await.unwrap_err();
+            assert_eq!(refused.reason(), Some(reason), "{path}: {refused}");
+        }
     }
     let internal = client.text("/internal/v1/formation").await.unwrap_err();
     assert_eq!(internal.reason(), Some(Reason::NotFound), "{internal}");

@@ -15,6 +15,20 @@ async fn set_window(running: &Running, window: &str) -> u16 {
     put.send().await.unwrap().status().as_u16()
 }
 
+async fn declare_a_field(running: &Running) -> Value {
+    let url = format!("http://{}/v1/admin/collections", running.address());
+    let list = json!({"collections": [{"name": "staff", "type": "Document", "fields": [{"path": "/email"}]}]});
+    reqwest::Client::new()
+        .put(url)
+        .json(&list)
+        .send()
+        .await
+        .unwrap()
+        .json()
+        .await
+        .unwrap()
+}
+
 async fn answers_as_the_first_release_did(eu: &Running) {
     let answers = std::fs::read(fixture("answers.json")).unwrap();
     let answers: BTreeMap<String, Value> = serde_json::from_slice(&answers).unwrap();
@@ -35,15 +49,28 @@ async fn a_new_store_waits_for_its_declared_regions_and_for_no_window() {
     let eu = store.start("eu").await;
     assert_eq!(level(&eu).waiting_for, ["us"]);
     assert_eq!(store.format("eu"), "format 1");
+    let refused = declare_a_field(&eu).await;
+    assert_eq!(refused["reason"], "RegionTooOld");
+    assert!(
+        refused["detail"]
+            .as_str()
+            .unwrap()
+            .ends_with("run the new version: us"),
+        "{refused}"
+    );
     let us = store.start("us").await;
     for running in [&eu, &us] {
-        until(running, |level| (level.now, level.next) == (3, None)).await;
+        until(running, |level| (level.now, level.next) == (4, None)).await;
         assert_eq!(
             running.node().vector().total(),
             3,
             "two announcements, one level"
         );
     }
+    assert_eq!(
+        declare_a_field(&eu).await["collections"][0]["name"],
+        "staff"
+    );
     tokio::join!(eu.stop(), us.stop());
 }
 
@@ -68,9 +95,9 @@ async fn an_upgraded_store_stays_as_it_was_until_the_longest_window_has_passed()
 
     assert_eq!(set_window(&us, "1s").await, 200);
     for running in [&eu, &us] {
-        until(running, |level| level.now == 3).await;
+        until(running, |level| level.now == 4).await;
     }
-    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 3"; 2]);
+    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 4"; 2]);
 
     // The ledger keeps its values when the first release's entries leave the log.
     let ledger = async || {

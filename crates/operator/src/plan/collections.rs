@@ -3,8 +3,8 @@
 //! The type of a collection is a fact of the store: it never changes, and a region that comes later gets the same. So a
 //! region keeps the types that it has, and learns those that are new to it from the others, whatever is declared by now.
 
-use atoll_api::http::CollectionList;
-use atoll_api::manifest::{CollectionSettings, DataType, DeclaredRegion, RegionName};
+use atoll_api::http::DefinitionList;
+use atoll_api::manifest::{CollectionDefinition, DataType, DeclaredRegion, RegionName};
 
 use super::{Chore, World};
 use crate::observe::{NodeReport, Observed};
@@ -15,7 +15,7 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
     let said = seen.said()?;
     let declared = &world.declared.collections;
     let is_declared =
-        |has: &&CollectionSettings| declared.iter().any(|wanted| wanted.name == has.name);
+        |has: &&CollectionDefinition| declared.iter().any(|wanted| wanted.name == has.name);
     let left = said.collections.iter().filter(|has| !is_declared(has));
     let settled = declared
         .iter()
@@ -26,7 +26,7 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
     has.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
     (has != wanted && said.leader.is_some()).then(|| Chore::PutCollections {
         region: region.name.clone(),
-        collections: CollectionList {
+        collections: DefinitionList {
             collections: wanted,
         },
     })
@@ -34,10 +34,10 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
 
 /// What a region is to have in place of what is declared: the same, unless the store has another type.
 fn taken<'a>(
-    wanted: &'a CollectionSettings,
+    wanted: &'a CollectionDefinition,
     said: &'a NodeReport,
     observed: &'a Observed,
-) -> &'a CollectionSettings {
+) -> &'a CollectionDefinition {
     let known = said.collection(&wanted.name).or_else(|| {
         let mut others = observed.answering();
         others.find_map(|(_, other)| other.collection(&wanted.name))
@@ -49,7 +49,7 @@ fn taken<'a>(
 
 /// The first region that has a collection with another type than is declared, and which.
 pub(crate) fn of_other_type<'a>(
-    wanted: &CollectionSettings,
+    wanted: &CollectionDefinition,
     observed: &'a Observed,
 ) -> Option<(&'a RegionName, DataType)> {
     observed.answering().find_map(|(region, said)| {

@@ -19,7 +19,7 @@ mod volumes;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use atoll_api::http::{CollectionList, RegionSettings, TopologyDeclaration};
+use atoll_api::http::{DefinitionList, RegionSettings, TopologyDeclaration};
 use atoll_api::manifest::conditions::ConditionReason;
 use atoll_api::manifest::{ByteSize, DeclaredRegion, RegionName};
 use serde::Serialize;
@@ -63,7 +63,7 @@ pub enum Chore {
         /// Whom.
         region: RegionName,
         /// All of them.
-        collections: CollectionList,
+        collections: DefinitionList,
     },
     /// Tell a region its settings.
     PutSettings {

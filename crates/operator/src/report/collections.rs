@@ -1,7 +1,8 @@
 //! Collections' statuses: whether what is declared is what the regions have.
 
+use atoll_api::http::{Reason, RulesStatus};
 use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
-use atoll_api::manifest::{Collection, CollectionSettings, CollectionStatus};
+use atoll_api::manifest::{Collection, CollectionDefinition, CollectionStatus};
 use jiff::Timestamp;
 
 use super::conditions::{Holds, dated};
@@ -19,7 +20,10 @@ pub(crate) fn of_collection(
 ) -> CollectionStatus {
     let states = match &verdict.fault {
         Some(fault) => stalled(ConditionReason::InvalidSpec, fault),
-        None => progress(collection, found),
+        None => progress(collection, found)
+            .into_iter()
+            .chain(rules(&names::collection(collection), found))
+            .collect(),
     };
     status(collection, states, found.now)
 }
@@ -57,7 +61,7 @@ fn stalled(reason: ConditionReason, words: &str) -> Vec<ConditionState> {
 }
 
 /// Why the store will never have a collection as it is declared.
-fn refused(name: &str, wanted: Option<&CollectionSettings>, found: &Found<'_>) -> Option<String> {
+fn refused(name: &str, wanted: Option<&CollectionDefinition>, found: &Found<'_>) -> Option<String> {
     let wanted = wanted?;
     if let Some((region, has)) = of_other_type(wanted, found.observed) {
         let (has, wanted) = (has.name(), wanted.data_type.name());
@@ -67,12 +71,55 @@ fn refused(name: &str, wanted: Option<&CollectionSettings>, found: &Found<'_>) -
              `kubectl atoll export` and `import`"
         ));
     }
+    refusal(name, found, &[Reason::TypeMismatch])
+}
+
+/// What a region has said against a collection, for one of these reasons.
+fn refusal(name: &str, found: &Found<'_>, reasons: &[Reason]) -> Option<String> {
     found.failures.iter().find_map(|failure| match failure {
-        PassError::Collection { collection, .. } if collection.as_str() == name => {
-            Some(failure.to_string())
-        }
+        PassError::Collection {
+            collection,
+            reason: Some(reason),
+            ..
+        } if collection.as_str() == name && reasons.contains(reason) => Some(failure.to_string()),
         _ => None,
     })
+}
+
+/// `InForce` and `ConstraintsHold`, where a collection has rules and constraints.
+fn rules(name: &str, found: &Found<'_>) -> Vec<ConditionState> {
+    use ConditionKind::{ConstraintsHold, InForce};
+    use ConditionReason::{AsDeclared, ConstraintBroken, RulesPending};
+    let said = || {
+        found
+            .observed
+            .answering()
+            .flat_map(|(_, said)| &said.rules)
+            .filter(|rules| rules.definition.name.as_str() == name)
+    };
+    let broken = |rules: &RulesStatus| rules.constraints.iter().map(|one| one.broken).sum::<u64>();
+    let Some(worst) = said().max_by_key(|rules| broken(rules)) else {
+        return Vec::new();
+    };
+    let mut states = vec![match said().find_map(|rules| rules.pending.as_deref()) {
+        Some(why) => ConditionState::new(InForce, Holds::False, RulesPending, why),
+        None => ConditionState::new(InForce, Holds::True, AsDeclared, "its rules are in force"),
+    }];
+    if !worst.constraints.is_empty() {
+        let (holds, reason) = if broken(worst) == 0 {
+            (Holds::True, AsDeclared)
+        } else {
+            (Holds::False, ConstraintBroken)
+        };
+        let told: Vec<_> = worst.constraints.iter().map(ToString::to_string).collect();
+        states.push(ConditionState::new(
+            ConstraintsHold,
+            holds,
+            reason,
+            told.join("; "),
+        ));
+    }
+    states
 }
 
 fn progress(collection: &Collection, found: &Found<'_>) -> Vec<ConditionState> {
@@ -84,6 +131,9 @@ fn progress(collection: &Collection, found: &Found<'_>) -> Vec<ConditionState> {
         .find(|wanted| wanted.name.as_str() == name);
     if let Some(why) = refused(&name, wanted, found) {
         return stalled(ConditionReason::TypeDiffers, &why);
+    }
+    if let Some(why) = refusal(&name, found, &[Reason::InvalidValue]) {
+        return stalled(ConditionReason::InvalidSpec, &why);
     }
     let lacks = found.declared.here().filter(|region| {
         let said = found.observed.said(&region.name);
@@ -107,7 +157,8 @@ fn progress(collection: &Collection, found: &Found<'_>) -> Vec<ConditionState> {
             words,
         )];
     }
-    let words = format!("not yet in {}", lacks.join(", "));
+    let words = refusal(&name, found, &[Reason::RegionTooOld, Reason::WrongState])
+        .unwrap_or_else(|| format!("not yet in {}", lacks.join(", ")));
     let reason = ConditionReason::DeclaringCollections;
     vec![
         ConditionState::new(ConditionKind::Ready, Holds::False, reason, &*words),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use atoll_core::provenance::Births;
+use atoll_core::provenance::{Births, Keeps};
 use atoll_core::wire::encode_entry;
 use atoll_core::{
     Content, Dot, Entry, Level, Operation, Path, RegionName, ReplicaId, SlotWrite, Timestamp,
@@ -136,6 +136,8 @@ impl Region {
             declared_topology: None,
             idempotency: None,
             written: None,
+            declares: None,
+            generated: None,
         };
         self.log.push(entry.dot, None, encode_entry(&entry));
         self.committed(now_ms);
@@ -204,6 +206,7 @@ fn put(size: usize) -> Operation {
         clear: false,
         creates: true,
         births: Births::default(),
+        keeps: Keeps::Nothing,
     };
     Operation {
         collection: "pages".parse().unwrap(),

@@ -5,6 +5,7 @@ use crate::records::checks::{
     bytes, collection_names, declared_topologies, hex, holds, keys, member_changes, specs,
     survives_damage, times, values, vectors,
 };
+use atoll_core::collection::Rules;
 use atoll_core::intent::{Parsed, Precondition};
 use atoll_core::topology::{LinkedRegion, Role, Topology};
 use atoll_core::{DataType, MemberState, Policy, UpdateDelete, Value, intent::Action};
@@ -51,6 +52,8 @@ fn write(action: Action, precondition: Option<Precondition>) -> Command {
             intents: vec![intent],
             trace: None,
             idempotency: None,
+            generates_key: false,
+            is_away: false,
         }],
     }
 }
@@ -154,6 +157,7 @@ fn configure_is_pinned() {
         data_type: DataType::Document,
         policy,
         update_delete: UpdateDelete::KeepBoth,
+        rules: Rules::default(),
     };
     let origins = vec!["eu".parse().unwrap(), "us".parse().unwrap()];
     let configure = Command::Configure {
@@ -330,6 +334,8 @@ fn commands() -> impl Strategy<Value = Command> {
             intents,
             trace: TraceContext::new(trace, span),
             idempotency,
+            generates_key: false,
+            is_away: false,
         });
     let requests = prop::collection::vec(request, 0..3);
     let frames = prop::collection::vec(bytes().prop_map_into::<EntryFrame>(), 0..3);

@@ -1,4 +1,4 @@
-//! The commands of level 3. Each does a bounded piece of work, and nothing if it is out of date.
+//! The commands of level 3 and later. Each does a bounded piece of work, and nothing if it is out of date.
 
 use bytes::Bytes;
 use prost::Message;
@@ -12,7 +12,7 @@ use crate::error::StoreError;
 use crate::records::damaged;
 use crate::records::recovery::Damage;
 
-/// A step of truncating the log or of recovering.
+/// A step of truncating, recovering or indexing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Upkeep {
     /// Drops stable entries from the beginning of the log, and looks at the slots that are due with them.
@@ -55,12 +55,22 @@ pub enum Upkeep {
         /// The entries, in their order of arrival there.
         frames: Vec<Bytes>,
     },
+    /// Goes on building indexes, and drops those that are no longer declared.
+    Index,
+    /// Says in the log which homes this region goes by, if they have changed.
+    Declare {
+        /// The leader's clock.
+        now: Timestamp,
+        /// The region's role.
+        is_read_only: bool,
+    },
 }
 
 impl Upkeep {
     pub(super) fn level(&self) -> Level {
         match self {
             Upkeep::Copy(head) => Level::known(head.level).unwrap_or(Level::NEWEST),
+            Upkeep::Index | Upkeep::Declare { .. } => Level::FOURTH,
             _ => Level::THIRD,
         }
     }
@@ -94,6 +104,8 @@ impl From<&Upkeep> for UpkeepPb {
             Upkeep::Copy(head) => (0, StepPb::Copy(head.clone())),
             Upkeep::Take(chunk) => (0, StepPb::Take(chunk.clone())),
             Upkeep::Return { now, retired } => (now.0, StepPb::Return(*retired)),
+            Upkeep::Index => (0, StepPb::Index(())),
+            Upkeep::Declare { now, is_read_only } => (now.0, StepPb::Declare(*is_read_only)),
             Upkeep::Salvage {
                 now,
                 retired,
@@ -133,6 +145,8 @@ impl TryFrom<UpkeepPb> for Upkeep {
                 },
                 StepPb::Copy(head) => Upkeep::Copy(head),
                 StepPb::Take(chunk) => Upkeep::Take(chunk),
+                StepPb::Index(()) => Upkeep::Index,
+                StepPb::Declare(is_read_only) => Upkeep::Declare { now, is_read_only },
                 StepPb::Return(retired) => Upkeep::Return { now, retired },
                 StepPb::Salvage(SalvagePb {
                     retired,
@@ -153,7 +167,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
 pub(super) struct UpkeepPb {
     #[prost(fixed64, tag = "1")]
     now: u64,
-    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7, 8, 9")]
     step: Option<StepPb>,
 }
 
@@ -171,6 +185,10 @@ enum StepPb {
     Return(u64),
     #[prost(message, tag = "7")]
     Salvage(SalvagePb),
+    #[prost(message, tag = "8")]
+    Index(()),
+    #[prost(bool, tag = "9")]
+    Declare(bool),
 }
 
 #[derive(Clone, PartialEq, Message)]

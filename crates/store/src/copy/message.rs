@@ -24,6 +24,8 @@ pub struct Head {
     pub(crate) regions: Bytes,
     #[prost(bytes = "bytes", optional, tag = "7")]
     pub(crate) topology: Option<Bytes>,
+    #[prost(bytes = "bytes", optional, tag = "8")]
+    pub(crate) claims: Option<Bytes>,
 }
 
 /// Where a copy goes on.

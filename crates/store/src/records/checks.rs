@@ -2,9 +2,10 @@
 
 use std::fmt::Debug;
 
+use atoll_core::collection::Rules;
 use atoll_core::content::{Class, Content, Value};
 use atoll_core::counter::{Contribution, Counter, Discount, Floor, Position};
-use atoll_core::provenance::{Creation, Lineage, Provenance};
+use atoll_core::provenance::{Creation, Keeps, Lineage, Provenance};
 use atoll_core::slot::{ConflictMark, HistoryEnd, Partner, Slot, Superseded, Version};
 use atoll_core::state::SlotName;
 use atoll_core::topology::{LinkedRegion, Role, Topology};
@@ -188,6 +189,7 @@ fn provenances() -> BoxedStrategy<Provenance> {
         written,
         lineage,
         births: births.into_iter().collect(),
+        keeps: Keeps::Nothing,
     });
     prop_oneof![Just(Provenance::default()), second].boxed()
 }
@@ -358,5 +360,6 @@ pub(crate) fn specs() -> impl Strategy<Value = CollectionSpec> {
             data_type,
             policy,
             update_delete,
+            rules: Rules::default(),
         })
 }

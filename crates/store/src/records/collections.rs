@@ -99,6 +99,7 @@ pub(crate) fn to_pb(collections: &[CollectionSpec]) -> CollectionsPb {
             data_type,
             policy,
             update_delete,
+            rules,
         } = spec;
         let origins = match policy {
             Policy::OriginPriority(origins) => origins.iter().map(ToString::to_string).collect(),
@@ -110,6 +111,7 @@ pub(crate) fn to_pb(collections: &[CollectionSpec]) -> CollectionsPb {
             policy: policy.name().to_owned(),
             origins,
             update_delete: update_delete.name().to_owned(),
+            rules: super::rules::to_pb(rules),
         }
     });
     CollectionsPb {
@@ -137,6 +139,7 @@ pub(crate) fn from_pb(message: CollectionsPb) -> Result<Vec<CollectionSpec>, Bad
             policy,
             update_delete: UpdateDelete::from_name(&c.update_delete)
                 .ok_or_else(|| unknown(&c.update_delete))?,
+            rules: super::rules::from_pb(c.rules)?,
         })
     };
     message.collections.into_iter().map(read).collect()
@@ -161,6 +164,8 @@ struct CollectionPb {
     origins: Vec<String>,
     #[prost(string, tag = "5")]
     update_delete: String,
+    #[prost(message, optional, tag = "6")]
+    rules: Option<super::rules::RulesPb>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -194,6 +199,7 @@ mod tests {
     use super::*;
     use crate::records::checks::{self, holds, specs};
     use atoll_core::MemberState;
+    use atoll_core::collection::Rules;
     use proptest::prelude::*;
 
     #[test]
@@ -209,6 +215,7 @@ mod tests {
                 data_type: DataType::ALL[i],
                 policy: policies[i % 3].clone(),
                 update_delete: UpdateDelete::ALL[i % 3],
+                rules: Rules::default(),
             })
             .collect();
         insta::assert_snapshot!(checks::check(KIND, &specs, |s| encode(s), decode), @r"

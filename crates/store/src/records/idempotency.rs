@@ -8,7 +8,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_core::idempotency::{Application, Applications};
-use atoll_core::{Dot, IdempotencyKey, ReplicaId, Timestamp};
+use atoll_core::{Dot, IdempotencyKey, Key, ReplicaId, Timestamp};
 
 use super::{BadRecord, FORMAT, damaged, number};
 
@@ -34,6 +34,8 @@ pub fn encode(applications: &Applications) -> Vec<u8> {
             request,
             counts,
             repeats,
+            key,
+            count,
         } = application;
         ApplicationPb {
             replica: dot.replica.0,
@@ -42,6 +44,8 @@ pub fn encode(applications: &Applications) -> Vec<u8> {
             request: Bytes::copy_from_slice(&request.to_le_bytes()),
             counts: *counts,
             repeats: *repeats,
+            key: key.as_ref().map(Key::bytes),
+            count: *count,
         }
     };
     super::encode(&ApplicationsPb {
@@ -65,6 +69,12 @@ pub fn decode(bytes: Bytes) -> Result<Applications, BadRecord> {
             request: u128::from_le_bytes(request),
             counts: pb.counts,
             repeats: pb.repeats,
+            count: pb.count,
+            key: pb
+                .key
+                .map(Key::new)
+                .transpose()
+                .map_err(|e| damaged(KIND, e))?,
         })
     };
     let applications = message.applications.into_iter().map(from_pb);
@@ -139,6 +149,10 @@ struct ApplicationPb {
     counts: bool,
     #[prost(bool, tag = "6")]
     repeats: bool,
+    #[prost(bytes = "bytes", optional, tag = "7")]
+    key: Option<Bytes>,
+    #[prost(sint64, optional, tag = "8")]
+    count: Option<i64>,
 }
 
 #[cfg(test)]
@@ -158,6 +172,8 @@ mod tests {
             request: 0x0102 << 100,
             counts,
             repeats,
+            key: None,
+            count: None,
         }
     }
 
@@ -203,6 +219,8 @@ mod tests {
             request,
             counts,
             repeats,
+            key: None,
+            count: None,
         });
         holds(&prop::collection::vec(application, 0..4), |all| {
             let all = Applications(all);

@@ -14,12 +14,14 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         written,
         lineage,
         births,
+        keeps,
     } = provenance;
     (*provenance != Provenance::default()).then(|| ProvenancePb {
         level: level.0.into(),
         written: written.map(|time| time.0),
         lineage: lineage.as_ref().map(Into::into),
         births: births.into(),
+        keeps: keeps.into(),
     })
 }
 
@@ -35,6 +37,7 @@ pub(super) fn from_pb(
         written: message.written.map(Timestamp),
         lineage: message.lineage.map(|lineage| lineage.read()),
         births: message.births.into(),
+        keeps: message.keeps.into(),
     })
 }
 
@@ -64,6 +67,8 @@ pub(super) struct ProvenancePb {
     lineage: Option<Box<pb::Lineage>>,
     #[prost(message, repeated, tag = "4")]
     births: Vec<pb::Dot>,
+    #[prost(message, optional, boxed, tag = "5")]
+    keeps: Option<Box<pb::Keeps>>,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]

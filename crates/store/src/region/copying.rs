@@ -20,7 +20,7 @@ use crate::part::END;
 use crate::records::applied::{self, Applied};
 use crate::records::recovery::{FormerLog, Recovery};
 use crate::records::retained::{self, Retained};
-use crate::records::{arrival, collections, due, log_index, slot_key, topology};
+use crate::records::{arrival, claims, collections, due, log_index, slot_key, topology};
 
 impl Work<'_> {
     pub(super) fn is_copying(&self) -> bool {
@@ -137,7 +137,7 @@ impl Work<'_> {
                     .count() as u64;
             }
         }
-        recovery.copying = chunk.at.after(&chunk.to);
+        recovery.copying = chunk.at.after(&chunk.to, wire::known_level(head.level)?);
         if recovery.copying.is_none() {
             self.finish_copy(head, theirs, renumbered)?;
         }
@@ -211,10 +211,12 @@ impl Work<'_> {
         let catalog = Arc::make_mut(&mut self.catalog);
         catalog.level = catalog.level.max(wire::known_level(head.level)?);
         catalog.regions = collections::decode_regions(head.regions)?;
+        catalog.claims = claims::decode(head.claims)?;
         catalog.declared_topology = head.topology.map(topology::decode).transpose()?;
         if catalog.declared_topology.is_none() {
             self.direct.delete(Family::Meta, topology::KEY);
         }
+        self.index_anew();
         Ok(())
     }
 }

@@ -1,20 +1,24 @@
 //! How entries come to be and are applied: those of this region's clients, and those of other regions.
 
+use std::borrow::Cow;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
-use atoll_core::apply::{self, EntryWrite};
+use atoll_core::apply::{self, Effects, EntryWrite};
 use atoll_core::expand::{Failure, expand};
 use atoll_core::extent::{self, Extent};
-use atoll_core::intent::{Intent, Rejection};
+use atoll_core::intent::{Intent, Refusal, Rejection};
+use atoll_core::state::ReadState;
 use atoll_core::wire::{self, EntryFrame};
-use atoll_core::{Entry, Operation, ReplicaId, Timestamp};
+use atoll_core::{Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge};
 
+use super::fields::Writer;
 use super::{Merged, Work, Written};
 use crate::command::Request;
 use crate::engine::Family;
 use crate::error::StoreError;
+use crate::placement::Placement;
 use crate::records::applied::Applied;
 use crate::records::arrival::Arrival;
 use crate::records::log_index;
@@ -35,49 +39,112 @@ impl Work<'_> {
             ControlFlow::Continue(idempotency) => idempotency,
             ControlFlow::Break(answer) => return Ok(answer),
         };
-        if let Err(rejection) = self.may_write(now) {
-            return Ok(Err(rejection));
-        }
         self.tx.begin();
-        let mut entry = self.next_entry(now);
-        entry.operations.reserve_exact(request.intents.len());
-        let (mut index, extent) = (0, Extent::default());
-        for intent in &request.intents {
-            match self.originate(&entry, intent, &mut index, &extent) {
-                Ok(operation) if operation.writes.is_empty() => {}
-                Ok(operation) => entry.operations.push(operation),
-                Err(Failure::Rejected(rejection)) => {
-                    self.tx.roll_back();
-                    return Ok(Err(rejection));
-                }
-                Err(Failure::State(error)) => return Err(error),
+        let mut entry = match self.draft(now, request) {
+            Ok(entry) => entry,
+            Err(Failure::Rejected(rejection)) => {
+                self.tx.roll_back();
+                return Ok(Err(rejection));
             }
+            Err(Failure::State(error)) => return Err(error),
+        };
+        let first = entry.operations.first();
+        let named = first.map(|_| (entry.dot, entry.time));
+        let key = first
+            .filter(|_| request.generates_key)
+            .map(|operation| operation.key.clone());
+        let count = self.count_after(&entry)?;
+        if named.is_some() {
+            entry.trace = request.trace;
+            let count = count.filter(|_| entry.level >= Level::FOURTH);
+            entry.idempotency = idempotency.map(|asked| Idempotency { count, ..asked });
+            self.conclude(entry, None, None)?;
         }
-        if entry.operations.is_empty() {
-            self.tx.roll_back();
-            return Ok(Ok(Written {
-                entry: None,
-                session: self.next.vector.clone(),
-                repeats: false,
-            }));
+        Ok(Ok(Written {
+            entry: named,
+            session: self.next.vector.clone(),
+            repeats: false,
+            key,
+            count,
+        }))
+    }
+
+    /// Makes the entry of a request, and applies it. It has no operations when there was nothing to do.
+    fn draft(&mut self, now: Timestamp, request: &Request) -> Result<Entry, Failure<StoreError>> {
+        self.may_write(now)?;
+        if self.catalog.has_homes_for(request) {
+            self.check_is_home(request)?;
+        }
+        let (mut entry, mut intents) = (self.next_entry(now), Cow::from(&request.intents));
+        if request.generates_key
+            && let [intent] = &mut intents.to_mut()[..]
+        {
+            entry.generated = Some(Box::new(self.generate(intent)?));
+        }
+        let watched = self
+            .watch(
+                intents
+                    .iter()
+                    .map(|intent| (&intent.collection, &intent.key)),
+            )
+            .map_err(Failure::State)?;
+        entry.operations.reserve_exact(intents.len());
+        let (mut index, extent) = (0, Extent::default());
+        for intent in intents.iter() {
+            let operation = self.originate(&entry, intent, &mut index, &extent)?;
+            if !operation.writes.is_empty() {
+                entry.operations.push(operation);
+            }
         }
         if entry.settle() {
             self.tx.roll_back();
-            apply::apply(&mut self.tx, &entry)?;
+            apply::apply(&mut self.tx, &entry).map_err(Failure::State)?;
         }
-        if let Err(rejection) = extent::check_versions(&self.tx, &entry)? {
-            self.tx.roll_back();
-            return Ok(Err(rejection));
+        extent::check_versions(&self.tx, &entry).map_err(Failure::State)??;
+        match self
+            .reindex(&watched, entry.time, Writer::Client)
+            .map_err(Failure::State)?
+        {
+            Some(rejection) => Err(rejection.into()),
+            None => Ok(entry),
         }
-        entry.trace = request.trace;
-        entry.idempotency = idempotency;
-        let named = (entry.dot, entry.time);
-        self.conclude(entry, None, None)?;
-        Ok(Ok(Written {
-            entry: Some(named),
-            session: self.next.vector.clone(),
-            repeats: false,
-        }))
+    }
+
+    fn check_is_home(&self, request: &Request) -> Result<(), Failure<StoreError>> {
+        let placement = Placement {
+            catalog: &self.catalog,
+            me: self.me(),
+            stable: &self.next.stable,
+        };
+        let here = &self.identity.region;
+        match placement
+            .within(&self.tx, request)
+            .map_err(Failure::State)??
+        {
+            Some(home) if home != *here => Err(Refusal::NotInForce
+                .because(format!(
+                    "the write came to region {here}, which takes {home} for its home"
+                ))
+                .into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// The value of the Counter that an applied entry adds to, if it does nothing else.
+    fn count_after(&self, entry: &Entry) -> Result<Option<i64>, StoreError> {
+        if let [operation] = &entry.operations[..]
+            && let Some(SlotWrite::Add { path, .. }) = operation.writes.last()
+            && path.is_root()
+        {
+            return Ok(self
+                .tx
+                .slot(&operation.slot(path))?
+                .counter
+                .value()
+                .try_into()
+                .ok());
+        }
+        Ok(None)
     }
 
     /// Expands an intent and applies it; it sees what earlier ones of its entry did.
@@ -92,7 +159,10 @@ impl Work<'_> {
             .catalog
             .lens(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
-        let operation = expand(&self.tx, lens, intent, entry, extent)?;
+        let mut operation = expand(&self.tx, lens, intent, entry, extent)?;
+        if lens.spec.keeps_ancestors() {
+            merge::add_ancestors(&self.tx, &mut operation, entry, &self.next.stable, extent)?;
+        }
         if self.tx.may_revive(&operation).map_err(Failure::State)? {
             let problem = format!(
                 "the context is older than retention.changes, and key {:?} or a field of it may have been deleted since; read it again",
@@ -128,8 +198,7 @@ impl Work<'_> {
             } else if !self.next.vector.covers_all(&entry.dependencies) {
                 merged.early += 1;
             } else {
-                self.tx.begin();
-                apply::apply(&mut self.tx, &entry)?;
+                self.apply_whole(&entry)?;
                 self.take_in(&entry);
                 if entry.member.is_some() {
                     is_removed = self.catalog.regions.is_removed(sender);
@@ -143,10 +212,22 @@ impl Work<'_> {
 
     /// Applies an entry of this region that needs no expanding. Answers with how many ledger rows are new.
     pub(super) fn originate_whole(&mut self, entry: Entry) -> Result<usize, StoreError> {
-        self.tx.begin();
-        let effects = apply::apply(&mut self.tx, &entry)?;
+        let effects = self.apply_whole(&entry)?;
         self.conclude(entry, None, None)?;
         Ok(effects.conflicts)
+    }
+
+    fn apply_whole(&mut self, entry: &Entry) -> Result<Effects, StoreError> {
+        self.tx.begin();
+        let watched = self.watch(
+            entry
+                .operations
+                .iter()
+                .map(|operation| (&operation.collection, &operation.key)),
+        )?;
+        let effects = apply::apply(&mut self.tx, entry)?;
+        self.reindex(&watched, entry.time, Writer::Store)?;
+        Ok(effects)
     }
 
     /// All that follows when an entry's operations are applied.
@@ -164,6 +245,7 @@ impl Work<'_> {
         if sender.is_none() {
             entry.quotes = self.tx.quotes()?;
         }
+        self.note_number(&entry)?;
         self.tx.note_forgotten(&entry)?;
         let quotes = entry.quotes.clone();
         self.add(entry, sender, frame);

@@ -21,17 +21,31 @@ impl Work<'_> {
         let Some(key) = &request.idempotency else {
             return Ok(ControlFlow::Continue(None));
         };
-        let intents = request.intents.iter().map(pb::Intent::from);
+        let intents = request
+            .intents
+            .iter()
+            .map(pb::Intent::from)
+            .map(|mut intent| {
+                if request.generates_key {
+                    intent.key.clear(); // each attempt has drawn another
+                }
+                intent
+            });
         let asked = request_hash(intents.map(|intent| intent.encode_to_vec()));
-        Ok(match self.tx.applications(key)?.answer(asked) {
+        let applications = self.tx.applications(key)?;
+        let remembered = |dot| applications.0.iter().find(|one| one.dot == dot);
+        Ok(match applications.answer(asked) {
             Ok(None) => ControlFlow::Continue(Some(Idempotency {
                 key: key.clone(),
                 request: asked,
+                count: None,
             })),
             Ok(Some(first)) => ControlFlow::Break(Ok(Written {
                 entry: Some(first),
                 session: self.next.vector.clone(),
                 repeats: true,
+                key: remembered(first.0).and_then(|one| one.key.clone()),
+                count: remembered(first.0).and_then(|one| one.count),
             })),
             Err(Reused) => {
                 let reused = Rejection::IdempotencyKeyReused(key.to_string());

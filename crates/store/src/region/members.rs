@@ -92,6 +92,18 @@ impl Work<'_> {
         }
     }
 
+    /// Says which homes this region goes by.
+    pub(super) fn declare(&mut self, now: Timestamp, is_read_only: bool) {
+        if self.may_speak().is_ok()
+            && let Some(declaration) = self.catalog.declaration_due(self.me(), is_read_only)
+        {
+            self.originate_bare(Entry {
+                declares: Some(Box::new(declaration)),
+                ..self.next_entry(now)
+            });
+        }
+    }
+
     /// Whether this region writes for clients.
     pub(super) fn may_write(&self, now: Timestamp) -> Result<(), Rejection> {
         if Timestamp::after(now, self.next.time) > Timestamp::LATEST {
@@ -128,7 +140,7 @@ impl Work<'_> {
         dot
     }
 
-    /// What an applied entry says of the level, members and the topology.
+    /// What an applied entry says of the level, homes, members and the topology.
     pub(super) fn take_in(&mut self, entry: &Entry) {
         let Entry {
             dot,
@@ -143,6 +155,13 @@ impl Work<'_> {
                 self.begin_backfill();
             }
             std::sync::Arc::make_mut(&mut self.catalog).level = entry.level;
+        }
+        if let Some(declaration) = entry.declares.as_deref() {
+            std::sync::Arc::make_mut(&mut self.catalog).claims.note(
+                *dot,
+                declaration.clone(),
+                &self.next.stable,
+            );
         }
         if announces.is_none() && member.is_none() && declared_topology.is_none() {
             return;

@@ -1,7 +1,8 @@
 //! What became of commands, and what they brought about.
 
 use atoll_core::intent::Rejection;
-use atoll_core::{CollectionName, Dot, Timestamp, VersionVector};
+use atoll_core::state::ConflictId;
+use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector};
 
 use super::NotChanged;
 use crate::records::arrival::Arrival;
@@ -32,6 +33,10 @@ pub struct Written {
     pub session: VersionVector,
     /// Whether it had been written before, under the same idempotency key; nothing was changed then.
     pub repeats: bool,
+    /// The key that the store chose.
+    pub key: Option<Key>,
+    /// What a Counter stands at after operations on it alone.
+    pub count: Option<i64>,
 }
 
 /// What became of remote entries.
@@ -50,6 +55,8 @@ pub struct Merged {
 /// A new ledger row, for counting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewConflict {
+    /// Its name.
+    pub id: ConflictId,
     /// Its collection.
     pub collection: CollectionName,
     /// Its kind, see [`atoll_core::view::Verdict`].

@@ -294,8 +294,9 @@ mod tests {
     #[test]
     fn a_newer_format_is_named() {
         let mut chunk = head(CHECKPOINT, b"whose", Level::FIRST).to_vec();
-        chunk[4] = 4;
-        assert_eq!(read(&chunk), Err(TransferError::NewerFormat { found: 4 }));
+        let found = Level::NEWEST.0 + 1;
+        chunk[4] = found;
+        assert_eq!(read(&chunk), Err(TransferError::NewerFormat { found }));
     }
 
     #[test]

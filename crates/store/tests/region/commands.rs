@@ -1,5 +1,6 @@
 //! Commands in few words.
 
+use atoll_core::collection::Rules;
 use atoll_core::intent::{Action, Intent, Parsed, Precondition};
 use atoll_core::{
     CollectionName, CollectionSpec, DataType, Key, Policy, Timestamp, UpdateDelete, Value,
@@ -65,6 +66,8 @@ pub(crate) fn request(intents: &[Intent]) -> Request {
         intents: intents.to_vec(),
         trace: None,
         idempotency: None,
+        generates_key: false,
+        is_away: false,
     }
 }
 
@@ -79,6 +82,7 @@ pub(crate) fn spec(
         data_type,
         policy,
         update_delete,
+        rules: Rules::default(),
     }
 }
 

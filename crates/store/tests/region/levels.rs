@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::ops::ControlFlow;
 
+use atoll_core::collection::Rules;
 use atoll_core::intent::{Action, Precondition};
 use atoll_core::{CollectionSpec, DataType, Level, Policy, UpdateDelete, wire};
 use atoll_store::engine::{Direction, Family};
@@ -18,6 +19,7 @@ fn documents() -> Vec<CollectionSpec> {
         data_type: DataType::Document,
         policy: Policy::KeepSiblings,
         update_delete: UpdateDelete::UpdateWins,
+        rules: Rules::default(),
     }]
 }
 

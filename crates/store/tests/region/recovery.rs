@@ -53,7 +53,7 @@ fn rows(regions: &Regions) -> Vec<String> {
 }
 
 /// Region 0 lets region 1 go and forgets all it can; then 1 comes back.
-fn come_back(regions: &mut Regions) {
+pub(crate) fn come_back(regions: &mut Regions) {
     regions.set_state(0, 1, MemberState::Retired);
     regions.rest(&[0]);
     regions.anew(1);
@@ -251,6 +251,11 @@ fn level_three_keeps_its_bytes() {
     regions.write(1, 13, &[having_seen(before, intent("r", "k", put("2")))]);
     come_back(&mut regions);
     regions.change(1, 14, ("r", "k"), Action::Delete);
+    insta::assert_snapshot!(bytes(&regions, Command::stands_alone));
+}
+
+/// Chosen commands, all entries and the state of region 1, in hex.
+pub(crate) fn bytes(regions: &Regions, is_chosen: fn(&Command) -> bool) -> String {
     let hex = |bytes: &[u8]| {
         bytes
             .iter()
@@ -261,7 +266,7 @@ fn level_three_keeps_its_bytes() {
         .commands
         .iter()
         .flatten()
-        .filter(|command| command.stands_alone());
+        .filter(|command| is_chosen(command));
     let mut lines: Vec<_> = commands
         .map(|command| format!("command {}", hex(&command.encode())))
         .collect();
@@ -278,5 +283,5 @@ fn level_three_keeps_its_bytes() {
             .iter()
             .map(|(family, key, value)| format!("{} {} {}", family.name(), hex(key), hex(value))),
     );
-    insta::assert_snapshot!(lines.join("\n"));
+    lines.join("\n")
 }

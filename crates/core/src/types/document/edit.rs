@@ -12,7 +12,7 @@ use crate::collection::{Policy, UpdateDelete};
 use crate::content::{Content, Value};
 use crate::entry::SlotWrite;
 use crate::path::{Path, read_segment};
-use crate::provenance::Births;
+use crate::provenance::{Births, Keeps};
 use crate::slot::{Slot, Version};
 use crate::state::ReadState;
 use crate::types::parse::{Fields, json_content};
@@ -155,6 +155,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
             clear,
             creates,
             births: Births::from_iter([self.keyed.entry.dot]),
+            keeps: Keeps::Nothing,
         });
         for (name, value) in wanted {
             let path = path.child(name.as_bytes());
@@ -186,6 +187,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
             clear: false,
             creates: !self.sees_live(field),
             births,
+            keeps: Keeps::Nothing,
         });
     }
 
@@ -245,8 +247,9 @@ impl<'a, S: ReadState> Edit<'a, S> {
     /// Whether the slot may hold a conflict that only a write resolves.
     fn settles(&self, field: &Field<'_>) -> bool {
         let spec = self.keyed.lens.spec;
-        let keeps =
-            spec.policy == Policy::KeepSiblings || spec.update_delete == UpdateDelete::KeepBoth;
+        let keeps = spec.policy == Policy::KeepSiblings
+            || spec.rules.merge.is_some()
+            || spec.update_delete == UpdateDelete::KeepBoth;
         let is_in_conflict =
             |v: &Version| v.conflict.partner.is_some() && self.keyed.has_seen(v.dot);
         keeps && field.slot.siblings.iter().any(is_in_conflict)

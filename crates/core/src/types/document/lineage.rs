@@ -17,7 +17,7 @@ use crate::view;
 use crate::writer::{Failure, Keyed};
 
 /// A key's slots without the versions that lie below an object to which they do not belong.
-pub(super) fn belonging(slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
+pub(crate) fn belonging(slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
     let mut left = Cow::Borrowed(slots);
     let mut above: Vec<(&Path, Births)> = Vec::new();
     for (i, (path, slot)) in slots.iter().enumerate() {
@@ -38,7 +38,7 @@ pub(super) fn belonging(slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
 }
 
 /// The siblings that belong to the object above their slot; the root has none above it.
-pub(super) fn members<'a>(
+pub(crate) fn members<'a>(
     slot: &'a Slot,
     parent: Option<&'a Births>,
 ) -> impl Iterator<Item = &'a Version> {
@@ -47,7 +47,7 @@ pub(super) fn members<'a>(
 }
 
 /// The births of the object that the marks among these versions stand for.
-pub(super) fn births_of<'a>(versions: impl IntoIterator<Item = &'a Version>) -> Births {
+pub(crate) fn births_of<'a>(versions: impl IntoIterator<Item = &'a Version>) -> Births {
     let marks = versions
         .into_iter()
         .filter(|v| v.content == Content::Object);

@@ -26,10 +26,13 @@ fn write() -> Write {
             intents: vec![intent],
             trace: TraceContext::new(5, 6),
             idempotency: Some("once".parse().unwrap()),
+            generates_key: false,
+            is_away: false,
         },
         seen: vec![vector(2)],
         concern: WriteConcern::Regions(2),
         within: Duration::from_millis(250),
+        is_at_home: false,
     }
 }
 
@@ -39,8 +42,11 @@ fn receipts() -> [Receipt; 2] {
             entry,
             session: vector(3),
             repeats,
+            count: None,
+            key: None,
         },
         seen_by,
+        home: None,
     };
     [
         receipt(None, false, None),

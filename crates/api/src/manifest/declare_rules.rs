@@ -1,0 +1,333 @@
+//! Checks the rules of a collection, and says what would fit where they make no sense.
+
+use std::sync::Arc;
+
+use atoll_core::Path;
+use atoll_core::collection::Rules;
+use atoll_core::field::Field;
+use atoll_core::generated::{IdRange, Ids};
+use atoll_core::home::{self, Homes};
+
+use super::collection::DataType;
+use super::collection_rules::{
+    Deletes, FieldSpec, HomeBy, HomeSpec, IdKind, IdsSpec, PolicyKind, RangeSpec, ResolutionSpec,
+    WhenAway, WritesAt, WritesSpec,
+};
+use super::decode::DecodeFault;
+use super::definition::CollectionDefinition;
+use super::error::{Fault, list};
+use super::names::{CollectionName, RegionName};
+
+const FIELDS_MAX: usize = 32;
+const RANGES_MAX: usize = 64;
+const POINTER_BYTES_MAX: usize = 256;
+const SOURCE_BYTES_MAX: usize = 64 << 10;
+/// Also what stands between a region's name and its number.
+const SEPARATOR: &str = "-";
+
+/// What rules may name.
+#[derive(Clone, Copy, Debug)]
+pub struct Names<'a> {
+    /// The store's regions; `None` when they could not be read.
+    pub regions: Option<&'a [RegionName]>,
+    /// Its collections of type Document.
+    pub documents: &'a [CollectionName],
+}
+
+struct Check<'a> {
+    names: Names<'a>,
+    data_type: DataType,
+    faults: Vec<(String, Fault)>,
+}
+
+/// The rules, and the faults with their fields.
+pub(super) fn declare(
+    definition: &CollectionDefinition,
+    names: Names<'_>,
+) -> (Rules, Vec<(String, Fault)>) {
+    let CollectionDefinition {
+        name: _,
+        data_type,
+        conflicts,
+        writes,
+        fields,
+        deletes,
+        ids,
+    } = definition.clone();
+    let mut check = Check {
+        names,
+        data_type,
+        faults: Vec::new(),
+    };
+    let (conflicts, writes) = (conflicts.unwrap_or_default(), writes.unwrap_or_default());
+    let rules = Rules {
+        fields: check.fields(fields.unwrap_or_default()),
+        writes_when_away: writes.when_away == Some(WhenAway::WriteHere),
+        homes: check.homes(writes),
+        has_soft_deletes: deletes == Some(Deletes::Soft),
+        ids: check.ids(ids.unwrap_or_default()),
+        keeps_base: conflicts.base == Some(true),
+        merge: check.merge(conflicts),
+    };
+    check.needs_documents(rules.has_soft_deletes, "deletes");
+    check.refuse_if(!numbers_stay_at_home(&rules), "ids.type", "a numbered key would be made away from its home: write type Region with home.by Prefix, or home.by Field, or one home, or type UUID");
+    (rules, check.faults)
+}
+
+fn numbers_stay_at_home(Rules { homes, ids, .. }: &Rules) -> bool {
+    homes
+        .as_ref()
+        .filter(|homes| *ids != Ids::Uuid && homes.regions.len() != 1)
+        .is_none_or(|homes| match &homes.by {
+            home::HomeBy::Key => false,
+            home::HomeBy::Prefix(separator) => *ids == Ids::Region && separator == SEPARATOR,
+            home::HomeBy::Field(_) => true,
+        })
+}
+
+impl Check<'_> {
+    fn refuse_if(&mut self, is_wrong: bool, field: &str, message: &str) {
+        if is_wrong {
+            self.faults.push((
+                field.to_owned(),
+                DecodeFault::Invalid {
+                    message: message.to_owned(),
+                }
+                .into(),
+            ));
+        }
+    }
+
+    fn needs_documents(&mut self, is_given: bool, field: &str) {
+        let message = format!(
+            "this is for Documents, and the collection is a {}: remove it",
+            self.data_type.name()
+        );
+        self.refuse_if(
+            is_given && self.data_type != DataType::Document,
+            field,
+            &message,
+        );
+    }
+
+    fn region(&mut self, name: RegionName, field: String) -> atoll_core::RegionName {
+        if let Some(known) = self.names.regions.filter(|known| !known.contains(&name)) {
+            self.faults.push((
+                field,
+                Fault::OriginUnknown {
+                    name: name.clone(),
+                    known: known.to_vec(),
+                },
+            ));
+        }
+        name.into()
+    }
+
+    fn path(&mut self, pointer: &str, field: &str) -> Path {
+        let path = Path::from_pointer(pointer).filter(|_| pointer.len() <= POINTER_BYTES_MAX);
+        self.refuse_if(path.is_none(), field, &format!("write the field as a JSON Pointer of at most {POINTER_BYTES_MAX} bytes, such as /email or /address/city"));
+        path.unwrap_or_default()
+    }
+
+    fn fields(&mut self, specs: Vec<FieldSpec>) -> Vec<Field> {
+        self.needs_documents(!specs.is_empty(), "fields");
+        self.refuse_if(
+            specs.len() > FIELDS_MAX,
+            "fields",
+            &format!("declare at most {FIELDS_MAX} fields"),
+        );
+        let mut fields = Vec::<Field>::new();
+        for (
+            n,
+            FieldSpec {
+                path,
+                unique,
+                references,
+                enforce,
+            },
+        ) in specs.into_iter().take(FIELDS_MAX).enumerate()
+        {
+            let at = format!("fields[{n}].path");
+            let path = self.path(&path, &at);
+            let lies_in = |inner: &Path, outer: &Path| {
+                !outer.is_root() && inner.as_bytes().starts_with(outer.as_bytes())
+            };
+            let is_twice = fields
+                .iter()
+                .any(|other| lies_in(&path, &other.path) || lies_in(&other.path, &path));
+            self.refuse_if(
+                is_twice,
+                &at,
+                "this field is declared already, or one above or below it: remove one",
+            );
+            if let Some(target) = &references {
+                let message = format!(
+                    "{target} is no collection of type Document: declare it, or write one of {}",
+                    list(self.names.documents)
+                );
+                self.refuse_if(
+                    !self.names.documents.contains(target),
+                    &format!("fields[{n}].references"),
+                    &message,
+                );
+            }
+            fields.push(Field {
+                path,
+                is_unique: unique == Some(true),
+                references: references.map(Into::into),
+                is_enforced: enforce != Some(false),
+            });
+        }
+        fields
+    }
+
+    fn homes(
+        &mut self,
+        WritesSpec {
+            at,
+            home,
+            when_away,
+        }: WritesSpec,
+    ) -> Option<Homes> {
+        if at != Some(WritesAt::Home) {
+            self.refuse_if(
+                home.is_some() || when_away.is_some(),
+                "writes.at",
+                "home and whenAway belong to `at: Home`: write that, or remove them",
+            );
+            return None;
+        }
+        let HomeSpec {
+            by,
+            separator,
+            field,
+            regions,
+        } = home.unwrap_or_default();
+        self.refuse_if(
+            separator.is_some() && by != Some(HomeBy::Prefix),
+            "writes.home.separator",
+            "it belongs to `by: Prefix`: write that, or remove it",
+        );
+        self.refuse_if(
+            separator.as_deref() == Some(""),
+            "writes.home.separator",
+            "it is empty: write one such as \"-\"",
+        );
+        self.refuse_if(
+            field.is_some() && by != Some(HomeBy::Field),
+            "writes.home.field",
+            "it belongs to `by: Field`: write that, or remove it",
+        );
+        self.refuse_if(
+            regions.as_ref().is_some_and(Vec::is_empty),
+            "writes.home.regions",
+            "name a region, or leave it out for all",
+        );
+        self.needs_documents(by == Some(HomeBy::Field), "writes.home.by");
+        let by = match by {
+            None | Some(HomeBy::Key) => home::HomeBy::Key,
+            Some(HomeBy::Prefix) => {
+                home::HomeBy::Prefix(separator.unwrap_or_else(|| SEPARATOR.to_owned()))
+            }
+            Some(HomeBy::Field) => {
+                home::HomeBy::Field(self.path(&field.unwrap_or_default(), "writes.home.field"))
+            }
+        };
+        let regions = regions.into_iter().flatten().enumerate();
+        let mut regions: Vec<_> = regions
+            .map(|(n, name)| self.region(name, format!("writes.home.regions[{n}]")))
+            .collect();
+        regions.sort_unstable();
+        regions.dedup();
+        Some(Homes { by, regions })
+    }
+
+    fn ids(&mut self, IdsSpec { kind, ranges }: IdsSpec) -> Ids {
+        let is_put = matches!(self.data_type, DataType::Register | DataType::Document);
+        self.refuse_if(
+            kind.is_some() && !is_put,
+            "ids",
+            "keys are generated for Registers and Documents: remove it",
+        );
+        self.refuse_if(
+            ranges.is_some() && kind != Some(IdKind::Range),
+            "ids.ranges",
+            "they belong to `type: Range`: write that, or remove them",
+        );
+        match kind {
+            None | Some(IdKind::Uuid) => Ids::Uuid,
+            Some(IdKind::Region) => Ids::Region,
+            Some(IdKind::Range) => Ids::Ranges(self.ranges(&ranges.unwrap_or_default())),
+        }
+    }
+
+    fn ranges(&mut self, specs: &[RangeSpec]) -> Vec<IdRange> {
+        self.refuse_if(
+            !(1..=RANGES_MAX).contains(&specs.len()),
+            "ids.ranges",
+            &format!("write 1 to {RANGES_MAX} ranges such as {{region: eu, from: 1, to: 1000000}}"),
+        );
+        let mut ranges = Vec::new();
+        for (n, RangeSpec { region, from, to }) in specs.iter().take(RANGES_MAX).enumerate() {
+            let at = format!("ids.ranges[{n}]");
+            self.refuse_if(
+                !(1..=*to).contains(from),
+                &at,
+                "from has to be at least 1, and no greater than to",
+            );
+            if let Some(other) = specs[..n]
+                .iter()
+                .find(|other| other.from <= *to && *from <= other.to)
+            {
+                self.refuse_if(
+                    true,
+                    &at,
+                    &format!(
+                        "it overlaps {} to {} of {}: begin above {1}",
+                        other.from, other.to, other.region
+                    ),
+                );
+            }
+            ranges.push(IdRange {
+                region: self.region(region.clone(), format!("{at}.region")),
+                from: from.cast_unsigned(),
+                to: to.cast_unsigned(),
+            });
+        }
+        ranges
+    }
+
+    fn merge(
+        &mut self,
+        ResolutionSpec {
+            policy,
+            merge,
+            base,
+            ..
+        }: ResolutionSpec,
+    ) -> Option<Arc<str>> {
+        let is_custom = policy == Some(PolicyKind::Custom);
+        self.refuse_if(
+            base.is_some() && self.data_type.merges(),
+            "conflicts.base",
+            "this type merges by itself: remove it",
+        );
+        self.refuse_if(
+            is_custom && merge.is_none(),
+            "conflicts.policy",
+            "Custom needs a function: add merge.source",
+        );
+        self.refuse_if(
+            !is_custom && merge.is_some(),
+            "conflicts.merge",
+            "it belongs to `policy: Custom`: write that, or remove it",
+        );
+        let source = merge?.source;
+        self.refuse_if(
+            source.len() > SOURCE_BYTES_MAX,
+            "conflicts.merge.source",
+            &format!("shorten it to {SOURCE_BYTES_MAX} bytes"),
+        );
+        Some(source.into())
+    }
+}

@@ -1,0 +1,33 @@
+//! `atoll create`: writes a Register or Document under a key that the store chooses.
+
+use clap::Args;
+
+use super::conditions::WriteArguments;
+use super::put::ValueArguments;
+use crate::failure::Failure;
+use crate::output;
+use crate::target::TargetArguments;
+
+#[derive(Args, Debug)]
+pub(crate) struct CreateCommand {
+    /// Collection
+    collection: String,
+    #[command(flatten)]
+    value: ValueArguments,
+    #[command(flatten)]
+    write: WriteArguments,
+}
+
+impl CreateCommand {
+    pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
+        let (media_type, bytes) = self.value.read()?;
+        let receipt = target
+            .client()
+            .await?
+            .create(&self.collection, &media_type, bytes, &self.write.options())
+            .await?;
+        output::show(target.format(), &receipt, |receipt| {
+            receipt.key.clone().unwrap_or_default()
+        })
+    }
+}

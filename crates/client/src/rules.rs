@@ -1,0 +1,162 @@
+//! What the rules of collections add: declaring them, lookups, generated keys, soft deletes, reads at home, previews.
+
+use atoll_api::http::{
+    Consistency, DefinitionList, FindQuery, FoundPage, PreviewPage, PreviewRequest, Receipt,
+    header, media_type,
+};
+use bytes::Bytes;
+use http::{HeaderValue, Method};
+
+use crate::client::Client;
+use crate::data::{Read, to_json};
+use crate::error::ClientError;
+use crate::options::{ReadOptions, WriteOptions};
+use crate::request::Request;
+
+impl Client {
+    /// Declares the store's collections with their rules: all of them.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn define_collections(
+        &self,
+        collections: &DefinitionList,
+    ) -> Result<(), ClientError> {
+        let request = Request::new(Method::PUT, self.address(&["v1", "admin", "collections"])?);
+        self.ask(request.body(media_type::JSON, to_json(collections)))
+            .await
+            .map(drop)
+    }
+
+    /// A page of keys, in order of a declared field.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn find(
+        &self,
+        collection: &str,
+        query: &FindQuery,
+        options: &ReadOptions,
+    ) -> Result<FoundPage, ClientError> {
+        let request = Request::new(
+            Method::GET,
+            self.address(&["v1", "collections", collection, "keys"])?,
+        )
+        .headers(options.headers()?)
+        .patience(options.timeout)
+        .query("field", Some(&query.field))
+        .query("equals", query.equals.as_deref())
+        .query("from", query.from.as_deref())
+        .query("to", query.to.as_deref())
+        .query("start", query.start.as_deref())
+        .query(
+            "limit",
+            query.limit.map(|limit| limit.to_string()).as_deref(),
+        )
+        .query("reverse", query.reverse.then_some("true"))
+        .query("count", query.count.then_some("true"))
+        .query("values", query.values.then_some("true"));
+        self.json(&self.ask(request).await?)
+    }
+
+    /// Writes a Register or Document under a key that the store chooses: [`Receipt::key`].
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn create(
+        &self,
+        collection: &str,
+        media_type: &str,
+        value: impl Into<Bytes>,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        let request = Request::new(
+            Method::POST,
+            self.address(&["v1", "collections", collection, "keys"])?,
+        );
+        self.write(request.body(media_type, value.into()), options)
+            .await
+    }
+
+    /// Reads a key with all that its home has acknowledged.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn get_at_home(
+        &self,
+        collection: &str,
+        key: &str,
+        options: &ReadOptions,
+    ) -> Result<Read, ClientError> {
+        let mut request = self.get_request(collection, key, options)?;
+        request.headers.insert(
+            header::CONSISTENCY,
+            HeaderValue::from_static(Consistency::Home.as_str()),
+        );
+        self.read_from(&self.ask(request).await?, options.siblings)
+    }
+
+    /// Reads a Document, also if it is soft-deleted.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn get_deleted(
+        &self,
+        collection: &str,
+        key: &str,
+        options: &ReadOptions,
+    ) -> Result<Read, ClientError> {
+        let request = self
+            .get_request(collection, key, options)?
+            .query("deleted", Some("true"));
+        self.read_from(&self.ask(request).await?, options.siblings)
+    }
+
+    /// Brings a soft-deleted Document back.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn restore(
+        &self,
+        collection: &str,
+        key: &str,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.post_operations(collection, key, r#"{"restore":true}"#.into(), options)
+            .await
+    }
+
+    /// Deletes a Document for good.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn purge(
+        &self,
+        collection: &str,
+        key: &str,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.post_operations(collection, key, r#"{"purge":true}"#.into(), options)
+            .await
+    }
+
+    /// Some of the keys that another conflict policy would show differently.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn preview(
+        &self,
+        collection: &str,
+        preview: &PreviewRequest,
+    ) -> Result<PreviewPage, ClientError> {
+        let request = Request::new(
+            Method::POST,
+            self.address(&["v1", "collections", collection, "preview"])?,
+        );
+        self.json(
+            &self
+                .ask(request.safe().body(media_type::JSON, to_json(preview)))
+                .await?,
+        )
+    }
+}

@@ -1,0 +1,234 @@
+//! Runs the merge functions of users: JavaScript without clock, randomness or I/O, within bounds.
+//!
+//! Each call gets an engine of its own. Nothing is left of earlier calls, neither variables nor garbage nor counted steps,
+//! so the result is a function of source and arguments, in every region.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use rquickjs::context::{EvalOptions, intrinsic};
+use rquickjs::{CatchResultExt, CaughtError, Context, Ctx, Function, Runtime};
+
+const MEMORY_BYTES: usize = 12 << 20;
+const STACK_BYTES: usize = 256 << 10;
+/// Calls and jumps.
+const STEPS_MAX: u32 = 5_000_000;
+/// QuickJS asks whether to go on after so many.
+const STEPS_A_POLL: u32 = 10_000;
+/// One step can compare megabytes. Only a function that does so all the time gets here.
+const TIME_MAX: Duration = Duration::from_secs(2);
+const RESULT_BYTES_MAX: usize = 1 << 20;
+const MESSAGE_CHARS_MAX: usize = 200;
+/// What error positions call the user's source.
+const FILE: &str = "merge.js";
+
+type Intrinsics = (intrinsic::Eval, intrinsic::Json, intrinsic::MapSet);
+
+/// Why a function has no result.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Failure {
+    /// A syntax error, or what it threw; with line and column where they are known.
+    #[error("{0}")]
+    Thrown(String),
+    /// The source lacks the function.
+    #[error("the source defines no function merge(base, versions)")]
+    NoMerge,
+    /// Too many steps.
+    #[error("it took more than {STEPS_MAX} steps")]
+    Steps,
+    /// Too much memory.
+    #[error("it needed more than {} MiB of memory", MEMORY_BYTES >> 20)]
+    Memory,
+    /// The only failure that depends on the machine.
+    #[error("it took more than {TIME_MAX:?}")]
+    Time,
+    /// The result is too long.
+    #[error("its result is longer than {RESULT_BYTES_MAX} bytes")]
+    TooLarge,
+}
+
+/// Compiles a source, and runs what stands outside of its functions.
+///
+/// # Errors
+/// [`Failure`].
+pub fn check(source: &str) -> Result<(), Failure> {
+    with_function(source, |_, _| Ok(()))
+}
+
+/// Calls `merge`. `arguments` is the JSON object `{base, versions}`; the answer is JSON, or `None` for `undefined`.
+///
+/// # Errors
+/// [`Failure`].
+pub fn merge(source: &str, arguments: &str) -> Result<Option<String>, Failure> {
+    let result: Option<String> =
+        with_function(source, |call, merge| call.call((merge, arguments)))?;
+    match result {
+        Some(json) if json.len() > RESULT_BYTES_MAX => Err(Failure::TooLarge),
+        result => Ok(result),
+    }
+}
+
+/// Gives `run` the caller of `sandbox.js`, and the user's function.
+fn with_function<T>(
+    source: &str,
+    run: impl for<'js> FnOnce(Function<'js>, Function<'js>) -> rquickjs::Result<T>,
+) -> Result<T, Failure> {
+    let runtime = Runtime::new().map_err(|_| Failure::Memory)?;
+    let context = Context::custom::<Intrinsics>(&runtime).map_err(|_| Failure::Memory)?;
+    let stopped = bound(&runtime);
+    let result = context.with(|ctx| {
+        let attempt = || {
+            let call = ctx.eval(include_str!("sandbox.js"))?;
+            load(&ctx, source)?
+                .map(|merge| run(call, merge))
+                .transpose()
+        };
+        attempt()
+            .catch(&ctx)
+            .map_err(failure)?
+            .ok_or(Failure::NoMerge)
+    });
+    stopped.take().map_or(result, Err)
+}
+
+/// Sets the bounds. The cell tells which one has stopped the engine.
+fn bound(runtime: &Runtime) -> Rc<Cell<Option<Failure>>> {
+    runtime.set_memory_limit(MEMORY_BYTES);
+    runtime.set_max_stack_size(STACK_BYTES);
+    let stopped = Rc::new(Cell::new(None));
+    let (why, began, mut steps) = (Rc::clone(&stopped), Instant::now(), 0);
+    runtime.set_interrupt_handler(Some(Box::new(move || {
+        steps += STEPS_A_POLL;
+        if steps > STEPS_MAX {
+            why.set(Some(Failure::Steps));
+        } else if began.elapsed() > TIME_MAX {
+            why.set(Some(Failure::Time));
+        } else {
+            return false;
+        }
+        true
+    })));
+    stopped
+}
+
+fn load<'js>(ctx: &Ctx<'js>, source: &str) -> rquickjs::Result<Option<Function<'js>>> {
+    let mut options = EvalOptions::default();
+    options.filename = Some(FILE.into());
+    ctx.eval_with_options::<(), _>(source, options)?;
+    ctx.eval("typeof merge === 'function' ? merge : undefined")
+}
+
+fn failure(caught: CaughtError<'_>) -> Failure {
+    let (message, stack) = match caught {
+        CaughtError::Exception(error) => (error.message().unwrap_or_default(), error.stack()),
+        // What QuickJS throws when it has no room for an error.
+        CaughtError::Value(value) if value.is_null() => return Failure::Memory,
+        CaughtError::Value(value) => (
+            value
+                .get()
+                .unwrap_or_else(|_| format!("it threw a value of type {}", value.type_name())),
+            None,
+        ),
+        CaughtError::Error(error) => (error.to_string(), None),
+    };
+    if message == "out of memory" {
+        return Failure::Memory;
+    }
+    let message: String = message.chars().take(MESSAGE_CHARS_MAX).collect();
+    Failure::Thrown(match stack.as_deref().and_then(position) {
+        Some((line, column)) => format!("line {line}, column {column}: {message}"),
+        None => message,
+    })
+}
+
+/// The innermost place in the user's source.
+fn position(stack: &str) -> Option<(u32, u32)> {
+    let mut numbers = stack.split_once(FILE)?.1.split([':', ')', '\n']).skip(1);
+    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ARGUMENTS: &str = r#"{"base": 10, "versions": [{"value": 12}, {"value": 15}]}"#;
+
+    fn run(body: &str) -> Result<Option<String>, String> {
+        merge(
+            &format!("function merge(base, versions) {{ {body} }}"),
+            ARGUMENTS,
+        )
+        .map_err(|failure| failure.to_string())
+    }
+
+    #[test]
+    fn a_function_gets_base_and_versions_and_may_decline() {
+        assert_eq!(
+            run("return versions.reduce((sum, v) => sum + v.value - base, base)"),
+            Ok(Some("17".into()))
+        );
+        assert_eq!(run("return null"), Ok(Some("null".into())));
+        assert_eq!(run(""), Ok(None));
+    }
+
+    #[test]
+    fn nothing_is_left_of_an_earlier_call() {
+        for _ in 0..2 {
+            assert_eq!(
+                run("return Array.prototype.calls = ([].calls ?? 0) + 1"),
+                Ok(Some("1".into()))
+            );
+        }
+    }
+
+    #[test]
+    fn each_way_to_fail_is_named() {
+        for (body, named) in [
+            ("for (;;) {}", "steps"),
+            ("for (;;) try { for (;;) {} } catch {}", "steps"),
+            ("return 'x'.repeat(1e9)", "memory"),
+            ("let list; for (;;) list = [list, {}]", "memory"),
+            (
+                "return Array.prototype.reverse.call({length: 2e8})",
+                "reverse",
+            ),
+            ("return new Array(2e8).sort()", "sort"),
+            ("return [].concat(new Array(2e8))", "concat"),
+            ("return merge()", "stack"),
+            ("return Math.random()", "Math.random"),
+            ("return Date.now()", "Date"),
+            ("throw new Error('no')", "line 1"),
+            ("throw 'no'", "no"),
+            ("return () => 1", "not JSON"),
+            ("return [NaN]", "not JSON"),
+            ("return new Set([1])", "not JSON"),
+            ("return 2 ** 60", "2^53"),
+            ("return 'x'.repeat(2e6)", "longer"),
+        ] {
+            let result = run(body);
+            assert!(
+                result.as_ref().is_err_and(|why| why.contains(named)),
+                "{body}: {result:?}"
+            );
+        }
+        assert!(
+            merge(
+                "const merge = () => 1",
+                r#"{"versions": [{"value": 9007199254740993}]}"#
+            )
+            .is_err()
+        );
+    }
+
+    #[test]
+    fn a_source_is_checked_whatever_its_line_ends() {
+        assert_eq!(check("\u{feff}const merge =\r\n  () => 1"), Ok(()));
+        assert_eq!(check("function marge() {}"), Err(Failure::NoMerge));
+        let result = check("function merge() {\r\n  return 1 +;\r\n}");
+        assert!(
+            matches!(&result, Err(Failure::Thrown(why)) if why.starts_with("line 2, column")),
+            "{result:?}"
+        );
+    }
+}

@@ -1,0 +1,154 @@
+//! Rows of the ledger as people read them.
+
+use atoll_api::http::{Conflict, ConflictVersion};
+use atoll_core::collection::Regions;
+use atoll_core::constraint::Constraint;
+use atoll_core::provenance::Precedence;
+use atoll_core::slot::Partner;
+use atoll_core::{CollectionName, Content, Dot, Key, Path, Timestamp, Version};
+use atoll_store::violations::Violation;
+use atoll_store::{Catalog, query};
+
+use super::shown::Shown;
+use crate::data::{Row, Versions};
+
+pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
+    match row {
+        Row::Versions(versions) => of_versions(catalog, versions),
+        Row::Broken(violation) => of_constraint(catalog, violation),
+    }
+}
+
+fn of_constraint(catalog: &Catalog, violation: &Violation) -> Conflict {
+    let Violation {
+        id,
+        constraint,
+        collection,
+        path,
+        value,
+        holders,
+        count,
+        detected,
+    } = violation;
+    let (policy, key) = match constraint {
+        Constraint::Unique => ("Unique", holders.first().map(|(key, _)| key.as_str())),
+        Constraint::Reference => ("References", value.json().as_str()),
+    };
+    let holder = |(key, held): &(Key, Version)| ConflictVersion {
+        key: Some(key.as_str().to_owned()),
+        ..version(
+            &catalog.regions,
+            held.dot,
+            held.written(),
+            Some(&held.content),
+            None,
+        )
+    };
+    Conflict {
+        id: format!("{:032x}", id.0),
+        kind: constraint.name().to_owned(),
+        collection: collection.to_string(),
+        key: key.map_or_else(|| value.to_string(), str::to_owned),
+        field: Some(path.pointer()),
+        versions: holders.iter().map(holder).collect(),
+        policy: policy.to_owned(),
+        outcome: "broken".to_owned(),
+        detected: detected.to_string(),
+        resolved: None,
+        seen_here: None,
+        base: None,
+        failure: None,
+        keys: Some(*count),
+        replaced: false,
+    }
+}
+
+fn of_versions(
+    catalog: &Catalog,
+    Versions {
+        conflict,
+        contest,
+        merged,
+        is_replaced,
+    }: &Versions,
+) -> Conflict {
+    let query::Conflict {
+        id,
+        row,
+        contents,
+        verdict,
+        detected,
+        resolved,
+        seen_here_ms,
+    } = conflict;
+    let (policy, outcome, winner) = match merged {
+        Some(Ok(Some(_))) => ("Custom", "merged", None),
+        Some(Err(_)) => ("Custom", "merge-failed", verdict.winner),
+        Some(Ok(None)) | None => (verdict.policy, verdict.outcome, verdict.winner),
+    };
+    let version = |partner: &Partner, precedence: Precedence, content: &Option<Content>| {
+        let written = precedence.written.unwrap_or(partner.time);
+        let wins = winner.map(|winner| winner == partner.dot);
+        version(
+            &catalog.regions,
+            partner.dot,
+            written,
+            content.as_ref(),
+            wins,
+        )
+    };
+    Conflict {
+        id: format!("{:032x}", id.0),
+        kind: verdict.kind.to_owned(),
+        collection: row.at.collection.to_string(),
+        key: row.at.key.as_str().to_owned(),
+        field: field(catalog, &row.at.collection, &row.at.path),
+        versions: vec![
+            version(&row.first, row.precedence.0, &contents[0]),
+            version(&row.second, row.precedence.1, &contents[1]),
+        ],
+        policy: policy.to_owned(),
+        outcome: outcome.to_owned(),
+        detected: detected.to_string(),
+        resolved: resolved.map(|time| time.to_string()),
+        seen_here: Some(Timestamp::from_millis(*seen_here_ms).to_string()),
+        base: contest
+            .as_ref()
+            .and_then(|contest| Shown::of(contest.base.as_ref()?).value),
+        failure: merged.clone().and_then(Result::err),
+        keys: None,
+        replaced: *is_replaced,
+    }
+}
+
+fn version(
+    regions: &Regions,
+    dot: Dot,
+    written: Timestamp,
+    content: Option<&Content>,
+    wins: Option<bool>,
+) -> ConflictVersion {
+    let shown = match content {
+        Some(Content::Value(value)) => Shown::of(value),
+        Some(Content::Object | Content::Tombstone) | None => Shown::default(),
+    };
+    ConflictVersion {
+        dot: dot.to_string(),
+        region: regions.shown(dot.replica),
+        time: written.to_string(),
+        value: shown.value,
+        value_base64: shown.value_base64,
+        media_type: shown.media_type,
+        deleted: content == Some(&Content::Tombstone),
+        wins,
+        key: None,
+    }
+}
+
+/// The field as people know it.
+fn field(catalog: &Catalog, collection: &CollectionName, path: &Path) -> Option<String> {
+    if path.is_root() {
+        return None;
+    }
+    Some(catalog.lens(collection)?.spec.data_type.field(path))
+}

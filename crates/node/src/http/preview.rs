@@ -1,0 +1,76 @@
+//! `POST /v1/collections/{collection}/preview`: the keys that another conflict policy would show differently.
+
+use axum::extract::{Request, State};
+use http::StatusCode;
+
+use atoll_api::http::{KeyItem, PreviewItem, PreviewPage, PreviewRequest, VALUE_BYTES_MAX};
+use atoll_api::manifest::{CollectionDefinition, DeclaredCollection, Names, ResolutionSpec};
+use atoll_core::view::Lens;
+use atoll_core::{CollectionName, CollectionSpec, Key, types};
+use atoll_store::query::Slots;
+
+use super::bounds::JSON_DEPTH_MAX;
+use super::head::Head;
+use super::problem::Refused;
+use super::{Answer, Http, admin, body, json, page, path, query, reply};
+use crate::data::{self, Difference};
+
+pub(crate) async fn preview(State(http): State<Http>, request: Request) -> Answer {
+    let (parts, body) = request.into_parts();
+    let head = Head::read(http.node().identity().store, &parts.headers)?;
+    query::none(&parts.uri)?;
+    head.media.json_only()?;
+    let body = body::read_json(&http, &head, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let PreviewRequest { conflicts, start } = json::shape(&body)?;
+    let spec = with_policy(&http, &path::collection(parts.uri.path())?, conflicts)?;
+    http.node().0.check_functions(vec![spec.clone()]).await?;
+    let (differences, next) = http
+        .data()
+        .preview(&spec, start.unwrap_or_default().into(), shown)
+        .await?;
+    let item = |Difference {
+                    key,
+                    before,
+                    after,
+                    failure,
+                }| PreviewItem {
+        key: key.as_str().to_owned(),
+        before,
+        after,
+        failure,
+    };
+    reply::json(
+        StatusCode::OK,
+        &PreviewPage {
+            items: differences.into_iter().map(item).collect(),
+            next: next.map(|key| key.as_str().to_owned()),
+        },
+    )
+}
+
+fn with_policy(
+    http: &Http,
+    collection: &CollectionName,
+    conflicts: ResolutionSpec,
+) -> Result<CollectionSpec, Refused> {
+    let catalog = http.node().catalog();
+    let mut definition = CollectionDefinition::from(DeclaredCollection::from(
+        data::lens(&catalog, collection)?.spec.clone(),
+    ));
+    definition.conflicts = Some(conflicts);
+    let (declared, faults) = definition.declare(Names {
+        regions: Some(&admin::regions(http)),
+        documents: &[],
+    });
+    match faults
+        .iter()
+        .find(|(field, _)| field.starts_with("conflicts"))
+    {
+        Some((field, fault)) => Err(query::invalid(format!("{field}: {fault}"))),
+        None => Ok(declared.into()),
+    }
+}
+
+fn shown(lens: &Lens<'_>, key: &Key, slots: &Slots) -> Option<KeyItem> {
+    types::is_present(lens, slots).then(|| page::item(lens, key, slots, true))
+}

@@ -1,0 +1,230 @@
+//! The invariants. What is expected is read off the JSON that clients get, without any index.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+
+use bytes::Bytes;
+use serde_json::Value as Json;
+
+use atoll_core::view::Answer;
+use atoll_core::{CollectionName, Entry, types};
+use atoll_store::engine::{Direction, Family};
+use atoll_store::lookup::Lookup;
+use atoll_store::{Command, Region, Upkeep, query, violations};
+
+use super::writes::KEYS;
+use super::{ACCOUNTS, EMAIL, REGIONS, World, empty_region};
+use crate::Violation;
+
+type Documents = BTreeMap<&'static str, Json>;
+type Records = Vec<(Vec<u8>, Vec<u8>)>;
+
+/// At every moment, in every region.
+pub(super) fn no_address_twice(region: &Region) -> Result<(), Violation> {
+    let accounts = documents(region, &ACCOUNTS.parse().map_err(Violation::broken)?, true)?;
+    let is_unique = holders(&accounts, EMAIL)
+        .values()
+        .all(|keys| keys.len() == 1);
+    is_unique
+        .then_some(())
+        .ok_or_else(|| Violation::new("unique-at-home", format!("{accounts:?}")))
+}
+
+impl World {
+    pub(super) fn check_at_rest(&mut self) -> Result<(), Violation> {
+        self.never_two_homes()?;
+        let (first, indexes) = (&self.seats[0], records(&self.seats[0].region, b"field/")?);
+        no_address_twice(&first.region)?;
+        self.report.conflicts += rows_follow_documents(&first.region)?;
+        let mut follower = empty_region(0)?;
+        let commands = first
+            .commands
+            .iter()
+            .map(|command| Command::decode(&command.encode()))
+            .collect::<Result<Vec<_>, _>>()?;
+        for group in commands.chunk_by(|a, b| !a.stands_alone() && !b.stands_alone()) {
+            follower.apply(group, Bytes::new())?;
+            follower.reload()?;
+        }
+        equal(
+            "any-grouping",
+            &records(&first.region, b"")?,
+            &records(&follower, b"")?,
+        )?;
+        for place in 1..REGIONS {
+            equal(
+                "any-order",
+                &indexes,
+                &records(&self.seats[place].region, b"field/")?,
+            )?;
+        }
+        self.apply(
+            0,
+            Command::Configure {
+                collections: Vec::new(),
+            },
+        )?;
+        self.apply(0, Command::Upkeep(Upkeep::Index))?;
+        equal(
+            "index-dropped",
+            &Records::new(),
+            &records(&self.seats[0].region, b"field/")?,
+        )?;
+        self.configure(0)?;
+        equal(
+            "index-rebuilt",
+            &indexes,
+            &records(&self.seats[0].region, b"field/")?,
+        )
+    }
+
+    /// No write of a key is concurrent with one that its home has made.
+    fn never_two_homes(&self) -> Result<(), Violation> {
+        let shares_key = |a: &Entry, b: &Entry| {
+            a.operations.iter().any(|x| {
+                b.operations
+                    .iter()
+                    .any(|y| x.collection == y.collection && x.key == y.key)
+            })
+        };
+        for (home, _) in self.at_home.iter().map(|&place| &self.entries[place]) {
+            for (other, _) in self
+                .entries
+                .iter()
+                .filter(|(other, _)| other.dot != home.dot && shares_key(home, other))
+            {
+                if !home.dependencies.covers(other.dot) && !other.dependencies.covers(home.dot) {
+                    return Err(Violation::new(
+                        "never-two-homes",
+                        format!("{} and {} are concurrent", home.dot, other.dot),
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Lookups find, and the ledger lists, exactly what readers see. Answers with the number of rows.
+fn rows_follow_documents(region: &Region) -> Result<u64, Violation> {
+    let (catalog, read, mut rows) = (region.catalog(), &**region.engine(), 0);
+    for index in &catalog.indexes {
+        let (pointer, all) = (
+            index.field.path.pointer(),
+            documents(region, &index.collection, true)?,
+        );
+        let mut expected = holders(&all, &pointer);
+        expected.retain(|value, keys| {
+            if index.field.is_unique {
+                keys.len() > 1
+            } else {
+                !all.contains_key(value.as_str())
+            }
+        });
+        let mut listed = BTreeMap::new();
+        violations::of_index(read, catalog, index, Default::default(), &mut |row| {
+            let keys = row
+                .holders
+                .iter()
+                .map(|(key, _)| key.as_str().to_owned())
+                .collect();
+            listed
+                .insert(
+                    row.value.json().as_str().unwrap_or_default().to_owned(),
+                    keys,
+                )
+                .is_none()
+        })?;
+        equal("rows-follow-documents", &expected, &listed)?;
+        rows += listed.len() as u64;
+
+        let visible = documents(region, &index.collection, false)?;
+        let mut expected: Vec<_> = visible
+            .iter()
+            .filter_map(|(key, document)| Some((document.pointer(&pointer)?.as_str(), *key)))
+            .collect();
+        expected.sort_unstable();
+        let lens = catalog
+            .lens(&index.collection)
+            .ok_or_else(|| Violation::broken("an index of no collection"))?;
+        let found = Lookup {
+            limit: 100,
+            ..Lookup::default()
+        }
+        .read(read, &lens, index)?
+        .keys;
+        equal(
+            "lookups-follow-documents",
+            &Vec::from_iter(expected.iter().map(|(_, key)| *key)),
+            &found.iter().map(|(key, _)| key.as_str()).collect(),
+        )?;
+    }
+    Ok(rows)
+}
+
+fn documents(
+    region: &Region,
+    collection: &CollectionName,
+    with_deleted: bool,
+) -> Result<Documents, Violation> {
+    let mut documents = Documents::new();
+    for key in KEYS {
+        let mut slots = query::slots(
+            &**region.engine(),
+            collection,
+            &key.parse().map_err(Violation::broken)?,
+        )?;
+        if let Some((_, root)) = slots.first_mut().filter(|_| with_deleted) {
+            root.reveal();
+        }
+        if let Some(Answer::One(value)) = region
+            .catalog()
+            .lens(collection)
+            .map(|lens| types::answer(&lens, &slots))
+        {
+            documents.insert(
+                key,
+                serde_json::from_slice(&value.data).map_err(Violation::broken)?,
+            );
+        }
+    }
+    Ok(documents)
+}
+
+/// The keys that have each string in a field.
+fn holders(documents: &Documents, pointer: &str) -> BTreeMap<String, BTreeSet<String>> {
+    let mut holders = BTreeMap::<_, BTreeSet<_>>::new();
+    for (key, document) in documents {
+        if let Some(value) = document.pointer(pointer).and_then(Json::as_str) {
+            holders
+                .entry(value.to_owned())
+                .or_default()
+                .insert((*key).to_owned());
+        }
+    }
+    holders
+}
+
+fn records(region: &Region, prefix: &[u8]) -> Result<Records, Violation> {
+    let mut records = Records::new();
+    region.engine().scan_prefix(
+        Family::Meta,
+        prefix,
+        Direction::Forward,
+        &mut |key, value| {
+            records.push((key.to_vec(), value.to_vec()));
+            ControlFlow::Continue(())
+        },
+    )?;
+    Ok(records)
+}
+
+fn equal<T: PartialEq + std::fmt::Debug>(
+    invariant: &'static str,
+    expected: &T,
+    found: &T,
+) -> Result<(), Violation> {
+    (expected == found)
+        .then_some(())
+        .ok_or_else(|| Violation::new(invariant, format!("expected {expected:?}, found {found:?}")))
+}

@@ -1,0 +1,114 @@
+//! Finds Documents by a declared field. A row of the index is a hint: the key is read, and the policy decides.
+
+use std::ops::Bound;
+
+use atoll_core::scalar::Scalar;
+use atoll_core::view::Lens;
+use atoll_core::{Key, field};
+
+use crate::engine::{Direction, Family, Read};
+use crate::error::StoreError;
+use crate::query::{self, Slots};
+use crate::records::index::{self, Index};
+use crate::transaction::Transaction;
+
+/// Which keys are wanted.
+#[derive(Debug, Clone, Default)]
+pub struct Lookup {
+    /// The least value.
+    pub from: Option<Scalar>,
+    /// The greatest one.
+    pub to: Option<Scalar>,
+    /// The greatest first.
+    pub reverse: bool,
+    /// [`Matches::next`] of the page before.
+    pub start: Option<Vec<u8>>,
+    /// Rows that are looked at. A page may have fewer keys, and a next one.
+    pub limit: usize,
+    /// Whole documents are read up to about so many bytes; `None`: only keys are wanted.
+    pub bytes_max: Option<usize>,
+}
+
+/// Keys in order of their values, and then of their own bytes.
+#[derive(Debug, Default)]
+pub struct Matches {
+    /// With their slots, if those were wanted.
+    pub keys: Vec<(Key, Slots)>,
+    /// Where the next page starts.
+    pub next: Option<Vec<u8>>,
+}
+
+impl Lookup {
+    /// Reads one page.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn read(
+        &self,
+        read: &dyn Read,
+        lens: &Lens<'_>,
+        index: &Index,
+    ) -> Result<Matches, StoreError> {
+        let (mut matches, mut bytes) = (Matches::default(), 0);
+        for (n, row) in self.rows(read, index)?.into_iter().enumerate() {
+            if n == self.limit || self.bytes_max.is_some_and(|max| bytes > max) {
+                matches.next = Some(row);
+                break;
+            }
+            let (value, key) = index::decode_row(&row)?;
+            let slots = match self.bytes_max {
+                Some(_) => query::slots(read, &index.collection, &key)?,
+                None => field::way_to(&Transaction::new(read, 0), &index.slot(&key))?,
+            };
+            if field::shown(lens, &slots, &index.field.path)
+                .is_some_and(|(shown, _)| shown.as_bytes() == value)
+            {
+                bytes += query::size_of(&slots);
+                matches
+                    .keys
+                    .push((key, self.bytes_max.map(|_| slots).unwrap_or_default()));
+            }
+        }
+        Ok(matches)
+    }
+
+    /// One more than the limit, without what all rows begin with.
+    fn rows(&self, read: &dyn Read, index: &Index) -> Result<Vec<Vec<u8>>, StoreError> {
+        let prefix = |value: Option<&Scalar>| index.row(value.map_or(b"", Scalar::as_bytes), b"");
+        let (mut from, mut to) = (
+            prefix(self.from.as_ref()),
+            index::end_of(&prefix(self.to.as_ref())),
+        );
+        match &self.start {
+            Some(start) if self.reverse => to = to.min(index.row(start, &[0])),
+            Some(start) => from = from.max(index.row(start, b"")),
+            None => {}
+        }
+        let direction = if self.reverse {
+            Direction::Backward
+        } else {
+            Direction::Forward
+        };
+        let (skipped, mut rows) = (prefix(None).len(), Vec::new());
+        read.scan(
+            Family::Meta,
+            Bound::Included(&from),
+            Bound::Excluded(&to),
+            direction,
+            &mut |row, _| {
+                rows.push(row[skipped..].to_vec());
+                query::flow(rows.len() <= self.limit)
+            },
+        )?;
+        Ok(rows)
+    }
+}
+
+/// Whether an index is whole in this snapshot: the catalog may be a moment older.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn is_whole(read: &dyn Read, index: &Index) -> Result<bool, StoreError> {
+    Ok(index.building.is_none()
+        && index::decode(read.get(Family::Meta, index::KEY)?)?.contains(index))
+}

@@ -1,0 +1,173 @@
+//! Where a whole request is decided ([`atoll_core::home`]). Apply has the last word; a node asks first, to know where to send.
+
+use std::collections::BTreeSet;
+
+use atoll_core::generated::Ids;
+use atoll_core::home::{Declaration, HomeBy, Place, Subject};
+use atoll_core::intent::{Intent, Refusal, Rejection};
+use atoll_core::view::Lens;
+use atoll_core::{Key, MemberState, RegionName, ReplicaId, VersionVector};
+
+use crate::catalog::Catalog;
+use crate::command::Request;
+use crate::engine::Read;
+use crate::error::StoreError;
+use crate::transaction::Transaction;
+
+/// The home of a request, which may be this region, or `None` if any region may decide it.
+pub type Placed = Result<Option<RegionName>, Rejection>;
+
+/// What a region goes by.
+#[derive(Clone, Copy)]
+pub struct Placement<'a> {
+    /// Its catalog.
+    pub catalog: &'a Catalog,
+    /// Its replica id.
+    pub me: ReplicaId,
+    /// What it knows to be stable.
+    pub stable: &'a VersionVector,
+}
+
+impl Catalog {
+    /// What a region has to declare now. One that joins claims nothing, and need not say so.
+    #[must_use]
+    pub fn declaration_due(&self, me: ReplicaId, is_read_only: bool) -> Option<Declaration> {
+        self.regions
+            .state(me)
+            .filter(|state| matches!(state, MemberState::Active | MemberState::Draining))?;
+        self.claims
+            .due(me, is_read_only, self.collections.values(), &self.regions)
+    }
+
+    /// Whether any of a request's keys may have a home.
+    #[must_use]
+    pub fn has_homes_for(&self, request: &Request) -> bool {
+        let mut runs = request
+            .intents
+            .chunk_by(|a, b| a.collection == b.collection);
+        runs.any(|run| {
+            self.collections
+                .get(&run[0].collection)
+                .is_some_and(|spec| self.claims.concern(spec))
+        })
+    }
+}
+
+impl Placement<'_> {
+    /// Places a request by the stored state.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn of(&self, read: &dyn Read, request: &Request) -> Result<Placed, StoreError> {
+        self.within(&Transaction::new(read, 0), request)
+    }
+
+    /// The regions that may have written a key last, or any key of the collection: its homes, and those that still claim it.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn deciders(
+        &self,
+        read: &dyn Read,
+        lens: &Lens<'_>,
+        key: Option<&Key>,
+    ) -> Result<BTreeSet<RegionName>, StoreError> {
+        let (state, mut deciders) = (Transaction::new(read, 0), BTreeSet::new());
+        for member in lens.regions.present() {
+            let Some(homes) = self.catalog.claims.homes(member.replica, &lens.spec.name) else {
+                continue;
+            };
+            // Any home may have given a key its value of the field.
+            match key.filter(|_| !matches!(homes.by, HomeBy::Field(_))) {
+                Some(key) => deciders.extend(homes.of(&state, lens, Subject::Key(key))?.cloned()),
+                None => deciders.extend(homes.regions.iter().cloned()),
+            }
+        }
+        Ok(deciders)
+    }
+
+    pub(crate) fn within(
+        &self,
+        state: &Transaction<'_>,
+        request: &Request,
+    ) -> Result<Placed, StoreError> {
+        let mut found: Option<(RegionName, &Key)> = None;
+        for (operation, intent) in request.intents.iter().enumerate() {
+            let refuse = |refusal: Refusal, detail| Ok(Err(refusal.of(Some(operation), detail)));
+            let (collection, key) = (&intent.collection, intent.key.as_str());
+            let home = match self.place(state, request, intent)? {
+                Place::Anywhere => None,
+                Place::Here => self.catalog.regions.name(self.me).cloned(),
+                Place::At(home) => Some(home),
+                Place::Nowhere => {
+                    return refuse(
+                        Refusal::HomeAway,
+                        format!("no home of {collection} is an active member; declare others"),
+                    );
+                }
+                Place::Unsettled(rivals) => {
+                    return refuse(
+                        Refusal::NotInForce,
+                        match rivals.first() {
+                            Some(rival) => format!(
+                                "region {rival} still claims key {key:?}: it has other homes for {collection}"
+                            ),
+                            None => format!(
+                                "the homes of {collection} have changed, and not all regions know of it yet"
+                            ),
+                        },
+                    );
+                }
+            };
+            match (home, &found) {
+                (Some(home), None) => found = Some((home, &intent.key)),
+                (Some(home), Some((first, other))) if home != *first => {
+                    let detail = format!(
+                        "key {key:?} is at home in {home}, and key {:?} in {first}; split the batch",
+                        other.as_str()
+                    );
+                    return refuse(Refusal::SeveralHomes, detail);
+                }
+                _ => {}
+            }
+        }
+        Ok(Ok(found.map(|(home, _)| home)))
+    }
+
+    fn place(
+        &self,
+        state: &Transaction<'_>,
+        request: &Request,
+        intent: &Intent,
+    ) -> Result<Place, StoreError> {
+        let claims = &self.catalog.claims;
+        let is_bound = |lens: &Lens<'_>| {
+            claims.concern(lens.spec) && !(request.is_away && lens.spec.rules.writes_when_away)
+        };
+        let Some(lens) = self.catalog.lens(&intent.collection).filter(is_bound) else {
+            return Ok(Place::Anywhere);
+        };
+        // A key that will begin with the name of the region that makes it is at home there.
+        let rules = &lens.spec.rules;
+        if request.generates_key
+            && rules.ids == Ids::Region
+            && rules
+                .homes
+                .as_ref()
+                .is_some_and(|homes| matches!(homes.by, HomeBy::Prefix(_)))
+            && let Some(sequence) = lens
+                .regions
+                .name(self.me)
+                .and_then(|name| rules.ids.sequences(name).pop())
+        {
+            return claims.place(
+                state,
+                &lens,
+                self.me,
+                self.stable,
+                Subject::Key(&sequence.name()),
+            );
+        }
+        claims.place(state, &lens, self.me, self.stable, Subject::Write(intent))
+    }
+}

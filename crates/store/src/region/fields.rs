@@ -1,0 +1,223 @@
+//! Keeps indexes up to date as entries are applied, and refuses a client's write that breaks a constraint.
+//!
+//! Keys are looked at before and after a whole entry, so a batch may swap two unique values, or write a referrer before its
+//! target. Entries of other regions are never refused: what they break gets a record.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use atoll_core::constraint::{self, Constraint};
+use atoll_core::field::{self, Held};
+use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::scalar::Scalar;
+use atoll_core::{CollectionName, Key, Slot, Timestamp};
+
+use super::{NewConflict, Resolution, Work};
+use crate::error::StoreError;
+use crate::records::index::Index;
+use crate::transaction::Review;
+
+/// A key that an entry writes, as one index saw it before.
+pub(super) struct Watched {
+    /// Its place in the catalog.
+    index: usize,
+    key: Key,
+    /// The last operation on it.
+    operation: usize,
+    before: Before,
+}
+
+enum Before {
+    Holder(Vec<Held>),
+    /// The key as a reference has it, and its root.
+    Target(Scalar, Slot),
+}
+
+/// Whose entry it is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Writer {
+    Client,
+    Store,
+}
+
+impl Work<'_> {
+    pub(super) fn watch<'k>(
+        &self,
+        keys: impl Iterator<Item = (&'k CollectionName, &'k Key)>,
+    ) -> Result<Vec<Watched>, StoreError> {
+        let (indexes, mut watched) = (&self.catalog.indexes, Vec::new());
+        if indexes.is_empty() {
+            return Ok(watched);
+        }
+        let refers = |index: &Index, collection: &CollectionName| {
+            index.field.references.as_ref() == Some(collection)
+        };
+        let is_watched = |collection: &CollectionName| {
+            indexes
+                .iter()
+                .any(|index| index.collection == *collection || refers(index, collection))
+        };
+        let keys: BTreeMap<_, _> = keys
+            .zip(0..)
+            .filter(|((collection, _), _)| is_watched(collection))
+            .collect();
+        for ((collection, key), operation) in keys {
+            for (place, index) in indexes.iter().enumerate() {
+                let mut watch = |before| {
+                    watched.push(Watched {
+                        index: place,
+                        key: key.clone(),
+                        operation,
+                        before,
+                    });
+                };
+                if index.collection == *collection {
+                    watch(Before::Holder(field::held(
+                        &self.tx,
+                        &index.slot(key),
+                        index.is_guarded,
+                    )?));
+                }
+                if refers(index, collection)
+                    && let Some(value) = Scalar::new(key.as_str().into())
+                {
+                    let root = self.tx.target(index, &value)?;
+                    watch(Before::Target(value, root));
+                }
+            }
+        }
+        Ok(watched)
+    }
+
+    /// After the entry of that time was applied. The caller rolls it back if it is refused.
+    pub(super) fn reindex(
+        &mut self,
+        watched: &[Watched],
+        time: Timestamp,
+        writer: Writer,
+    ) -> Result<Option<Rejection>, StoreError> {
+        if watched.is_empty() {
+            return Ok(None);
+        }
+        let (catalog, mut changed) = (Arc::clone(&self.catalog), Vec::new());
+        for one in watched {
+            let index = &catalog.indexes[one.index];
+            match &one.before {
+                Before::Holder(before) => {
+                    let after = field::held(&self.tx, &index.slot(&one.key), index.is_guarded)?;
+                    for value in self.tx.move_rows(index, &one.key, before, &after) {
+                        changed.extend(
+                            index
+                                .field
+                                .constraints()
+                                .map(|constraint| (one, constraint, value.clone())),
+                        );
+                    }
+                }
+                Before::Target(value, root) => {
+                    let after = self.tx.target(index, value)?;
+                    if constraint::missing_since(root)
+                        .or(constraint::missing_since(&after))
+                        .is_some()
+                    {
+                        changed.push((one, Constraint::Reference, value.clone()));
+                    }
+                }
+            }
+        }
+        let mut reviews = Vec::new();
+        for (one, constraint, value) in changed {
+            let index = &catalog.indexes[one.index];
+            let review = self.tx.review(index, constraint, &value)?;
+            if writer == Writer::Client
+                && let Some((refusal, detail)) = self.refusal(one, constraint, &value, &review)?
+            {
+                return Ok(Some(refusal.of(Some(one.operation), detail)));
+            }
+            reviews.push((index, constraint, review));
+        }
+        for (index, constraint, review) in reviews {
+            self.count(index, constraint, &review, time);
+        }
+        Ok(None)
+    }
+
+    /// Tells those who watch of a constraint that broke or was mended.
+    pub(super) fn count(
+        &mut self,
+        index: &Index,
+        constraint: Constraint,
+        review: &Review,
+        time: Timestamp,
+    ) {
+        let (collection, kind) = (index.collection.clone(), constraint.name());
+        match (review.was, review.is) {
+            (None, Some(_)) => self.group.conflicts.push(NewConflict {
+                id: review.id,
+                collection,
+                kind,
+                outcome: "broken",
+            }),
+            (Some(was), None) => self.group.resolutions.push(Resolution {
+                collection,
+                kind,
+                after_ms: time.millis().saturating_sub(was.millis()),
+            }),
+            _ => {}
+        }
+    }
+
+    /// Only a write that makes things worse is refused: a key may keep a value that is broken already.
+    fn refusal(
+        &self,
+        one: &Watched,
+        constraint: Constraint,
+        value: &Scalar,
+        review: &Review,
+    ) -> Result<Option<(Refusal, String)>, StoreError> {
+        let index = &self.catalog.indexes[one.index];
+        let declared = self
+            .catalog
+            .collections
+            .get(&index.collection)
+            .and_then(|spec| spec.field(&index.field.path));
+        if !declared.is_some_and(|field| field.is_enforced)
+            || (review.is.is_none() && index.building.is_none())
+        {
+            return Ok(None);
+        }
+        let target = index
+            .field
+            .references
+            .as_ref()
+            .and_then(|name| self.catalog.lens(name));
+        let is_target = |root: &Slot| target.is_some_and(|lens| constraint::is_target(&lens, root));
+        let is_worse = match &one.before {
+            Before::Holder(before) => before.iter().all(|(held, _)| held != value),
+            Before::Target(_, root) => is_target(root),
+        };
+        if !is_worse
+            || (constraint == Constraint::Reference && is_target(&self.tx.target(index, value)?))
+        {
+            return Ok(None);
+        }
+        if let Some(building) = &index.building {
+            return Ok(building
+                .is_inherited
+                .then(|| (Refusal::IndexBuilding, index.progress())));
+        }
+        let (collection, field, key) = (
+            &index.collection,
+            index.field.path.pointer(),
+            one.key.as_str(),
+        );
+        let mut holders = review.holders.iter().map(|(_, holder)| holder.as_str());
+        Ok(match (constraint, &one.before) {
+            (Constraint::Unique, _) => holders.find(|other| *other != key).map(|other| (Refusal::NotUnique, format!("{field} is unique in {collection}, and key {other:?} has this value"))),
+            (Constraint::Reference, Before::Holder(_)) => target.map(|target| {
+                (Refusal::MissingReference, format!("{field} of {key:?} refers to {:.200}, which is no key of {}; write that first", value.to_string(), target.spec.name))
+            }),
+            (Constraint::Reference, Before::Target(..)) => holders.next().map(|other| (Refusal::StillReferenced, format!("{field} of {other:?} in {collection} refers to {key:?}; change or delete that first"))),
+        })
+    }
+}

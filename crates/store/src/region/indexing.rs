@@ -1,0 +1,117 @@
+//! Makes the indexes those that are declared, and builds new ones over the keys that are there, in steps.
+
+use std::sync::Arc;
+
+use atoll_core::{CollectionName, field};
+
+use super::{Outcome, Work};
+use crate::engine::Family;
+use crate::error::StoreError;
+use crate::part::{Part, Size};
+use crate::records::index::{self, Building, Index};
+use crate::records::slot_key;
+
+/// Slots that one command walks over.
+const STEP: Size = Size {
+    records: 4096,
+    bytes: 4 << 20,
+};
+
+impl Work<'_> {
+    /// `is_new` tells the collections that this region did not have a moment ago.
+    pub(super) fn index(
+        &mut self,
+        is_new: impl Fn(&CollectionName) -> bool,
+    ) -> Result<Outcome, StoreError> {
+        if !self.catalog.needs_indexing() {
+            return Ok(Outcome::Done);
+        }
+        let (mut old, mut indexes) = (
+            self.catalog.indexes.clone(),
+            self.catalog.declared_indexes(),
+        );
+        for index in &mut indexes {
+            let same = old.iter().position(|old| {
+                Index {
+                    building: None,
+                    ..old.clone()
+                } == *index
+            });
+            index.building = match same {
+                Some(place) => old.swap_remove(place).building,
+                None => Some(Building {
+                    is_inherited: is_new(&index.collection),
+                    ..Building::default()
+                }),
+            };
+        }
+        for dropped in old {
+            self.tx.clear_records(dropped.prefix());
+        }
+        // Each gets a share, so that an empty collection never waits for a large one.
+        let shares = indexes
+            .iter()
+            .filter(|index| index.building.is_some())
+            .count();
+        for index in &mut indexes {
+            if let Some(building) = index.building.take() {
+                index.building = self.build(
+                    index,
+                    building,
+                    Size {
+                        records: STEP.records.div_ceil(shares),
+                        bytes: STEP.bytes / shares,
+                    },
+                )?;
+            }
+        }
+        Arc::make_mut(&mut self.catalog).indexes = indexes;
+        Ok(if self.catalog.needs_indexing() {
+            Outcome::Unfinished
+        } else {
+            Outcome::Done
+        })
+    }
+
+    /// The state is another region's now.
+    pub(super) fn index_anew(&mut self) {
+        for index in &mut Arc::make_mut(&mut self.catalog).indexes {
+            self.tx.clear_records(index.prefix());
+            index.building = Some(Building {
+                is_inherited: true,
+                ..Building::default()
+            });
+        }
+    }
+
+    fn build(
+        &mut self,
+        index: &Index,
+        mut building: Building,
+        size: Size,
+    ) -> Result<Option<Building>, StoreError> {
+        let prefix = slot_key::collection_prefix(&index.collection);
+        let part = Part::read(
+            self.read,
+            Family::State,
+            (&prefix[..]).max(&building.next[..]),
+            &index::end_of(&prefix),
+            size,
+        )?;
+        for (slot, _) in &part.pairs {
+            let at = slot_key::decode(slot)?;
+            building.keys += u64::from(at.path.is_root());
+            if at.path != index.field.path {
+                continue;
+            }
+            let held = field::held(&self.tx, &at, index.is_guarded)?;
+            for value in self.tx.move_rows(index, &at.key, &[], &held) {
+                for constraint in index.field.constraints() {
+                    let review = self.tx.review(index, constraint, &value)?;
+                    self.count(index, constraint, &review, self.next.time);
+                }
+            }
+        }
+        Ok(part.next.map(|next| Building { next, ..building }))
+    }
+}

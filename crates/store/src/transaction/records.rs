@@ -1,0 +1,93 @@
+//! Small records of the family `meta` that a transaction keeps as bytes: indexes, and numbers given out.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use super::{Transaction, Undo};
+use crate::engine::{Batch, Direction, Family};
+use crate::error::StoreError;
+use crate::query;
+
+type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
+
+#[derive(Default)]
+pub(super) struct Records {
+    /// `None` is a delete.
+    pub(super) changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    /// Prefixes that the group deletes before its changes are written.
+    cleared: Vec<Vec<u8>>,
+}
+
+impl Transaction<'_> {
+    pub(crate) fn record(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        match self.records.changes.get(key) {
+            Some(changed) => Ok(changed.clone()),
+            None if self.records.is_cleared(key) => Ok(None),
+            None => Ok(self.base.get(Family::Meta, key)?.map(Into::into)),
+        }
+    }
+
+    pub(crate) fn set_record(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) {
+        let before = self.records.changes.insert(key.clone(), value);
+        self.undo.push(Undo::Record(key, before));
+    }
+
+    /// Deletes the stored records that begin so. It is never rolled back.
+    pub(crate) fn clear_records(&mut self, prefix: Vec<u8>) {
+        self.records
+            .changes
+            .retain(|key, _| !key.starts_with(&prefix));
+        self.records.cleared.push(prefix);
+    }
+
+    /// The first records that begin with `prefix`, without it.
+    pub(super) fn first_records(&self, prefix: &[u8], count: usize) -> Result<Pairs, StoreError> {
+        let (changes, mut found) = (&self.records.changes, Pairs::new());
+        if !self.records.is_cleared(prefix) {
+            self.base.scan_prefix(
+                Family::Meta,
+                prefix,
+                Direction::Forward,
+                &mut |key, value| {
+                    if !changes.contains_key(key) {
+                        found.push((key[prefix.len()..].to_vec(), value.to_vec()));
+                    }
+                    query::flow(found.len() < count)
+                },
+            )?;
+        }
+        let changed = changes
+            .range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded))
+            .map_while(|(key, value)| Some((key.strip_prefix(prefix)?, value)));
+        found.extend(
+            changed
+                .filter_map(|(key, value)| value.clone().map(|value| (key.to_vec(), value)))
+                .take(count),
+        );
+        found.sort_unstable();
+        found.truncate(count);
+        Ok(found)
+    }
+}
+
+impl Records {
+    fn is_cleared(&self, key: &[u8]) -> bool {
+        self.cleared.iter().any(|prefix| key.starts_with(prefix))
+    }
+
+    pub(super) fn into_batch(self, batch: &mut Batch) {
+        for prefix in self.cleared {
+            batch.delete_range(
+                Family::Meta,
+                &prefix,
+                &crate::records::index::end_of(&prefix),
+            );
+        }
+        for (key, value) in self.changes {
+            match value {
+                Some(value) => batch.put(Family::Meta, &key, &value),
+                None => batch.delete(Family::Meta, &key),
+            }
+        }
+    }
+}

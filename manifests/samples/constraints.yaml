@@ -1,0 +1,89 @@
+# What must hold: atoll dev -f manifests/samples/constraints.yaml. See docs/rules.md.
+apiVersion: atoll.dev/v1alpha1
+kind: GeoStore
+metadata: { name: crm }
+spec:
+  topology: { type: AllToAll, failoverAfter: 2s }
+  regions:
+    - name: eu
+    - name: us
+    - name: ap
+---
+# One account for an address, exactly: all writes of an address go to one region.
+apiVersion: atoll.dev/v1alpha1
+kind: Collection
+metadata: { name: users }
+spec:
+  storeRef: { name: crm }
+  type: Document
+  writes:
+    at: Home
+    home: { by: Field, field: /email }
+  fields:
+    - { path: /email, unique: true }
+    - { path: /company, references: companies }
+---
+# Any region writes them; a tax number that two take at once is reported. A deleted one can be restored.
+apiVersion: atoll.dev/v1alpha1
+kind: Collection
+metadata: { name: companies }
+spec:
+  storeRef: { name: crm }
+  type: Document
+  deletes: Soft
+  fields:
+    - { path: /vat, unique: true }
+---
+# Numbered by the region that takes them (eu-1042), which stays their home.
+apiVersion: atoll.dev/v1alpha1
+kind: Collection
+metadata: { name: orders }
+spec:
+  storeRef: { name: crm }
+  type: Document
+  ids: { type: Region }
+  writes:
+    at: Home
+    home: { by: Prefix }
+  fields:
+    - { path: /customer, references: users }
+    - { path: /total }
+---
+# Without conflicts while eu can be reached, and never refused.
+apiVersion: atoll.dev/v1alpha1
+kind: Collection
+metadata: { name: logins }
+spec:
+  storeRef: { name: crm }
+  type: Register
+  writes:
+    at: Home
+    home: { regions: [eu] }
+    whenAway: WriteHere
+---
+# Texts: edits of different lines both stand. Otherwise readers get all versions.
+apiVersion: atoll.dev/v1alpha1
+kind: Collection
+metadata: { name: notes }
+spec:
+  storeRef: { name: crm }
+  type: Register
+  conflicts:
+    policy: Custom
+    merge:
+      otherwise: KeepSiblings
+      source: |
+        function merge(base, versions) {
+          if (typeof base !== "string") return undefined;
+          const before = base.split("\n"), merged = [...before];
+          for (const { value } of versions) {
+            const lines = value.split("\n");
+            if (lines.length !== before.length) return undefined;
+            for (const [n, line] of lines.entries()) {
+              if (line === before[n] || line === merged[n]) continue;
+              if (merged[n] !== before[n]) return undefined;
+              merged[n] = line;
+            }
+          }
+          return merged.join("\n");
+        }
