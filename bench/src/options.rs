@@ -34,7 +34,7 @@ pub(crate) struct Options {
     /// Nodes in each of Atoll's regions: 1 or 3
     #[arg(long, default_value_t = 1)]
     pub(crate) nodes: usize,
-    /// recovery: keys copied. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
+    /// recovery: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(10_000..))]
     pub(crate) keys: u64,
     /// growth: the larger number of versions and parts; collections are a tenth as many

@@ -4,6 +4,7 @@ mod counts;
 mod growth;
 mod reads;
 mod recovery;
+mod rules;
 mod writes;
 
 use std::time::Duration;
@@ -26,6 +27,8 @@ pub(crate) enum Part {
     Counts,
     /// A region copies the state of another
     Recovery,
+    /// Declared fields, homes and merge functions
+    Rules,
 }
 
 impl Part {
@@ -37,6 +40,7 @@ impl Part {
             Self::Growth => growth::CASES.map(|(name, ..)| name).into(),
             Self::Counts => counts::FIGURES.into(),
             Self::Recovery => Vec::new(),
+            Self::Rules => rules::FIGURES.into(),
         }
     }
 }
@@ -75,7 +79,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             report.compare(name, peer.name(), |figure| match options.part {
                 Part::Writes if options.nodes == 1 => writes::goal(figure, peer),
                 Part::Recovery => Some(Goal::AtLeast(0.2)),
-                Part::Writes | Part::Reads | Part::Growth | Part::Counts => None,
+                Part::Writes | Part::Reads | Part::Growth | Part::Counts | Part::Rules => None,
             });
         }
         match options.part {
@@ -83,6 +87,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             Part::Reads => reads::compare(name, report),
             Part::Growth => growth::compare(name, options, report),
             Part::Recovery => recovery::compare(name, report),
+            Part::Rules => rules::compare(name, report),
             Part::Counts => {}
         }
     }
@@ -97,6 +102,7 @@ async fn atoll_turn(program: &Program, options: &Options, report: &mut Report) -
         Part::Reads => reads::atoll(program, options, report).await,
         Part::Growth => growth::atoll(program, options, report).await,
         Part::Recovery => recovery::atoll(program, options, report).await,
+        Part::Rules => rules::atoll(program, options, report).await,
         Part::Counts => counts::atoll(program, options, report).await,
     }
 }
@@ -105,7 +111,7 @@ async fn peer_turn(peer: Peer, options: &Options, report: &mut Report) -> Result
     match options.part {
         Part::Writes => writes::peer(peer, options, report).await,
         Part::Reads => reads::peer(peer, options, report).await,
-        Part::Growth => Ok(()),
+        Part::Growth | Part::Rules => Ok(()),
         Part::Recovery => recovery::peer(peer, options, report).await,
         Part::Counts => counts::peer(peer, options, report).await,
     }
