@@ -10,6 +10,8 @@ const FREE_SHARE_MIN: f64 = 0.15;
 const DAY_SECONDS: f64 = 86_400.0;
 const CERTIFICATE_SECONDS_MIN: f64 = 7.0 * DAY_SECONDS;
 const CA_SECONDS_MIN: f64 = 14.0 * DAY_SECONDS;
+/// A large disk that others have filled is no danger while it has this much left, and room for the node to double.
+const FREE_BYTES_AMPLE: u64 = 4 << 30;
 
 pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     let mut found: Vec<Found> = world.regions().flat_map(down).collect();
@@ -87,7 +89,8 @@ fn disk(status: &Status) -> Option<Found> {
     let disk = status.disk?;
     #[allow(clippy::cast_precision_loss, reason = "a share")]
     let free = disk.free_bytes as f64 / disk.size_bytes.max(1) as f64;
-    if disk.size_bytes == 0 || free >= FREE_SHARE_MIN {
+    let is_ample = disk.free_bytes >= FREE_BYTES_AMPLE.max(disk.used_bytes);
+    if disk.size_bytes == 0 || free >= FREE_SHARE_MIN || is_ample {
         return None;
     }
     let summary = format!("the disk of {} has {:.0} % left", status.node, free * 100.0);

@@ -262,6 +262,24 @@ fn a_region_that_lost_its_disk_waits_until_its_former_life_is_removed() {
 }
 
 #[test]
+fn a_disk_that_others_have_filled_is_named_once_little_is_left() {
+    let cases: [(u64, u64, &[&str]); 4] = [
+        (1, 100, &[]),
+        (1, 3, &["DiskFilling eu-0"]),
+        (900, 100, &["DiskFilling eu-0"]),
+        (800, 200, &[]),
+    ];
+    for (used_gib, free_gib, expected) in cases {
+        let mut overview = store();
+        let disk = status_of(&mut overview, "eu").disk.as_mut().unwrap();
+        disk.used_bytes = used_gib << 30;
+        disk.free_bytes = free_gib << 30;
+        disk.size_bytes = 1000 << 30;
+        check(&overview, expected);
+    }
+}
+
+#[test]
 fn a_region_that_takes_no_writes_says_why() {
     for (reason, kind) in [
         ("RolledBack", "RolledBack ap"),
