@@ -101,13 +101,14 @@ fn is_repeat(addition: &Addition, book: &Book) -> bool {
     })
 }
 
-/// The other entries of the same request.
+/// The other entries of the same request. Each region may have answered it with another count.
 fn others<'b>(entry: &'b Entry, book: &'b Book) -> impl Iterator<Item = &'b Entry> {
     let idempotency = entry.idempotency.as_ref();
     let all = idempotency.map_or(&[][..], |i| book.of_key(&i.key));
     let entries = all.iter().filter_map(|dot| book.original(*dot));
     let entries = entries.map(|original| &*original.entry);
-    entries.filter(move |other| other.dot != entry.dot && other.idempotency == entry.idempotency)
+    let request = |entry: &Entry| entry.idempotency.as_ref().map(|named| named.request);
+    entries.filter(move |other| other.dot != entry.dot && request(other) == request(entry))
 }
 
 fn adds(entry: &Entry) -> bool {
