@@ -203,3 +203,6 @@ impl Inner {
         done.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
     }
 }
+
+#[cfg(test)]
+mod tests;
