@@ -10,6 +10,7 @@ const FREE_SHARE_MIN: f64 = 0.15;
 const DAY_SECONDS: f64 = 86_400.0;
 const CERTIFICATE_SECONDS_MIN: f64 = 7.0 * DAY_SECONDS;
 const CA_SECONDS_MIN: f64 = 14.0 * DAY_SECONDS;
+
 /// A large disk that others have filled is no danger while it has this much left, and room for the node to double.
 const FREE_BYTES_AMPLE: u64 = 4 << 30;
 
