@@ -25,5 +25,9 @@ def tell(story):
     shop.put(story, "ap", "late", "of a register, too")
     shop.is_read(story, ["eu", "us"], "late", "of a register, too")
     story.expect("all regions are equal", shop.different(story) == 0)
-    status = json.loads(story.atoll("shop-ap-0", "status", "--server", shop.SERVER.format("ap"), "-o", "json"))
-    story.expect("nothing is wrong with the store", not status["findings"])
+    # Data may go round by way of eu while a link to the new region still backs off.
+    story.eventually("nothing is wrong with the store", lambda: not findings(story))
+
+
+def findings(story):
+    return json.loads(story.atoll("shop-ap-0", "status", "--server", shop.SERVER.format("ap"), "-o", "json"))["findings"]

@@ -19,7 +19,9 @@ def tell(story: Story) -> None:
     story.kubectl("delete", "pod", "shop-ap-0", "--grace-period=1")
     story.eventually("ap has copied the state", lambda: is_back(story), 300)
     story.wait("Ready", "geostore/shop", 120)
-    story.figure(f"ap: {status(story, 'ap')['recovery']}")
+    # `atoll status` fails for as long as a link to ap backs off.
+    recovery = story.eventually("nothing is wrong with the store", lambda: status(story, "ap")["recovery"])
+    story.figure(f"ap: {recovery}")
     shop.is_read(story, ["ap"], "home", "written in ap")
     shop.put(story, "ap", "again", "written afterwards")
     shop.is_read(story, shop.REGIONS, "again", "written afterwards")
