@@ -185,6 +185,7 @@ fn status() -> Status {
         update_delete: Some(UpdateDelete::KeepBoth),
     };
     Status {
+        browser_origins: Some(vec!["https://app.example.org".parse().unwrap()]),
         retention: Some(RegionSettings::default().retention()),
         recovery: Some(RecoveryStatus {
             damaged: Some("000042.sst".into()),

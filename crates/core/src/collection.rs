@@ -22,16 +22,19 @@ pub enum DataType {
     Set,
     /// Named fields, each a register, a counter or a set.
     Map,
+    /// Databases of documents with CouchDB's revision trees.
+    Revisions,
 }
 
 impl DataType {
     /// All types, in their stored order.
-    pub const ALL: [DataType; 5] = [
+    pub const ALL: [DataType; 6] = [
         DataType::Register,
         DataType::Document,
         DataType::Counter,
         DataType::Set,
         DataType::Map,
+        DataType::Revisions,
     ];
 
     /// The name used in manifests and the stored form.
@@ -43,6 +46,7 @@ impl DataType {
             DataType::Counter => "Counter",
             DataType::Set => "Set",
             DataType::Map => "Map",
+            DataType::Revisions => "Revisions",
         }
     }
 

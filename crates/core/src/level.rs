@@ -17,8 +17,10 @@ impl Level {
     pub const THIRD: Level = Level(3);
     /// Collections may have rules: fields, homes, soft deletes, merge functions, generated keys.
     pub const FOURTH: Level = Level(4);
+    /// Collections of type Revisions. Their entries are those of level 1, so a region may have them before the store is here.
+    pub const FIFTH: Level = Level(5);
     /// The greatest that this program knows.
-    pub const NEWEST: Level = Level::FOURTH;
+    pub const NEWEST: Level = Level::FIFTH;
 
     /// The level of that number, if this program knows it.
     #[must_use]

@@ -15,6 +15,7 @@
 //! - [`view`]: which versions a declared policy shows
 //! - [`field`], [`constraint`], [`home`], [`merge`], [`generated`]: the rules that a collection may declare
 //! - [`types`]: one file a data type: what it takes, writes and answers
+//! - [`piece`]: slots that never conflict; [`revisions`]: CouchDB's databases, made of them
 
 pub mod apply;
 pub mod collection;
@@ -38,9 +39,11 @@ pub mod level;
 pub mod member;
 pub mod merge;
 pub mod path;
+pub mod piece;
 pub mod provenance;
 mod rejection;
 pub mod returning;
+pub mod revisions;
 pub mod scalar;
 pub mod slot;
 pub mod state;

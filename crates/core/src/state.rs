@@ -2,6 +2,7 @@
 //! tests and the simulator over a map.
 
 use crate::content::Class;
+use crate::entry::{Operation, SlotWrite};
 use crate::ids::{CollectionName, Dot, Key, ReplicaId};
 use crate::path::Path;
 use crate::provenance::Precedence;
@@ -17,6 +18,39 @@ pub struct SlotName {
     pub key: Key,
     /// Its path within the key.
     pub path: Path,
+}
+
+impl SlotName {
+    /// That of a key's whole value.
+    #[must_use]
+    pub fn root(collection: &CollectionName, key: &Key) -> SlotName {
+        SlotName {
+            collection: collection.clone(),
+            key: key.clone(),
+            path: Path::root(),
+        }
+    }
+
+    /// Another slot of the same key.
+    #[must_use]
+    pub fn at(&self, path: Path) -> SlotName {
+        SlotName {
+            path,
+            ..SlotName::root(&self.collection, &self.key)
+        }
+    }
+
+    /// An operation on its key that has seen all that its entry depends on.
+    #[must_use]
+    pub fn operation(&self, writes: Vec<SlotWrite>) -> Operation {
+        Operation {
+            collection: self.collection.clone(),
+            key: self.key.clone(),
+            context: None,
+            lineage: None,
+            writes,
+        }
+    }
 }
 
 /// One conflict, as stored: everything else about it is a view of the two versions.

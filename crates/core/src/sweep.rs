@@ -15,7 +15,12 @@ pub fn sweeper(slot: &Slot, old: &VersionVector, members: &Regions) -> Option<Re
     if !slot.is_deleted() || !slot.siblings.iter().all(|v| old.covers(v.dot)) {
         return None;
     }
-    let origin = slot.siblings.last()?.dot.replica;
+    responsible(slot.siblings.last()?.dot.replica, members)
+}
+
+/// Who clears up after an origin: itself, or else the active member that was admitted first.
+#[must_use]
+pub fn responsible(origin: ReplicaId, members: &Regions) -> Option<ReplicaId> {
     std::iter::once(origin)
         .chain(members.present().map(|member| member.replica))
         .find(|replica| members.state(*replica) == Some(MemberState::Active))
@@ -23,22 +28,16 @@ pub fn sweeper(slot: &Slot, old: &VersionVector, members: &Regions) -> Option<Re
 
 /// The operation that sweeps a slot.
 #[must_use]
-pub fn operation(at: SlotName, slot: &Slot) -> Operation {
+pub fn operation(at: &SlotName, slot: &Slot) -> Operation {
     let tombstones = slot
         .siblings
         .iter()
         .map(|v| (v.dot.replica, v.dot.seq))
         .collect();
-    Operation {
-        collection: at.collection,
-        key: at.key,
-        context: None,
-        lineage: None,
-        writes: vec![SlotWrite::Sweep {
-            path: at.path,
-            tombstones,
-        }],
-    }
+    at.operation(vec![SlotWrite::Sweep {
+        path: at.path.clone(),
+        tombstones,
+    }])
 }
 
 /// Whether an operation, not applied yet, may bring back what was deleted after its context and swept since. There would be

@@ -1,13 +1,15 @@
-//! Runs the merge functions of users: JavaScript without clock, randomness or I/O, within bounds.
+//! Runs the merge functions and [`design`] functions of users: JavaScript without clock, randomness or I/O, within bounds.
 //!
 //! Each call gets an engine of its own. Nothing is left of earlier calls, neither variables nor garbage nor counted steps,
 //! so the result is a function of source and arguments, in every region.
+
+pub mod design;
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-use rquickjs::context::{EvalOptions, intrinsic};
+use rquickjs::context::{EvalOptions, Intrinsic, intrinsic};
 use rquickjs::{CatchResultExt, CaughtError, Context, Ctx, Function, Runtime};
 
 const MEMORY_BYTES: usize = 12 << 20;
@@ -21,7 +23,7 @@ const TIME_MAX: Duration = Duration::from_secs(2);
 const RESULT_BYTES_MAX: usize = 1 << 20;
 const MESSAGE_CHARS_MAX: usize = 200;
 /// What error positions call the user's source.
-const FILE: &str = "merge.js";
+const FILE: &str = "user.js";
 
 type Intrinsics = (intrinsic::Eval, intrinsic::Json, intrinsic::MapSet);
 
@@ -74,20 +76,27 @@ fn with_function<T>(
     source: &str,
     run: impl for<'js> FnOnce(Function<'js>, Function<'js>) -> rquickjs::Result<T>,
 ) -> Result<T, Failure> {
+    in_engine::<Intrinsics, _>(|ctx, call| {
+        ctx.eval_with_options::<(), _>(source, of_user(true))?;
+        let merge: Option<Function<'_>> =
+            ctx.eval("typeof merge === 'function' ? merge : undefined")?;
+        merge.map(|merge| run(call, merge)).transpose()
+    })?
+    .ok_or(Failure::NoMerge)
+}
+
+/// Gives `run` a new engine in which `sandbox.js` has run, and that file's value.
+fn in_engine<I: Intrinsic, T>(
+    run: impl for<'js> FnOnce(&Ctx<'js>, Function<'js>) -> rquickjs::Result<T>,
+) -> Result<T, Failure> {
     let runtime = Runtime::new().map_err(|_| Failure::Memory)?;
-    let context = Context::custom::<Intrinsics>(&runtime).map_err(|_| Failure::Memory)?;
+    let context = Context::custom::<I>(&runtime).map_err(|_| Failure::Memory)?;
     let stopped = bound(&runtime);
     let result = context.with(|ctx| {
-        let attempt = || {
-            let call = ctx.eval(include_str!("sandbox.js"))?;
-            load(&ctx, source)?
-                .map(|merge| run(call, merge))
-                .transpose()
-        };
-        attempt()
+        ctx.eval(include_str!("sandbox.js"))
+            .and_then(|call| run(&ctx, call))
             .catch(&ctx)
-            .map_err(failure)?
-            .ok_or(Failure::NoMerge)
+            .map_err(failure)
     });
     stopped.take().map_or(result, Err)
 }
@@ -112,11 +121,10 @@ fn bound(runtime: &Runtime) -> Rc<Cell<Option<Failure>>> {
     stopped
 }
 
-fn load<'js>(ctx: &Ctx<'js>, source: &str) -> rquickjs::Result<Option<Function<'js>>> {
+fn of_user(is_strict: bool) -> EvalOptions {
     let mut options = EvalOptions::default();
-    options.filename = Some(FILE.into());
-    ctx.eval_with_options::<(), _>(source, options)?;
-    ctx.eval("typeof merge === 'function' ? merge : undefined")
+    (options.filename, options.strict) = (Some(FILE.into()), is_strict);
+    options
 }
 
 fn failure(caught: CaughtError<'_>) -> Failure {

@@ -1,4 +1,4 @@
-//! Runs merge functions away from the threads that serve requests, two at a time, and remembers their results.
+//! Runs users' functions away from the threads that serve requests, two at a time, and remembers the results of merges.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 use atoll_api::node_config::Functions as Setting;
+use atoll_core::intent::Rejection;
 use atoll_core::merge::Contest;
 use atoll_core::{CollectionName, CollectionSpec, Value};
 use atoll_functions::Failure;
@@ -135,6 +136,35 @@ impl Inner {
             self.metrics.merge_failed(collection.as_str());
         }
         Ok(merged)
+    }
+
+    /// Runs a design document's function when an engine is free.
+    pub(crate) async fn in_engine<T: Send + 'static>(
+        &self,
+        run: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, DataError> {
+        if self.config.functions == Setting::Off {
+            return Err(Rejection::InvalidValue("a design document's function is needed, and this node's file says `functions: Off`".into()).into());
+        }
+        let run = async {
+            let engine = Arc::clone(&self.functions.engines)
+                .acquire_owned()
+                .await
+                .ok()?;
+            Some(
+                self.surroundings
+                    .work
+                    .run(move || (run(), engine))
+                    .await
+                    .ok()?
+                    .0,
+            )
+        };
+        tokio::time::timeout(RESULT_WITHIN, run)
+            .await
+            .ok()
+            .flatten()
+            .ok_or(DataError::FunctionsBusy)
     }
 
     async fn run_function(

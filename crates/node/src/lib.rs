@@ -14,6 +14,7 @@
 //! - `tls`: certificates, who is taken, and who was not
 //! - `access`: who comes in, and who may have what
 //! - `data`: reads and writes, for every protocol
+//! - `couch`: CouchDB's protocol; `revisions`: upkeep of its collections; `waiters`: who waits for which database
 //! - `http`: the routes; `telemetry`: the instruments, `gauge_values`: their values; [`limits`]: what the storage can do at best
 
 mod access;
@@ -22,6 +23,7 @@ mod clock_check;
 mod collections;
 mod concern;
 pub mod config;
+mod couch;
 mod data;
 mod formation;
 mod functions;
@@ -41,6 +43,7 @@ mod raft;
 mod rates;
 mod recovery;
 mod retention;
+mod revisions;
 mod rollback;
 mod rules;
 mod start;
@@ -49,6 +52,7 @@ pub mod surroundings;
 mod tasks;
 pub mod telemetry;
 mod tls;
+mod waiters;
 mod wellbeing;
 mod write_error;
 

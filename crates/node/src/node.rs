@@ -215,10 +215,9 @@ impl Node {
     /// # Errors
     /// [`WriteError`]; the collections are as they were then.
     pub async fn configure(&self, collections: Vec<CollectionSpec>) -> Result<(), WriteError> {
-        if let Some(spec) = collections.iter().find(|spec| !spec.rules.is_empty()) {
-            self.0
-                .check_knows_rules(&format!("the rules of {}", spec.name))?;
-        }
+        collections
+            .iter()
+            .try_for_each(|spec| self.0.check_knows(spec))?;
         let command = Proposal::new(Command::Configure { collections });
         match self.0.group.propose_as_leader(&command).await? {
             Outcome::Configured(Err(problem)) => Err(Rejection::TypeMismatch(problem).into()),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::{MemberList, MemberStatus};
-use atoll_core::{CollectionSpec, Level};
+use atoll_core::{CollectionSpec, DataType};
 use atoll_store::{Catalog, Command};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
@@ -68,7 +68,7 @@ impl Node {
         Ok(())
     }
 
-    /// `false` when this region joins, and no member has told it the store's types; or when rules wait for the level.
+    /// `false` when this region joins, and no member has told it the store's types; or when a collection waits for older nodes.
     async fn declare_as_configured(&self, joins: bool, found: &Catalog) -> Result<bool, String> {
         let Some(declared) = self.0.config.declared_collections()? else {
             return Ok(true);
@@ -81,9 +81,13 @@ impl Node {
             specs = typed;
         }
         // Until then a collection with rules stays as it was, or absent: without them it would take writes that break them.
+        let waiting = specs
+            .iter()
+            .filter(|spec| self.0.check_knows(spec).is_err());
+        let waiting: Vec<_> = waiting.map(|spec| spec.name.clone()).collect();
         let for_now = |spec: &CollectionSpec| {
             Some(spec)
-                .filter(|spec| spec.rules.is_empty())
+                .filter(|spec| !waiting.contains(&spec.name))
                 .or(found.collections.get(&spec.name))
                 .cloned()
         };
@@ -91,12 +95,12 @@ impl Node {
         so_far.sort_by(|a, b| a.name.cmp(&b.name));
         let catalog = self.catalog();
         let is_so_far = catalog.collections.values().eq(&so_far);
-        if catalog.collections != found.collections && !is_so_far {
+        let is_own = is_on_the_way(&catalog, found, &specs);
+        if catalog.collections != found.collections && !is_own {
             tracing::info!("the collections stay as they were declared since this node started");
             return Ok(true);
         }
-        let waits =
-            catalog.level < Level::FOURTH && specs.iter().any(|spec| !spec.rules.is_empty());
+        let waits = !waiting.is_empty();
         if !waits || !is_so_far {
             self.configure(if waits { so_far } else { specs })
                 .await
@@ -118,6 +122,20 @@ impl Node {
             tokio::time::sleep(ASK_AGAIN_AFTER).await;
         }
     }
+}
+
+/// Whether the catalog is what this node has made of the one that it `found`, while some of the `configured` had to wait.
+fn is_on_the_way(catalog: &Catalog, found: &Catalog, configured: &[CollectionSpec]) -> bool {
+    let is_either = |spec: &CollectionSpec| {
+        let has = catalog.collections.get(&spec.name);
+        let may_wait = !spec.rules.is_empty() || spec.data_type == DataType::Revisions;
+        has == Some(spec) || (may_wait && has == found.collections.get(&spec.name))
+    };
+    configured.iter().all(is_either)
+        && catalog
+            .collections
+            .keys()
+            .all(|name| configured.iter().any(|spec| spec.name == *name))
 }
 
 impl Inner {

@@ -20,6 +20,7 @@ use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
 use crate::rates::ConflictRates;
 use crate::telemetry::Metrics;
+use crate::waiters::Waiters;
 
 /// Bytes of recent entries kept for links, so that a caught-up link reads no disk.
 const TAIL_BYTES: usize = 8 << 20;
@@ -101,6 +102,7 @@ pub(crate) struct Published {
     began: Instant,
     conflict_rates: ConflictRates,
     noticed: broadcast::Sender<Noticed>,
+    pub(crate) waiters: Waiters,
 }
 
 #[derive(Default)]
@@ -126,6 +128,7 @@ impl Published {
             began: Instant::now(),
             conflict_rates: ConflictRates::default(),
             noticed: broadcast::Sender::new(NOTICES_MAX),
+            waiters: Waiters::default(),
         }
     }
 
@@ -158,6 +161,7 @@ impl Published {
             arrivals,
             conflicts,
             resolutions,
+            databases,
         } = group;
         if !Arc::ptr_eq(&self.catalog(), region.catalog()) {
             *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
@@ -183,6 +187,7 @@ impl Published {
             if self.incarnation() != Incarnation::of(region) {
                 *tail = Tail::default();
                 let _ = self.noticed.send(None);
+                self.waiters.wake_all();
             }
             tail.extend(arrivals);
             drop(tail);
@@ -190,6 +195,7 @@ impl Published {
             self.arrivals.send_replace(applied.arrival);
         }
         self.end_change();
+        self.waiters.wake(&databases);
         if !conflicts.is_empty() && self.noticed.receiver_count() > 0 {
             let _ = self
                 .noticed
@@ -219,6 +225,7 @@ impl Published {
         self.progress.send_replace(Progress::of(region));
         self.arrivals.send_replace(applied.arrival);
         self.end_change();
+        self.waiters.wake_all();
     }
 
     /// Makes known that the state cannot be changed any more. What was said first is the cause.

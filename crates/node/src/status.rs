@@ -131,6 +131,7 @@ pub(crate) fn of(inner: &Inner) -> Status {
         uptime_seconds: Some(now.as_secs_f64()),
         level: Some(inner.level_status()),
         retention: Some(inner.retention()),
+        browser_origins: Some(inner.group.levels().settings().browser_origins),
         recovery: inner.recovery_status(&catalog),
         version: env!("CARGO_PKG_VERSION").into(),
     }
@@ -177,7 +178,7 @@ fn leader(inner: &Inner) -> Option<String> {
 }
 
 /// Counts the ledger rows that nobody has resolved, now and then, after something arrived or was declared. Only
-/// constraints, and policies that keep several versions, leave any. Counting takes a tenth of the time at most.
+/// constraints, Revisions, and policies that keep several versions, leave any. Counting takes a tenth of the time at most.
 pub(crate) async fn count_open_conflicts(inner: Arc<Inner>) {
     loop {
         let (arrival, catalog, began) = (
@@ -190,7 +191,11 @@ pub(crate) async fn count_open_conflicts(inner: Arc<Inner>) {
             .surroundings
             .work
             .run(move || {
-                Ok::<_, StoreError>(open_conflicts(&counting)? + counting.count_violations()?)
+                Ok::<_, StoreError>(
+                    open_conflicts(&counting)?
+                        + counting.count_violations()?
+                        + counting.count_branches()?,
+                )
             })
             .await
         {

@@ -334,6 +334,7 @@ fn said(status: Status) -> NodeReport {
         tls: status.tls,
         level: status.level.as_ref().map_or(0, |level| level.now),
         retention: status.retention,
+        browser_origins: status.browser_origins,
         recovery: status.recovery,
         rollback_window: status.level.map(|level| level.rollback_window),
         collections: collections.collect(),

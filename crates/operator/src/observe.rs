@@ -192,6 +192,8 @@ pub struct NodeReport {
     pub sides: Vec<Vec<String>>,
     /// Its roll-back window; absent in a version that has none.
     pub rollback_window: Option<TimeSpan>,
+    /// The pages that may call it; absent when its version takes none.
+    pub browser_origins: Option<Vec<atoll_api::manifest::Origin>>,
     /// The store's level; 0 in a version that has none.
     pub level: u8,
     /// What it keeps; absent in a version that keeps everything.

@@ -7,7 +7,7 @@ use atoll_core::field::Field;
 use atoll_core::home::Claims;
 use atoll_core::topology::AgreedTopology;
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, CollectionSpec, Level};
+use atoll_core::{CollectionName, CollectionSpec, DataType, Level};
 
 use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
@@ -88,6 +88,7 @@ impl Catalog {
         let fields = self
             .collections
             .values()
+            .filter(|spec| spec.data_type != DataType::Revisions)
             .flat_map(|spec| spec.rules.fields.iter().map(move |field| (spec, field)));
         let index = |(spec, field): (&CollectionSpec, &Field)| Index {
             collection: spec.name.clone(),
@@ -99,6 +100,29 @@ impl Catalog {
             building: None,
         };
         fields.map(index).collect()
+    }
+
+    /// The collections of type Revisions. Their fields are in [their own index](crate::revisions).
+    pub fn of_revisions(&self) -> impl Iterator<Item = &CollectionSpec> {
+        self.collections
+            .values()
+            .filter(|spec| spec.data_type == DataType::Revisions)
+    }
+
+    /// Whether a collection is one of those.
+    #[must_use]
+    pub fn has_revisions(&self, collection: &CollectionName) -> bool {
+        self.collections
+            .get(collection)
+            .is_some_and(|spec| spec.data_type == DataType::Revisions)
+    }
+
+    /// The level that a node of this region has to know. It may be above the store's.
+    #[must_use]
+    pub fn level_of_nodes(&self) -> Level {
+        self.of_revisions()
+            .next()
+            .map_or(self.level, |_| self.level.max(Level::FIFTH))
     }
 
     /// How to look at a collection; `None` when there is none of that name.

@@ -12,8 +12,8 @@ use atoll_core::intent::Intent;
 use atoll_core::member::RolledBack;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
-    CollectionSpec, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId, Timestamp,
-    TraceContext, VersionVector,
+    CollectionSpec, DataType, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId,
+    Timestamp, TraceContext, VersionVector,
 };
 
 pub use self::upkeep::Upkeep;
@@ -139,6 +139,7 @@ impl Command {
         match self {
             Command::Level { level, .. } => *level,
             Command::Upkeep(upkeep) => upkeep.level(),
+            Command::Configure { .. } if self.declares_revisions() => Level::FIFTH,
             Command::Configure { .. } if self.declares_rules() => Level::FOURTH,
             Command::Remote { frames, .. } => {
                 let levels = frames.iter().map(|frame| wire::frame_level(frame.bytes()));
@@ -160,7 +161,11 @@ impl Command {
     /// Whether it must be a group of its own: it reads and deletes ranges, past what other commands of a group change.
     #[must_use]
     pub fn stands_alone(&self) -> bool {
-        matches!(self, Command::Upkeep(_)) || self.declares_rules()
+        matches!(self, Command::Upkeep(_)) || self.declares_rules() || self.declares_revisions()
+    }
+
+    pub(crate) fn declares_revisions(&self) -> bool {
+        matches!(self, Command::Configure { collections } if collections.iter().any(|spec| spec.data_type == DataType::Revisions))
     }
 
     pub(crate) fn declares_rules(&self) -> bool {

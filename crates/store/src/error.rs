@@ -23,6 +23,9 @@ pub enum StoreError {
     /// Somebody lacks entries that the log has dropped.
     #[error("the log no longer reaches back that far")]
     Truncated,
+    /// A collection of type Revisions cannot be read yet.
+    #[error("the collection's documents are being indexed; try again, or ask another region")]
+    Indexing,
     /// An entry in the log.
     #[error(transparent)]
     Frame(#[from] BadFrame),

@@ -9,6 +9,7 @@
 //! - [`copy`]: the state on its way to another region
 //! - [`damage`], [`salvage`]: files that are set aside, and the entries that are read out of them
 //! - [`lookup`], [`violations`]: reading indexes; [`placement`]: which region decides a request
+//! - [`revisions`]: reading CouchDB's databases
 //! - [`query`], [`listing`], [`log`]: reading keys, the ledger, and entries in order of arrival
 
 mod catalog;
@@ -27,6 +28,7 @@ pub mod query;
 pub mod raft_log;
 pub mod records;
 pub mod region;
+pub mod revisions;
 pub mod salvage;
 mod transaction;
 pub mod transfer;

@@ -12,6 +12,7 @@ use crate::engine::{Direction, Family, Read, prefix_end};
 use crate::error::StoreError;
 use crate::query::{self, Slots};
 use crate::records::{forgotten, retained, slot, slot_key};
+use crate::revisions::winners;
 
 /// Bytes of slots that are read at once; the last key may go beyond.
 const BYTES_MAX: usize = 256 << 10;
@@ -76,7 +77,13 @@ pub fn changed(
     from: &[u8],
 ) -> Result<(Vec<Listed>, Option<Vec<u8>>), StoreError> {
     let now = query::applied(read)?.time;
-    let Keys { keys, next, .. } = Keys::read(read, only, from)?;
+    let Keys { mut keys, next, .. } = Keys::read(read, only, from)?;
+    for (collection, key, slots) in keys
+        .iter_mut()
+        .filter(|(collection, ..)| catalog.has_revisions(collection))
+    {
+        *slots = winners::slots(read, collection, key)?;
+    }
     let listed = keys.into_iter().filter_map(|(collection, key, slots)| {
         let versions = || slots.iter().flat_map(|(_, slot)| &slot.siblings);
         let counted = slots

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use atoll_core::content::Content;
 use atoll_core::state::{ConflictId, LedgerRow, SlotName};
 use atoll_core::view::{self, Lens};
-use atoll_core::{CollectionName, Dot, Entry, Key, Path, Slot, Timestamp, types, wire};
+use atoll_core::{CollectionName, DataType, Dot, Entry, Key, Path, Slot, Timestamp, types, wire};
 
 use crate::catalog::Catalog;
 use crate::engine::{Direction, Family, Read};
@@ -16,6 +16,7 @@ use crate::records::applied::{self, Applied};
 use crate::records::arrival::{self, Arrival};
 use crate::records::ledger_row::{self, KeptRow};
 use crate::records::{idempotency, ledger_values, log_index, slot, slot_key};
+use crate::revisions::winners;
 use crate::transaction::Transaction;
 
 /// All slots of a key, in path order.
@@ -138,6 +139,9 @@ pub type Page = (Vec<(Key, Slots)>, Option<Key>);
 /// When the state cannot be read.
 pub fn page(read: &dyn Read, lens: &Lens<'_>, bounds: &PageBounds) -> Result<Page, StoreError> {
     let collection = &lens.spec.name;
+    if lens.spec.data_type == DataType::Revisions {
+        return winners::page(read, collection, bounds);
+    }
     let prefix_len = slot_key::collection_prefix(collection).len();
     let start = bounds.start.clone().max(bounds.prefix.clone());
     let from = slot_key::lower_bound(collection, &start);

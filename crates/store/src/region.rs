@@ -36,6 +36,7 @@ mod indexing;
 mod members;
 mod outcome;
 mod returning;
+mod revisions;
 mod truncate;
 
 pub use members::NotChanged;
@@ -370,6 +371,10 @@ impl Work<'_> {
                 if command.declares_rules() {
                     self.index(|name| !before.collections.contains_key(name))?;
                 }
+                if command.declares_revisions() {
+                    self.index_revisions_anew(&before);
+                    self.build_revisions()?;
+                }
                 Outcome::Configured(configured)
             }
             Command::Stable { vector } => {
@@ -413,6 +418,7 @@ impl Work<'_> {
                 replica,
             } => self.begin_anew(*now, *former, *replica)?,
             Upkeep::Index => return self.index(|_| false),
+            Upkeep::Revisions { now } => return self.keep_revisions(*now),
             Upkeep::Declare { now, is_read_only } => self.declare(*now, *is_read_only),
             Upkeep::Copy(head) => self.begin_copy(head),
             Upkeep::Take(chunk) => self.take(chunk)?,

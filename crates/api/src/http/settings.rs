@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::manifest::{ByteSize, LogRetention, Objectives, StoreManifest, TimeSpan};
+use crate::manifest::{ByteSize, LogRetention, Objectives, Origin, StoreManifest, TimeSpan};
 
 /// Body and answer of `PUT /v1/admin/settings`. What is left out gets its default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +20,9 @@ pub struct RegionSettings {
     /// Its `objectives.catchUpRate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub catch_up_rate: Option<ByteSize>,
+    /// Its `browserOrigins`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub browser_origins: Vec<Origin>,
 }
 
 /// What a region keeps, and how fast it gives its state to others.
@@ -43,6 +46,7 @@ impl RegionSettings {
             changes: None,
             max_age: None,
             catch_up_rate: None,
+            browser_origins: Vec::new(),
         }
     }
 
@@ -91,6 +95,13 @@ impl RegionSettings {
         if let Some((field, _)) = numbers.iter().find(|(_, number)| *number == 0) {
             return Err(format!(
                 "{field} is zero: write more, or leave it out for its default"
+            ));
+        }
+        // `atoll dev` adds its own to those of a manifest.
+        if self.browser_origins.len() > 2 * Origin::COUNT_MAX {
+            return Err(format!(
+                "browserOrigins has too many: write at most {}",
+                Origin::COUNT_MAX
             ));
         }
         if changes > max_age {

@@ -89,6 +89,9 @@ pub struct Status {
     /// What the region keeps; absent in versions that keep everything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retention: Option<super::RetentionStatus>,
+    /// The pages that may call the region; absent in versions that take none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub browser_origins: Option<Vec<crate::manifest::Origin>>,
     /// Its last recovery, if it had one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<super::RecoveryStatus>,

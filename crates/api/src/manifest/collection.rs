@@ -66,7 +66,7 @@ pub struct CollectionSpec {
     /// Where writes are decided.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<WritesSpec>,
-    /// Documents: fields that keys can be found by, and their constraints.
+    /// Documents: fields that keys can be found by, and their constraints. Revisions: fields for _find.
     #[cfg_attr(feature = "k8s", schemars(length(max = 32), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["path"])))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fields: Option<Vec<FieldSpec>>,
@@ -100,16 +100,19 @@ pub enum DataType {
     Set,
     /// Named fields, each a register, a counter or a set.
     Map,
+    /// Databases of documents with revision trees, for CouchDB's protocol at /couch.
+    Revisions,
 }
 
 impl DataType {
     /// All types.
-    pub const ALL: [DataType; 5] = [
+    pub const ALL: [DataType; 6] = [
         DataType::Register,
         DataType::Document,
         DataType::Counter,
         DataType::Set,
         DataType::Map,
+        DataType::Revisions,
     ];
 
     /// The name as written in manifests.

@@ -69,6 +69,11 @@ pub(super) fn declare(
         keeps_base: conflicts.base == Some(true),
         merge: check.merge(conflicts),
     };
+    check.refuse_if(
+        data_type == DataType::Revisions && rules.homes.is_some(),
+        "writes.at",
+        "Revisions are written in every region: remove it",
+    );
     check.needs_documents(rules.has_soft_deletes, "deletes");
     check.refuse_if(!numbers_stay_at_home(&rules), "ids.type", "a numbered key would be made away from its home: write type Region with home.by Prefix, or home.by Field, or one home, or type UUID");
     (rules, check.faults)
@@ -130,7 +135,8 @@ impl Check<'_> {
     }
 
     fn fields(&mut self, specs: Vec<FieldSpec>) -> Vec<Field> {
-        self.needs_documents(!specs.is_empty(), "fields");
+        let has_revisions = self.data_type == DataType::Revisions;
+        self.needs_documents(!specs.is_empty() && !has_revisions, "fields");
         self.refuse_if(
             specs.len() > FIELDS_MAX,
             "fields",
@@ -147,6 +153,11 @@ impl Check<'_> {
             },
         ) in specs.into_iter().take(FIELDS_MAX).enumerate()
         {
+            self.refuse_if(
+                has_revisions && (unique.is_some() || references.is_some() || enforce.is_some()),
+                &format!("fields[{n}]"),
+                "what devices wrote offline is never refused, so Revisions have no constraints: write only path",
+            );
             let at = format!("fields[{n}].path");
             let path = self.path(&path, &at);
             let lies_in = |inner: &Path, outer: &Path| {

@@ -4,6 +4,7 @@ use super::byte_size::ByteSize;
 use super::collection::{DataType, UpdateDelete};
 use super::geostore::{Location, Replicas, Role, TelemetrySpec};
 use super::names::{CollectionName, RegionName, StoreName};
+use super::origin::Origin;
 use super::template::NodeTemplate;
 use super::time_span::TimeSpan;
 
@@ -28,6 +29,8 @@ pub struct StoreManifest {
     pub conflict_retention: ConflictRetention,
     /// Where metrics, traces and logs are sent, if anywhere.
     pub telemetry: TelemetrySpec,
+    /// The pages that may call nodes.
+    pub browser_origins: Vec<Origin>,
     /// The collections in the order written.
     pub collections: Vec<DeclaredCollection>,
     /// What is written and counts for nothing, in words.

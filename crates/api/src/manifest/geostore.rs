@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::byte_size::ByteSize;
 use super::endpoint::Endpoint;
 use super::names::RegionName;
+use super::origin::Origin;
 use super::share::Share;
 use super::template::NodeTemplate;
 use super::time_span::TimeSpan;
@@ -130,6 +131,10 @@ pub struct GeoStoreSpec {
     /// Where metrics, traces and logs go.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub telemetry: Option<TelemetrySpec>,
+    /// Web pages that may call /couch, such as `https://app.example.org`; the port * stands for any. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "k8s", schemars(length(max = 32)))]
+    pub browser_origins: Option<Vec<Origin>>,
 }
 
 /// Which regions pull from which.

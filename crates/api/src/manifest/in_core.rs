@@ -21,6 +21,7 @@ impl DataType {
             DataType::Counter => atoll_core::DataType::Counter,
             DataType::Set => atoll_core::DataType::Set,
             DataType::Map => atoll_core::DataType::Map,
+            DataType::Revisions => atoll_core::DataType::Revisions,
         }
     }
 }
@@ -33,6 +34,7 @@ impl From<atoll_core::DataType> for DataType {
             atoll_core::DataType::Counter => DataType::Counter,
             atoll_core::DataType::Set => DataType::Set,
             atoll_core::DataType::Map => DataType::Map,
+            atoll_core::DataType::Revisions => DataType::Revisions,
         }
     }
 }

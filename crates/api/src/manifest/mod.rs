@@ -31,6 +31,7 @@ mod names;
 mod node;
 mod node_error;
 mod object;
+mod origin;
 mod parse;
 mod regions;
 #[cfg(feature = "k8s")]
@@ -77,6 +78,7 @@ pub use geostore::{
     TopologyKind, TopologySpec, UpdateStrategySpec,
 };
 pub use names::{CollectionName, InvalidName, RegionName, StoreName};
+pub use origin::{InvalidOrigin, Origin};
 pub use parse::{declare_store, parse};
 #[cfg(feature = "k8s")]
 pub use replication_link::{ReplicationLink, ReplicationLinkSpec};

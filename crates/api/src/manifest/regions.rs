@@ -8,10 +8,12 @@ use super::declared::{
     ConflictRetention, DeclaredRegion, FAILOVER_AFTER_DEFAULT, FAILOVER_AFTER_MIN, LogRetention,
     Objectives, STORAGE_SIZE_DEFAULT, StoreManifest,
 };
+use super::decode::DecodeFault;
 use super::error::{Fault, Report};
 use super::geostore::{GeoStoreSpec, ObjectivesSpec, RegionSpec, Replicas, RetentionSpec, Role};
 use super::names::{RegionName, StoreName};
 use super::object::Document;
+use super::origin::Origin;
 use super::template::{NodeTemplate, StorageTemplate};
 use super::time_span::TimeSpan;
 use super::topology;
@@ -35,7 +37,17 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         objectives,
         retention,
         telemetry,
+        browser_origins,
     } = &document.object.spec;
+    let browser_origins = browser_origins.clone().unwrap_or_default();
+    if browser_origins.len() > Origin::COUNT_MAX {
+        let message = format!("write at most {} origins", Origin::COUNT_MAX);
+        report.add(
+            &document.place,
+            "spec.browserOrigins",
+            Fault::from(DecodeFault::Invalid { message }),
+        );
+    }
     check_regions(document, report);
     check_limits(document, report);
     check_failover(document, report);
@@ -58,6 +70,7 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         name: document.object.metadata.name.clone(),
         namespace: document.object.metadata.namespace.clone(),
         topology: shape?,
+        browser_origins,
         failover_after: topology.failover_after.unwrap_or(FAILOVER_AFTER_DEFAULT),
         regions: regions
             .iter()

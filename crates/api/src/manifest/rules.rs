@@ -293,8 +293,14 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "Collection",
         path: "spec",
-        rule: "self.type == 'Document' || (!has(self.fields) && (!has(self.deletes) || self.deletes == 'Hard'))",
+        rule: "self.type == 'Document' || ((self.type == 'Revisions' || !has(self.fields)) && (!has(self.deletes) || self.deletes == 'Hard'))",
         message: "fields and soft deletes are for Documents: remove them",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec",
+        rule: "self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))",
+        message: "Revisions keep all branches, in every region: remove conflicts, ids, homes and the constraints of fields",
     },
     Rule {
         kind: "Collection",

@@ -61,6 +61,7 @@ pub(crate) fn all() -> Vec<Shape> {
                 ("changes", text()),
                 ("maxAge", text()),
                 ("catchUpRate", text()),
+                ("browserOrigins", list(&text())),
             ],
         ),
         (

@@ -296,6 +296,7 @@ fn status() -> Shape {
             ("uptimeSeconds", number()),
             ("level", of("LevelStatus")),
             ("retention", of("RetentionStatus")),
+            ("browserOrigins", list(&text())),
             ("recovery", of("RecoveryStatus")),
         ],
     )
@@ -370,7 +371,7 @@ fn collection_list() -> Shape {
 }
 
 pub(super) fn data_type() -> Value {
-    choice(&["Register", "Document", "Counter", "Set", "Map"])
+    choice(&["Register", "Document", "Counter", "Set", "Map", "Revisions"])
 }
 
 fn conflicts() -> Shape {

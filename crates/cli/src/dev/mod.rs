@@ -126,6 +126,14 @@ fn first_steps(manifest: &StoreManifest, entry: &DevStore) -> String {
     let other = others.find(|region| first.is_none_or(|first| region.name != first.name));
     let other = other.or(first);
     let other = other.map_or("", |region| &region.name);
+    if let Some(collection) = find(DataType::Revisions) {
+        let couch = format!("{server}/couch/{}", collection.name);
+        return format!(
+            "  curl -X PUT {couch}/ann\n  curl -X PUT -d '{{\"text\": \"Hello\"}}' {couch}/ann/first\n  \
+             atoll get {} ann:first --region {other}\n  atoll status",
+            collection.name
+        );
+    }
     if let Some(collection) = find(DataType::Register).or(find(DataType::Document)) {
         let name = &collection.name;
         return format!(

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use atoll_api::http::RegionSettings;
-use atoll_api::manifest::{RegionName, StoreManifest, TimeSpan};
+use atoll_api::manifest::{Origin, RegionName, StoreManifest, TimeSpan};
 use atoll_node::{Node, NodeConfig, Running};
 use futures_util::future;
 
@@ -187,8 +187,14 @@ async fn start(
     let running = Box::pin(Node::start(config))
         .await
         .map_err(|error| failed(error.to_string()))?;
-    let settings =
+    let mut settings =
         RegionSettings::with_rollback_window(TimeSpan::from_secs(0)).with_retention_of(manifest);
+    settings.browser_origins = manifest
+        .browser_origins
+        .iter()
+        .cloned()
+        .chain(Origin::loopback())
+        .collect();
     running
         .node()
         .set_settings(&settings)

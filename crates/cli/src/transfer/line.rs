@@ -56,6 +56,9 @@ fn set_json(
 ) -> Result<(), String> {
     let wrong = |expected: &str| format!("a {} holds {expected}", data_type.name());
     match data_type {
+        DataType::Revisions => {
+            return Err("documents with revisions are not written by batches".to_owned());
+        }
         DataType::Register => operation.put = Some(value),
         DataType::Document => {
             if !value.get().trim_start().starts_with('{') {
@@ -88,7 +91,8 @@ fn by_type(fields: Map<String, Value>, types: &BTreeMap<String, DataType>) -> Va
         let alike = match types.get(&name) {
             Some(DataType::Counter) => &mut increment,
             Some(DataType::Set) => &mut add,
-            Some(DataType::Register | DataType::Document | DataType::Map) | None => &mut put,
+            Some(DataType::Register | DataType::Document | DataType::Map | DataType::Revisions)
+            | None => &mut put,
         };
         alike.insert(name, value);
     }

@@ -9,6 +9,7 @@ mod fields;
 mod map;
 mod parse;
 mod register;
+mod revisions;
 mod rules;
 mod set;
 #[cfg(test)]
@@ -18,6 +19,7 @@ use std::sync::Arc;
 
 pub(crate) use self::document::{belonging, births_of, members, written_field};
 pub use self::map::{FieldKind, field_kinds};
+pub(crate) use self::revisions::only_by_couch;
 use self::rules::Rules;
 use crate::collection::DataType;
 use crate::entry::SlotWrite;
@@ -40,6 +42,7 @@ macro_rules! with_rules {
             DataType::Counter => { type $T = counter::Counter; $body }
             DataType::Set => { type $T = set::Set; $body }
             DataType::Map => { type $T = map::Map; $body }
+            DataType::Revisions => { type $T = revisions::Revisions; $body }
         }
     };
 }

@@ -1,13 +1,16 @@
-//! The ledger: conflicts between versions and broken constraints, in order of detection.
+//! The ledger: conflicts between versions, broken constraints and documents with branches, in order of detection.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
 use atoll_core::merge::{self, Contest};
 use atoll_core::state::{ConflictId, LedgerRow};
-use atoll_core::{CollectionName, Content, Key, Path, Timestamp, VersionVector, view};
+use atoll_core::{
+    CollectionName, CollectionSpec, Content, Key, Path, Timestamp, VersionVector, view,
+};
 use atoll_store::engine::Read;
 use atoll_store::query::{self, Conflict};
+use atoll_store::revisions::conflicts::{self as branches, Branches};
 use atoll_store::violations::{self, Violation};
 use atoll_store::{Catalog, StoreError};
 
@@ -16,12 +19,13 @@ use super::{Data, DataError, lens};
 use crate::functions::Merged;
 
 /// The kinds of rows.
-pub(crate) const KINDS: [&str; 5] = [
+pub(crate) const KINDS: [&str; 6] = [
     "write-write",
     "create-create",
     "update-delete",
     "unique",
     "reference",
+    branches::KIND,
 ];
 
 /// Which rows to list.
@@ -47,6 +51,7 @@ pub(crate) struct ConflictPage<T> {
 pub(crate) enum Row {
     Versions(Box<Versions>),
     Broken(Violation),
+    Branches(Branches),
 }
 
 /// Two versions, and how their slot stands now.
@@ -69,6 +74,7 @@ impl Row {
         match self {
             Row::Versions(row) => (row.conflict.detected, row.conflict.id),
             Row::Broken(row) => (row.detected, row.id),
+            Row::Branches(row) => (row.detected, row.id),
         }
     }
 
@@ -88,6 +94,11 @@ impl Row {
                     .chain(arguments)
                     .sum()
             }
+            Row::Branches(row) => row
+                .leaves
+                .iter()
+                .map(|(_, value)| 128 + value.data.len())
+                .sum(),
             Row::Broken(row) => row
                 .holders
                 .iter()
@@ -160,6 +171,7 @@ impl ConflictFilter {
                 row.conflict.resolved.is_none(),
             ),
             Row::Broken(row) => (&row.collection, row.constraint.name(), true),
+            Row::Branches(row) => (&row.collection, branches::KIND, true),
         };
         self.has(kind, is_open)
             && self
@@ -229,6 +241,20 @@ impl ConflictFilter {
                 },
             )?;
         }
+        let is_wanted = |spec: &&CollectionSpec| {
+            self.has(branches::KIND, true)
+                && self
+                    .collection
+                    .as_ref()
+                    .is_none_or(|wanted| *wanted == spec.name)
+        };
+        for spec in catalog.of_revisions().filter(is_wanted) {
+            let mut fits = self.room();
+            branches::list(read, &spec.name, (self.from, self.after), &mut |row| {
+                rows.push(Row::Branches(row));
+                rows.last().is_some_and(&mut fits)
+            })?;
+        }
         rows.sort_by_key(Row::place);
         let mut fits = self.room();
         let end = rows.iter().position(|row| !fits(row));
@@ -278,7 +304,15 @@ impl Data {
                     .row(read, &catalog, conflict, is_replaced)
                     .map(Some)
             }
-            None => Ok(violations::get(read, &catalog, id)?.map(Row::Broken)),
+            None => {
+                let mut found = catalog
+                    .of_revisions()
+                    .filter_map(|spec| branches::get(read, &spec.name, id).transpose());
+                match found.next() {
+                    Some(row) => Ok(Some(Row::Branches(row?))),
+                    None => Ok(violations::get(read, &catalog, id)?.map(Row::Broken)),
+                }
+            }
         };
         let (mut row, vector) = self.read_items(1, read, Ok).await?;
         if let Some(row) = &mut row {

@@ -14,6 +14,9 @@ use crate::write_error::WriteError;
 pub(crate) enum DataError {
     #[error("there is no collection {:?}; declare it in the manifest", .0.as_str())]
     UnknownCollection(CollectionName),
+    /// In CouchDB's words, which clients compare.
+    #[error("Database does not exist.")]
+    NoDatabase,
     /// Nothing of it was written, except where said.
     #[error(transparent)]
     Write(#[from] WriteError),
@@ -68,7 +71,16 @@ pub(crate) enum DataError {
     #[error("the read ended early")]
     EndedEarly,
     #[error("the state could not be read; see the node's log, and ask another node")]
-    Storage(#[from] StoreError),
+    Storage(#[source] StoreError),
+}
+
+impl From<StoreError> for DataError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Indexing => Refusal::IndexBuilding.because(error.to_string()).into(),
+            error => DataError::Storage(error),
+        }
+    }
 }
 
 impl From<Rejection> for DataError {

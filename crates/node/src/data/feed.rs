@@ -9,9 +9,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use atoll_core::revisions::Database;
+use atoll_core::revisions::keys::{self, Kind};
 use atoll_core::{CollectionName, Dot, Entry, Key, Operation, StoreId, Timestamp, types, wire};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::records::retained;
+use atoll_store::revisions::winners;
 use atoll_store::{Arrival, Catalog, StoreError, listing, log, query};
 
 use super::ChangeFilter;
@@ -232,7 +235,7 @@ impl Feed {
                 continue;
             }
             let entry = wire::decode_entry(&arrival.frame)?;
-            let wanted = self.wanted(&entry);
+            let wanted = self.wanted(&entry, &writer.catalog);
             let is_full = wanted.len() > self.left && !changes.is_empty();
             if is_full {
                 self.left = 0;
@@ -251,15 +254,25 @@ impl Feed {
         Ok(changes.into())
     }
 
-    fn wanted<'a>(&self, entry: &'a Entry) -> Vec<&'a Operation> {
+    fn wanted<'a>(&self, entry: &'a Entry, catalog: &Catalog) -> Vec<&'a Operation> {
         let is_wanted = |operation: &&Operation| {
             entry.changes_data()
+                && (!catalog.has_revisions(&operation.collection) || is_told(operation))
                 && self
                     .collection
                     .as_ref()
                     .is_none_or(|name| *name == operation.collection)
         };
         entry.operations.iter().filter(is_wanted).collect()
+    }
+}
+
+/// Of a collection of type Revisions: new revisions, and the delete of a whole database.
+fn is_told(operation: &Operation) -> bool {
+    match keys::parse(&operation.key) {
+        Some((_, Kind::Document)) => !operation.deletes(),
+        Some((_, Kind::Database)) => Database::is_deleted_by(operation),
+        Some((_, Kind::Local | Kind::Owner)) | None => false,
     }
 }
 
@@ -298,6 +311,11 @@ impl Writer<'_> {
 
     /// Whether an operation deleted its key, and not only fields or elements of it.
     fn deletes_key(&self, operation: &Operation) -> Result<bool, StoreError> {
+        if self.catalog.has_revisions(&operation.collection) {
+            return Ok(
+                winners::slots(self.state, &operation.collection, &operation.key)?.is_empty(),
+            );
+        }
         if !operation.deletes() {
             return Ok(false);
         }

@@ -43,6 +43,12 @@ impl Data {
     ) -> Result<(T, VersionVector), DataError> {
         let (catalog, path) = (self.node().catalog(), Path::from_pointer(field));
         let spec = lens(&catalog, &collection)?.spec;
+        if catalog.has_revisions(&collection) {
+            return Err(Rejection::TypeMismatch(format!(
+                "documents of {collection} are found by POST /couch/{collection}/DATABASE/_find"
+            ))
+            .into());
+        }
         let Some(index) = catalog
             .indexes
             .iter()

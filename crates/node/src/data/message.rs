@@ -11,6 +11,7 @@ use prost::Message;
 use atoll_api::http::RequestTimeout;
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::member::RolledBack;
+use atoll_core::revisions::{Answer, Rev};
 use atoll_core::wire::pb;
 use atoll_core::{Dot, Key, ReplicaId, Timestamp, VersionVector};
 use atoll_store::{Command, Written};
@@ -62,7 +63,25 @@ struct ReceiptPb {
     count: Option<i64>,
     #[prost(string, optional, tag = "7")]
     home: Option<String>,
+    #[prost(message, repeated, tag = "8")]
+    answers: Vec<AnswerPb>,
 }
+
+/// Has a revision, or the place of a refusal in [`REFUSALS`].
+#[derive(Clone, PartialEq, Message)]
+struct AnswerPb {
+    #[prost(message, optional, tag = "1")]
+    done: Option<Rev>,
+    #[prost(uint32, optional, tag = "2")]
+    refusal: Option<u32>,
+}
+
+const REFUSALS: [Answer; 4] = [
+    Answer::Conflict,
+    Answer::Missing,
+    Answer::NoDatabase,
+    Answer::MissingStub,
+];
 
 #[derive(Clone, PartialEq, Message)]
 struct EntryPb {
@@ -174,6 +193,7 @@ fn encode_receipt(
         repeats,
         key,
         count,
+        answers,
     } = written;
     ReceiptPb {
         entry: entry.map(|(dot, time)| EntryPb {
@@ -185,6 +205,7 @@ fn encode_receipt(
         repeats: *repeats,
         key: key.as_ref().map(Key::bytes),
         count: *count,
+        answers: answers.iter().map(encode_answer).collect(),
         home: home.as_ref().map(ToString::to_string),
         seen_by: seen_by.clone().unwrap_or_default(),
     }
@@ -199,10 +220,36 @@ fn decode_receipt(receipt: ReceiptPb) -> Option<Receipt> {
             repeats: receipt.repeats,
             key: receipt.key.map(Key::new).transpose().ok()?,
             count: receipt.count,
+            answers: receipt
+                .answers
+                .into_iter()
+                .map(decode_answer)
+                .collect::<Option<_>>()?,
         },
         home: receipt.home.and_then(|home| home.parse().ok()),
         seen_by: Some(receipt.seen_by).filter(|regions| !regions.is_empty()),
     })
+}
+
+fn encode_answer(answer: &Answer) -> AnswerPb {
+    match answer {
+        Answer::Done(rev) => AnswerPb {
+            done: Some(rev.clone()),
+            refusal: None,
+        },
+        _ => AnswerPb {
+            done: None,
+            refusal: (0..)
+                .zip(REFUSALS)
+                .find(|(_, known)| known == answer)
+                .map(|(place, _)| place),
+        },
+    }
+}
+
+fn decode_answer(AnswerPb { done, refusal }: AnswerPb) -> Option<Answer> {
+    done.map(Answer::Done)
+        .or_else(|| REFUSALS.get(refusal? as usize).cloned())
 }
 
 fn coded(code: &str, texts: &[&String], numbers: &[u64]) -> ErrorPb {
@@ -235,6 +282,7 @@ fn encode_error(error: &DataError) -> ErrorPb {
         }
         // Errors of reads: a commit does not end in them.
         DataError::UnknownCollection(_)
+        | DataError::NoDatabase
         | DataError::FunctionsBusy
         | DataError::AnswerTooLarge { .. }
         | DataError::TooManyFollowers

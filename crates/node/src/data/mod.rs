@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`read`] | one key, or several, as they are at one instant |
 //! | [`list`] | keys in order |
+//! | [`revisions`] | CouchDB's databases |
 //! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
 //! | [`merging`] | merge functions and previews |
 //! | [`home`] | has a write decided in another region |
@@ -31,6 +32,7 @@ mod merging;
 mod message;
 mod new_conflicts;
 mod read;
+mod revisions;
 mod session;
 mod write;
 
@@ -53,6 +55,7 @@ use self::leader::CallError;
 pub(crate) use self::merging::Difference;
 pub(crate) use self::new_conflicts::NewConflicts;
 pub(crate) use self::read::{Found, Wanted};
+pub(crate) use self::revisions::Database;
 use crate::node::Node;
 use crate::raft::group::Leader;
 use crate::raft::rounds::Rounds;

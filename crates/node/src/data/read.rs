@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, Key, VersionVector};
+use atoll_core::{CollectionName, DataType, Key, VersionVector};
 use atoll_store::engine::Read;
 use atoll_store::query::{self, Slots};
+use atoll_store::revisions::winners;
 use atoll_store::{Catalog, StoreError};
 
 use super::{Data, DataError, lens};
@@ -205,6 +206,9 @@ fn slots_within(
     key: &Key,
     bytes_max: usize,
 ) -> Result<Option<Slots>, StoreError> {
+    if lens.spec.data_type == DataType::Revisions {
+        return winners::slots(read, &lens.spec.name, key).map(Some);
+    }
     if lens.spec.data_type.is_one_slot() {
         return query::root(read, &lens.spec.name, key).map(Some);
     }

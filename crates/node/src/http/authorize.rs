@@ -42,6 +42,14 @@ pub(super) fn matter_of(path: Option<&str>, method: &Method) -> Option<Matter> {
     {
         return Some(Matter::Link);
     }
+    // Browsers show no certificate when they ask whether a page may call.
+    if path == crate::couch::PATH {
+        return Some(if method == Method::OPTIONS {
+            Matter::Probe
+        } else {
+            Matter::Data
+        });
+    }
     if path.starts_with("/internal/") {
         return Some(Matter::Region);
     }

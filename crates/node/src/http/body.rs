@@ -66,6 +66,24 @@ pub(crate) fn as_json(head: &Head, body: Bytes, depth_max: usize) -> Result<Byte
     Ok(text)
 }
 
+impl Http {
+    /// A share of the same memory, for what is held of a body that is streamed.
+    pub(crate) fn body_share(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refused> {
+        share(&self.0.bodies, bytes.div_ceil(1024))
+    }
+}
+
+fn share(memory: &Arc<Semaphore>, kibibytes: usize) -> Result<OwnedSemaphorePermit, Refused> {
+    let taken =
+        Arc::clone(memory).try_acquire_many_owned(u32::try_from(kibibytes).unwrap_or(u32::MAX));
+    taken.map_err(|_| {
+        Refused::new(
+            Reason::Overloaded,
+            "the node holds as many request bodies as it can; try again later",
+        )
+    })
+}
+
 struct Reading {
     body: Body,
     bytes_max: usize,
@@ -150,14 +168,10 @@ impl Reading {
             .map_or(0, OwnedSemaphorePermit::num_permits);
         let needed = bytes.div_ceil(1024).saturating_sub(held);
         // In steps, so that a body in many pieces does not ask for every one of them.
-        let step = u32::try_from(needed.next_multiple_of(64)).unwrap_or(u32::MAX);
         if needed == 0 {
             return Ok(());
         }
-        let Ok(more) = Arc::clone(&self.memory).try_acquire_many_owned(step) else {
-            let detail = "the node holds as many request bodies as it can; try again later";
-            return Err(Refused::new(Reason::Overloaded, detail));
-        };
+        let more = share(&self.memory, needed.next_multiple_of(64))?;
         match &mut self.share {
             Some(share) => share.merge(more),
             None => self.share = Some(more),

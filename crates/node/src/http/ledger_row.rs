@@ -4,8 +4,10 @@ use atoll_api::http::{Conflict, ConflictVersion};
 use atoll_core::collection::Regions;
 use atoll_core::constraint::Constraint;
 use atoll_core::provenance::Precedence;
+use atoll_core::revisions::Stored;
 use atoll_core::slot::Partner;
-use atoll_core::{CollectionName, Content, Dot, Key, Path, Timestamp, Version};
+use atoll_core::{CollectionName, Content, Dot, Key, Path, Timestamp, Value, Version};
+use atoll_store::revisions::conflicts::{self, Branches};
 use atoll_store::violations::Violation;
 use atoll_store::{Catalog, query};
 
@@ -16,6 +18,45 @@ pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
     match row {
         Row::Versions(versions) => of_versions(catalog, versions),
         Row::Broken(violation) => of_constraint(catalog, violation),
+        Row::Branches(branches) => of_branches(catalog, branches),
+    }
+}
+
+fn of_branches(
+    catalog: &Catalog,
+    Branches {
+        id,
+        collection,
+        key,
+        detected,
+        leaves,
+    }: &Branches,
+) -> Conflict {
+    let leaf = |(rank, (stored, value)): (usize, &(Stored, Value))| {
+        version(
+            &catalog.regions,
+            stored.written.dot(),
+            Timestamp(stored.time),
+            Some(&Content::Value(value.clone())),
+            Some(rank == 0),
+        )
+    };
+    Conflict {
+        id: format!("{:032x}", id.0),
+        kind: conflicts::KIND.to_owned(),
+        collection: collection.to_string(),
+        key: key.as_str().to_owned(),
+        field: None,
+        versions: leaves.iter().enumerate().map(leaf).collect(),
+        policy: "Revisions".to_owned(),
+        outcome: conflicts::OUTCOME.to_owned(),
+        detected: detected.to_string(),
+        resolved: None,
+        seen_here: None,
+        base: None,
+        failure: None,
+        keys: None,
+        replaced: false,
     }
 }
 

@@ -17,7 +17,7 @@ mod activity;
 mod admin;
 mod authorize;
 mod batch;
-mod body;
+pub(crate) mod body;
 mod bounds;
 mod changes;
 mod condition;
@@ -26,7 +26,7 @@ mod depth;
 mod find;
 mod forward;
 mod head;
-mod json;
+pub(crate) mod json;
 mod ledger_row;
 mod media;
 mod members;
@@ -66,6 +66,7 @@ use self::bounds::Bounds;
 use crate::data::Data;
 use crate::node::Node;
 
+pub(crate) use self::bounds::BODY_TIMEOUT;
 pub(crate) use self::problem::Refused;
 pub(crate) use self::server::{answer_while_starting, serve};
 
@@ -74,7 +75,7 @@ type Answer = Result<Response, Refused>;
 
 /// What all requests share.
 #[derive(Clone)]
-struct Http(Arc<Shared>);
+pub(crate) struct Http(Arc<Shared>);
 
 struct Shared {
     data: Data,
@@ -102,12 +103,17 @@ impl Http {
         }))
     }
 
-    fn node(&self) -> &Node {
+    pub(crate) fn node(&self) -> &Node {
         self.0.data.node()
     }
 
-    fn data(&self) -> &Data {
+    pub(crate) fn data(&self) -> &Data {
         &self.0.data
+    }
+
+    /// Cancelled when the node is about to stop.
+    pub(crate) fn stopping(&self) -> &CancellationToken {
+        &self.0.stopping
     }
 
     fn bounds(&self) -> &Bounds {

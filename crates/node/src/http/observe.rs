@@ -21,6 +21,7 @@ use atoll_client::otlp::Within;
 use super::activity::UnderWay;
 use super::problem::{Refused, write_problem};
 use super::{Http, other_site, reply, sending, session};
+use crate::couch;
 
 #[derive(Clone)]
 pub(crate) struct Observe(pub(crate) Http);
@@ -75,7 +76,8 @@ where
         let is_v1 = uri.path().starts_with("/v1/");
         let is_http1 = request.version() < Version::HTTP_2;
         let seen = request.headers().get(reply::SESSION).cloned();
-        let is_admitted = !is_v1 || active.count() <= http.bounds().requests;
+        let is_couch = route.starts_with("/couch/");
+        let is_admitted = !(is_v1 || is_couch) || active.count() <= http.bounds().requests;
         let traces = http.node().metrics().traces();
         let (current, followed) = traces.request(request.headers(), method, route);
         let region = &http.node().identity().region;
@@ -89,7 +91,11 @@ where
                 None
             });
             if let Some(refused) = response.extensions_mut().remove::<Refused>() {
-                write_problem(&mut response, refused, uri.path());
+                if is_couch {
+                    response = couch::refusal(refused);
+                } else {
+                    write_problem(&mut response, refused, uri.path());
+                }
             }
             if is_v1 && !response.headers().contains_key(reply::SESSION) {
                 let value = session::going_on(&http, seen.as_ref(), response.extensions().get());
@@ -106,6 +112,8 @@ where
             if let Some(followed) = followed {
                 followed.answered(status);
             }
+            // Those who wait for a database are bounded by connections, and keep no request out.
+            let active = (route != couch::CHANGES).then_some(active);
             Ok(sending::send(response, under_way, (active, share)))
         };
         Within::new(current, Box::pin(observed.instrument(span)))
@@ -151,6 +159,9 @@ fn route_of(request: &Request) -> &'static str {
     let Some(matched) = request.extensions().get::<MatchedPath>() else {
         return NO_ROUTE;
     };
+    if matched.as_str() == couch::PATH {
+        return couch::template(request.uri().path());
+    }
     let declared = ROUTES.iter().find(|route| route.path == matched.as_str());
     declared.map_or(NO_ROUTE, |route| route.path)
 }

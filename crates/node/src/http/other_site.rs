@@ -67,7 +67,7 @@ fn is_of_other_site(request: &Request) -> bool {
     page.is_none_or(|page| !page.eq_ignore_ascii_case(host))
 }
 
-/// Whether browsers ask before they send such a request for a page (CORS). A node never says yes; a proxy may.
+/// Whether browsers ask before they send such a request for a page (CORS). A node says yes only at `/couch`.
 fn was_leave_asked_for(request: &Request) -> bool {
     let media = request.headers().get(header::CONTENT_TYPE);
     let media = media.and_then(|media| Media::read(media).ok());

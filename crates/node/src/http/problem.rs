@@ -170,6 +170,7 @@ impl From<DataError> for Refused {
         let reason = match &error {
             DataError::Write(refusal) => return refusal.clone().into(),
             DataError::UnknownCollection(_) => Reason::UnknownCollection,
+            DataError::NoDatabase => Reason::NotFound,
             DataError::NotReached { .. } => Reason::SessionNotReached,
             DataError::ImpossibleConcern { .. } => Reason::InvalidHeader,
             DataError::ConcernNotMet { .. } => Reason::WriteConcernTimeout,

@@ -22,6 +22,7 @@ use super::{
     probes, read, read_many, region_nodes, state, status, write,
 };
 use crate::access::{Caller, Door};
+use crate::couch;
 use crate::data::home_call;
 use crate::link::serve::serve;
 use crate::recovery;
@@ -33,7 +34,8 @@ pub(crate) const LINK_PATH: &str = "/internal/v1/link";
 pub(crate) fn router(http: Http, door: &Door) -> Router {
     let mut router = Router::new()
         .route(recovery::message::PATH, routing::post(state::give))
-        .route(home_call::PATH, routing::post(write::at_home));
+        .route(home_call::PATH, routing::post(write::at_home))
+        .route(couch::PATH, routing::any(couch::serve));
     if door.takes_region_nodes() {
         router = router.merge(region_nodes::routes());
     }

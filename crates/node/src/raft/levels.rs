@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use prost::Message;
 
 use atoll_api::http::RegionSettings;
@@ -25,7 +26,7 @@ use crate::published::Published;
 const NEW_FOR_MS: u64 = 3_600_000;
 
 /// What a node keeps on its disk. The first release neither reads nor changes it.
-#[derive(Clone, Copy, PartialEq, Message)]
+#[derive(Clone, PartialEq, Message)]
 struct Kept {
     /// When the directory was made; absent once the store is known to have run an earlier version.
     #[prost(uint64, optional, tag = "1")]
@@ -35,7 +36,7 @@ struct Kept {
 }
 
 /// Settings that were made. The greater ones are the later ones, and count.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
 struct Settings {
     #[prost(uint64, tag = "1")]
     set_at_ms: u64,
@@ -47,10 +48,13 @@ struct Settings {
     max_age_ms: Option<u64>,
     #[prost(uint64, optional, tag = "5")]
     catch_up_rate: Option<u64>,
+    /// With spaces between them.
+    #[prost(bytes = "bytes", tag = "6")]
+    browser_origins: Bytes,
 }
 
 /// What a node says of itself.
-#[derive(Clone, Copy, PartialEq, Message)]
+#[derive(Clone, PartialEq, Message)]
 pub(super) struct LevelNote {
     #[prost(uint32, tag = "1")]
     level: u32,
@@ -113,7 +117,7 @@ impl NodeLevels {
 
     /// The region's settings.
     pub(crate) fn settings(&self) -> RegionSettings {
-        let Some(set) = lock(&self.kept).settings else {
+        let Some(set) = lock(&self.kept).settings.clone() else {
             return RegionSettings::default();
         };
         let mut settings =
@@ -121,6 +125,10 @@ impl NodeLevels {
         settings.changes = set.changes_ms.map(TimeSpan::from_millis);
         settings.max_age = set.max_age_ms.map(TimeSpan::from_millis);
         settings.catch_up_rate = set.catch_up_rate.map(ByteSize::from_bytes);
+        settings.browser_origins = String::from_utf8_lossy(&set.browser_origins)
+            .split_whitespace()
+            .flat_map(str::parse)
+            .collect();
         settings
     }
 
@@ -129,6 +137,7 @@ impl NodeLevels {
         self.change(|kept| {
             let after = kept
                 .settings
+                .as_ref()
                 .map_or(0, |last| last.set_at_ms.saturating_add(1));
             let set_at_ms = self.clock.timestamp().millis().max(after);
             kept.settings = Some(Settings {
@@ -137,6 +146,11 @@ impl NodeLevels {
                 changes_ms: settings.changes.map(TimeSpan::as_millis),
                 max_age_ms: settings.max_age.map(TimeSpan::as_millis),
                 catch_up_rate: settings.catch_up_rate.map(ByteSize::as_bytes),
+                browser_origins: Vec::from_iter(
+                    settings.browser_origins.iter().map(ToString::to_string),
+                )
+                .join(" ")
+                .into(),
             });
         })
     }
@@ -146,13 +160,13 @@ impl NodeLevels {
         self.learn(None);
     }
 
-    /// Whether a node's last answer says that it does not know the store's level.
+    /// Whether a node's last answer says that it does not know the level that the region needs.
     pub(crate) fn is_too_old(&self, node: u64) -> bool {
-        self.knows_less(node, self.published.catalog().level)
+        self.knows_less(node, self.published.catalog().level_of_nodes())
     }
 
     pub(super) fn note(&self) -> LevelNote {
-        let kept = *lock(&self.kept);
+        let kept = lock(&self.kept).clone();
         LevelNote {
             level: Level::NEWEST.0.into(),
             uptime_seconds: self.clock.elapsed().as_secs(),
@@ -166,7 +180,7 @@ impl NodeLevels {
         let note = note.unwrap_or_default();
         let changed = self.change(|kept| {
             kept.new_since_ms.take_if(|_| !note.is_new);
-            kept.settings = kept.settings.max(note.settings);
+            kept.settings = kept.settings.take().max(note.settings);
         });
         if let Err(error) = changed {
             tracing::warn!(%error, "the node's upgrade record was not written");
@@ -175,8 +189,8 @@ impl NodeLevels {
 
     /// A node has answered this one, its leader.
     pub(super) fn answered(&self, node: u64, note: Option<LevelNote>) {
+        let offer = note.as_ref().map_or(Offer::FIRST_RELEASE, LevelNote::offer);
         self.learn(note);
-        let offer = note.map_or(Offer::FIRST_RELEASE, LevelNote::offer);
         lock(&self.answers).insert(node, offer);
     }
 
@@ -191,7 +205,7 @@ impl NodeLevels {
 
     fn change(&self, change: impl FnOnce(&mut Kept)) -> Result<(), String> {
         let mut kept = lock(&self.kept);
-        let mut changed = *kept;
+        let mut changed = kept.clone();
         change(&mut changed);
         if changed != *kept {
             let saved = self.log.save_upgrade(&changed.encode_to_vec());
@@ -203,12 +217,14 @@ impl NodeLevels {
 }
 
 impl LevelNote {
-    fn offer(self) -> Offer {
+    fn offer(&self) -> Offer {
         let default = RegionSettings::default().rollback_window.as_millis();
         Offer {
             level: Level(u8::try_from(self.level).unwrap_or(u8::MAX)),
             uptime: Duration::from_secs(self.uptime_seconds),
-            window: Duration::from_millis(self.settings.map_or(default, |set| set.window_ms)),
+            window: Duration::from_millis(
+                self.settings.as_ref().map_or(default, |set| set.window_ms),
+            ),
             is_new: self.is_new,
         }
     }
@@ -265,6 +281,7 @@ mod tests {
                 changes_ms: None,
                 max_age_ms: None,
                 catch_up_rate: None,
+                browser_origins: Bytes::new(),
                 set_at_ms: 6,
                 window_ms: 7,
             }),

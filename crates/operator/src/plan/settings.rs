@@ -18,6 +18,12 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
         settings = settings.with_retention_of(&world.declared.manifest);
         differs |= retention != settings.retention();
     }
+    if let Some(origins) = &said.browser_origins {
+        settings
+            .browser_origins
+            .clone_from(&world.declared.manifest.browser_origins);
+        differs |= *origins != settings.browser_origins;
+    }
     differs.then(|| Chore::PutSettings {
         region: region.name.clone(),
         settings,
@@ -54,6 +60,15 @@ mod tests {
         };
         assert_eq!(sent("", &has("48h")), ["eu 1h"]);
         assert!(sent("", &has("72h")).is_empty());
+    }
+
+    #[test]
+    fn origins_are_sent_only_to_regions_that_know_them() {
+        assert_eq!(
+            sent("", "1h\n      browserOrigins: ['https://old.example.org']"),
+            ["eu 1h"]
+        );
+        assert!(sent("", "1h\n      browserOrigins: []").is_empty());
     }
 
     #[test]

@@ -64,6 +64,11 @@ pub enum Upkeep {
         /// The region's role.
         is_read_only: bool,
     },
+    /// Goes on indexing and sweeping collections of type Revisions, and drops chunks that nothing names.
+    Revisions {
+        /// The leader's clock.
+        now: Timestamp,
+    },
 }
 
 impl Upkeep {
@@ -71,6 +76,7 @@ impl Upkeep {
         match self {
             Upkeep::Copy(head) => Level::known(head.level).unwrap_or(Level::NEWEST),
             Upkeep::Index | Upkeep::Declare { .. } => Level::FOURTH,
+            Upkeep::Revisions { .. } => Level::FIFTH,
             _ => Level::THIRD,
         }
     }
@@ -104,6 +110,7 @@ impl From<&Upkeep> for UpkeepPb {
             Upkeep::Copy(head) => (0, StepPb::Copy(head.clone())),
             Upkeep::Take(chunk) => (0, StepPb::Take(chunk.clone())),
             Upkeep::Return { now, retired } => (now.0, StepPb::Return(*retired)),
+            Upkeep::Revisions { now } => (now.0, StepPb::Revisions(())),
             Upkeep::Index => (0, StepPb::Index(())),
             Upkeep::Declare { now, is_read_only } => (now.0, StepPb::Declare(*is_read_only)),
             Upkeep::Salvage {
@@ -145,6 +152,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
                 },
                 StepPb::Copy(head) => Upkeep::Copy(head),
                 StepPb::Take(chunk) => Upkeep::Take(chunk),
+                StepPb::Revisions(()) => Upkeep::Revisions { now },
                 StepPb::Index(()) => Upkeep::Index,
                 StepPb::Declare(is_read_only) => Upkeep::Declare { now, is_read_only },
                 StepPb::Return(retired) => Upkeep::Return { now, retired },
@@ -167,7 +175,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
 pub(super) struct UpkeepPb {
     #[prost(fixed64, tag = "1")]
     now: u64,
-    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7, 8, 9")]
+    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
     step: Option<StepPb>,
 }
 
@@ -189,6 +197,8 @@ enum StepPb {
     Index(()),
     #[prost(bool, tag = "9")]
     Declare(bool),
+    #[prost(message, tag = "10")]
+    Revisions(()),
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -24,6 +24,7 @@ pub mod numbers;
 mod provenance;
 pub mod recovery;
 pub mod retained;
+pub(crate) mod revisions;
 mod rules;
 pub mod slot;
 pub mod slot_key;

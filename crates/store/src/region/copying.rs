@@ -12,6 +12,7 @@ use atoll_core::member::Regions;
 use atoll_core::{Dot, Level, MemberState, ReplicaId, Timestamp, wire};
 
 use super::Work;
+use crate::catalog::Catalog;
 use crate::copy::{Chunk, Head, Keys, Position, Range};
 use crate::engine::{Direction, Family};
 use crate::error::StoreError;
@@ -217,6 +218,7 @@ impl Work<'_> {
             self.direct.delete(Family::Meta, topology::KEY);
         }
         self.index_anew();
+        self.index_revisions_anew(&Catalog::default());
         Ok(())
     }
 }

@@ -9,9 +9,12 @@ use atoll_core::apply::{self, Effects, EntryWrite};
 use atoll_core::expand::{Failure, expand};
 use atoll_core::extent::{self, Extent};
 use atoll_core::intent::{Intent, Refusal, Rejection};
+use atoll_core::revisions::Answer;
 use atoll_core::state::ReadState;
 use atoll_core::wire::{self, EntryFrame};
-use atoll_core::{Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge};
+use atoll_core::{
+    DataType, Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge,
+};
 
 use super::fields::Writer;
 use super::{Merged, Work, Written};
@@ -40,7 +43,8 @@ impl Work<'_> {
             ControlFlow::Break(answer) => return Ok(answer),
         };
         self.tx.begin();
-        let mut entry = match self.draft(now, request) {
+        let mut answers = Vec::new();
+        let mut entry = match self.draft(now, request, &mut answers) {
             Ok(entry) => entry,
             Err(Failure::Rejected(rejection)) => {
                 self.tx.roll_back();
@@ -66,11 +70,17 @@ impl Work<'_> {
             repeats: false,
             key,
             count,
+            answers,
         }))
     }
 
     /// Makes the entry of a request, and applies it. It has no operations when there was nothing to do.
-    fn draft(&mut self, now: Timestamp, request: &Request) -> Result<Entry, Failure<StoreError>> {
+    fn draft(
+        &mut self,
+        now: Timestamp,
+        request: &Request,
+        answers: &mut Vec<Answer>,
+    ) -> Result<Entry, Failure<StoreError>> {
         self.may_write(now)?;
         if self.catalog.has_homes_for(request) {
             self.check_is_home(request)?;
@@ -91,7 +101,7 @@ impl Work<'_> {
         entry.operations.reserve_exact(intents.len());
         let (mut index, extent) = (0, Extent::default());
         for intent in intents.iter() {
-            let operation = self.originate(&entry, intent, &mut index, &extent)?;
+            let operation = self.originate(&entry, intent, &mut index, &extent, answers)?;
             if !operation.writes.is_empty() {
                 entry.operations.push(operation);
             }
@@ -154,12 +164,16 @@ impl Work<'_> {
         intent: &Intent,
         index: &mut u32,
         extent: &Extent,
+        answers: &mut Vec<Answer>,
     ) -> Result<Operation, Failure<StoreError>> {
         let lens = self
             .catalog
             .lens(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
-        let mut operation = expand(&self.tx, lens, intent, entry, extent)?;
+        let mut operation = match lens.spec.data_type {
+            DataType::Revisions => self.expand_revisions(entry, intent, extent, answers)?,
+            _ => expand(&self.tx, lens, intent, entry, extent)?,
+        };
         if lens.spec.keeps_ancestors() {
             merge::add_ancestors(&self.tx, &mut operation, entry, &self.next.stable, extent)?;
         }
@@ -238,6 +252,7 @@ impl Work<'_> {
         frame: Option<Bytes>,
     ) -> Result<(), StoreError> {
         self.tx.remember_key(&entry)?;
+        self.index_revisions(&entry)?;
         if !self.truncates() {
             self.add(entry, sender, frame);
             return Ok(());

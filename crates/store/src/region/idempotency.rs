@@ -41,6 +41,7 @@ impl Work<'_> {
                 count: None,
             })),
             Ok(Some(first)) => ControlFlow::Break(Ok(Written {
+                answers: Vec::new(),
                 entry: Some(first),
                 session: self.next.vector.clone(),
                 repeats: true,

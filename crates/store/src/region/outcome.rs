@@ -1,6 +1,8 @@
 //! What became of commands, and what they brought about.
 
 use atoll_core::intent::Rejection;
+use atoll_core::revisions::Answer;
+use atoll_core::revisions::keys::Name;
 use atoll_core::state::ConflictId;
 use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector};
 
@@ -37,6 +39,8 @@ pub struct Written {
     pub key: Option<Key>,
     /// What a Counter stands at after operations on it alone.
     pub count: Option<i64>,
+    /// What became of each edit and order of a collection of type Revisions.
+    pub answers: Vec<Answer>,
 }
 
 /// What became of remote entries.
@@ -76,6 +80,8 @@ pub struct Group {
     pub conflicts: Vec<NewConflict>,
     /// Conflicts that were resolved: by their policy as they arose, or by a write that had seen both.
     pub resolutions: Vec<Resolution>,
+    /// The databases that changed, in collections of type Revisions.
+    pub databases: Vec<(CollectionName, Name)>,
 }
 
 /// A conflict that was resolved, for measuring.

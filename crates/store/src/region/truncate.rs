@@ -164,7 +164,7 @@ impl Work<'_> {
                 .set_due(&at, progress.again_at.or(comes_again.then_some(again_at)))?;
             if is_swept {
                 horizon.spend(self.tx.below(&at)?.len());
-                sweeps.operations.push(sweep::operation(at, &slot));
+                sweeps.operations.push(sweep::operation(&at, &slot));
             }
             if progress.again_at.is_some() {
                 stopped_at = Some(key); // that arrival may be among those that are leaving

@@ -7,6 +7,9 @@ use super::{Transaction, Undo};
 use crate::engine::{Batch, Direction, Family};
 use crate::error::StoreError;
 use crate::query;
+use crate::records::index::end_of;
+
+const FEW: usize = 256;
 
 type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
 
@@ -40,13 +43,37 @@ impl Transaction<'_> {
         self.records.cleared.push(prefix);
     }
 
+    /// The same where that happens often: many deleted ranges would slow every read, so few records go one by one.
+    pub(crate) fn clear_few_or_many(&mut self, prefix: Vec<u8>) -> Result<(), StoreError> {
+        let first = self.first_records(&prefix, FEW)?;
+        if first.len() == FEW {
+            self.clear_records(prefix);
+        } else {
+            for (key, _) in first {
+                self.set_record([&prefix[..], &key].concat(), None);
+            }
+        }
+        Ok(())
+    }
+
     /// The first records that begin with `prefix`, without it.
-    pub(super) fn first_records(&self, prefix: &[u8], count: usize) -> Result<Pairs, StoreError> {
+    pub(crate) fn first_records(&self, prefix: &[u8], count: usize) -> Result<Pairs, StoreError> {
+        self.records_from(prefix, prefix, count)
+    }
+
+    /// The same from a key on, which has the prefix.
+    pub(crate) fn records_from(
+        &self,
+        prefix: &[u8],
+        from: &[u8],
+        count: usize,
+    ) -> Result<Pairs, StoreError> {
         let (changes, mut found) = (&self.records.changes, Pairs::new());
         if !self.records.is_cleared(prefix) {
-            self.base.scan_prefix(
+            self.base.scan(
                 Family::Meta,
-                prefix,
+                Bound::Included(from),
+                Bound::Excluded(&end_of(prefix)),
                 Direction::Forward,
                 &mut |key, value| {
                     if !changes.contains_key(key) {
@@ -57,7 +84,7 @@ impl Transaction<'_> {
             )?;
         }
         let changed = changes
-            .range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded))
+            .range::<[u8], _>((Bound::Included(from), Bound::Unbounded))
             .map_while(|(key, value)| Some((key.strip_prefix(prefix)?, value)));
         found.extend(
             changed
@@ -77,11 +104,7 @@ impl Records {
 
     pub(super) fn into_batch(self, batch: &mut Batch) {
         for prefix in self.cleared {
-            batch.delete_range(
-                Family::Meta,
-                &prefix,
-                &crate::records::index::end_of(&prefix),
-            );
+            batch.delete_range(Family::Meta, &prefix, &end_of(&prefix));
         }
         for (key, value) in self.changes {
             match value {

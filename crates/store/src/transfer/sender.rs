@@ -14,8 +14,9 @@ use super::{
     chunk::{self, Totals},
 };
 use crate::{
+    catalog::Catalog,
     engine::{Direction, Family, Read},
-    records::{applied, applied::Applied, identity, level},
+    records::{applied, applied::Applied, identity},
 };
 
 /// Turns a checkpoint into chunks.
@@ -77,12 +78,12 @@ impl Sender {
             Some(record) => applied::decode(record)?,
             None => Applied::default(),
         };
-        let level = checkpoint.get(Family::Meta, level::KEY)?;
+        let level = Catalog::read(&*checkpoint)?.level_of_nodes();
         Ok(Self {
             checkpoint,
             identity,
             applied,
-            level: level.map(level::decode).transpose()?.unwrap_or_default(),
+            level,
             name: u64::try_from(hash.value() >> 64).expect("64 bits are left"),
             chunk_bytes,
             places: vec![Place::default()],

@@ -39,6 +39,7 @@ fn write() -> Write {
 fn receipts() -> [Receipt; 2] {
     let receipt = |entry, repeats, seen_by| Receipt {
         written: Written {
+            answers: Vec::new(),
             entry,
             session: vector(3),
             repeats,

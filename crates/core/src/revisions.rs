@@ -1,0 +1,19 @@
+//! Databases of documents with CouchDB's revision trees, made of [pieces](crate::piece). See docs/develop/revisions.md.
+
+mod ancestry;
+mod body;
+mod change;
+mod database;
+mod edit;
+pub mod keys;
+mod rev;
+mod sequence;
+mod tree;
+
+pub use self::ancestry::{ANCESTORS_MAX, Ancestry};
+pub use self::body::{Attachment, Body, CHUNK_BYTES, Upload};
+pub use self::change::{Answer, Change, Edit, Edits, Local, Writer};
+pub use self::database::{Database, Order};
+pub use self::rev::Rev;
+pub use self::sequence::{Position, Sequence};
+pub use self::tree::{Head, Stored, Tree};

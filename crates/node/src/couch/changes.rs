@@ -1,0 +1,350 @@
+//! `_changes`: one row for each document that has changed, and waiting for more.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::Response;
+use http::HeaderName;
+use serde_json::{Value as Json, json};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use atoll_core::revisions::{Position, Sequence};
+use atoll_store::revisions::{Changed, Counts, Reader};
+
+use super::call::Call;
+use super::error::Error;
+use super::filter::Filter;
+use super::out::{self, Out};
+use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
+use super::{Result, server};
+use crate::data::{DataError, Database};
+use crate::http::Http;
+
+/// The default and the most of `timeout` and `heartbeat`.
+const WAIT_MS: usize = 60_000;
+const HEARTBEAT_MS_MIN: usize = 50;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Normal,
+    Longpoll,
+    Continuous,
+    EventSource,
+}
+
+/// What is read of each change.
+#[derive(Clone)]
+struct Reading {
+    since: Sequence,
+    is_descending: bool,
+    has_all_leaves: bool,
+    extras: Option<Extras>,
+}
+
+/// A change of a document.
+pub(super) struct Row {
+    pub(super) json: Json,
+    pub(super) shown: Option<Shown>,
+}
+
+struct Page {
+    /// With their numbers.
+    changes: Vec<(Position, u64)>,
+    /// One for each; none where the client is told nothing.
+    rows: Vec<Option<Row>>,
+    counts: Counts,
+    is_last: bool,
+}
+
+struct Feed {
+    http: Http,
+    database: Database,
+    kind: Kind,
+    reading: Reading,
+    filter: Filter,
+    includes_docs: bool,
+    limit: usize,
+    seq_interval: usize,
+    has_heartbeat: bool,
+    /// Until a heartbeat, or else the end.
+    silence: Duration,
+    number: u64,
+    /// At most so many changes are left.
+    pending: u64,
+}
+
+pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
+    call.take_params(body).await?;
+    let (params, counts) = (&call.params, server::counts(&call.database).await?);
+    let kind = match params.text("feed") {
+        None | Some("normal") => Kind::Normal,
+        Some("longpoll") => Kind::Longpoll,
+        Some("continuous" | "live") => Kind::Continuous,
+        Some("eventsource") => Kind::EventSource,
+        Some(_) => {
+            return Err(Error::bad_request(
+                "`feed` is normal, longpoll, continuous or eventsource",
+            ));
+        }
+    };
+    let (is_descending, filter) = (params.flag("descending", false)?, Filter::of(&call).await?);
+    let resumed =
+        Some(call.header(HeaderName::from_static("last-event-id"))).filter(|id| !id.is_empty());
+    let since = match resumed
+        .or(params.text("since"))
+        .filter(|_| !is_descending)
+        .unwrap_or_default()
+        .trim_matches('"')
+    {
+        "now" => counts.last,
+        text => Sequence::read(call.http.node().identity().store, text).map_err(|why| {
+            Error::bad_request(format!("`since` {why}; begin again with since=0"))
+        })?,
+    };
+    let heartbeat = match params.flag("heartbeat", false) {
+        Ok(is_wanted) => is_wanted.then_some(WAIT_MS),
+        Err(_) => params
+            .number("heartbeat")?
+            .map(|ms| ms.max(HEARTBEAT_MS_MIN)),
+    };
+    let included = Extras::if_included(params)?;
+    let feed = Feed {
+        kind,
+        includes_docs: included.is_some(),
+        reading: Reading {
+            since,
+            is_descending,
+            has_all_leaves: params.text("style") == Some("all_docs"),
+            extras: included.or(filter.needs_documents().then(Extras::with_conflicts)),
+        },
+        filter,
+        limit: params.number("limit")?.unwrap_or(usize::MAX).max(1),
+        seq_interval: params.number("seq_interval")?.unwrap_or(1).max(1),
+        has_heartbeat: heartbeat.is_some(),
+        silence: Duration::from_millis(
+            heartbeat
+                .or(params.number("timeout")?)
+                .unwrap_or(WAIT_MS)
+                .min(WAIT_MS) as u64,
+        ),
+        number: 0,
+        pending: 0,
+        http: call.http,
+        database: call.database,
+    };
+    out::streamed(
+        if kind == Kind::EventSource {
+            "text/event-stream"
+        } else {
+            out::JSON
+        },
+        |out| feed.run(out),
+    )
+    .await
+}
+
+impl Feed {
+    async fn run(mut self, mut out: Out) -> Result<Out> {
+        let mut changed = self.database.subscribe();
+        out.text(if self.is_list() {
+            "{\"results\":[\n"
+        } else {
+            ""
+        });
+        let (mut last_word, mut has_waited) = (Instant::now(), false);
+        loop {
+            let before = out.rows;
+            match Box::pin(self.send_all(&mut out)).await {
+                // The database was deleted. The client learns that by its next request.
+                Err(error) if has_waited && error.name == "not_found" && out.rows == before => {
+                    break;
+                }
+                sent => sent?,
+            }
+            if out.rows > before {
+                last_word = Instant::now();
+            }
+            let is_answered = self.kind == Kind::Normal
+                || (self.kind == Kind::Longpoll && out.rows > 0)
+                || (self.reading.is_descending && self.number > 0);
+            if is_answered
+                || out.rows >= self.limit
+                || !self.wait(&mut out, &mut changed, &mut last_word).await
+            {
+                break;
+            }
+            has_waited = true;
+        }
+        if self.kind != Kind::EventSource {
+            out.text(format!(
+                "{}\"last_seq\":\"{}\",\"pending\":{}}}\n",
+                if self.is_list() { "\n]," } else { "{" },
+                self.seq(),
+                self.pending
+            ));
+        }
+        Ok(out)
+    }
+
+    /// `false`: the feed ends.
+    async fn wait(
+        &self,
+        out: &mut Out,
+        changed: &mut watch::Receiver<()>,
+        last_word: &mut Instant,
+    ) -> bool {
+        loop {
+            out.flush().await;
+            tokio::select! {
+                biased;
+                () = self.http.stopping().cancelled() => return false,
+                () = tokio::time::sleep_until(*last_word + self.silence) => {}
+                woken = changed.changed() => return woken.is_ok(),
+            }
+            // A node that has lost its region would keep its clients waiting for ever.
+            if !self.has_heartbeat
+                || !(self.http.node().0.group.leads_alone()
+                    || Box::pin(self.http.data().catch_up()).await.is_ok())
+            {
+                return false;
+            }
+            out.text(if self.kind == Kind::EventSource {
+                "event: heartbeat\ndata: \n\n"
+            } else {
+                "\n"
+            });
+            *last_word = Instant::now();
+        }
+    }
+
+    /// Up to the last change, or to the limit: a shorter page means the end to clients.
+    async fn send_all(&mut self, out: &mut Out) -> Result<()> {
+        while out.rows < self.limit {
+            let (reading, wanted) = (
+                self.reading.clone(),
+                if matches!(self.filter, Filter::None) {
+                    PAGE.min(self.limit - out.rows)
+                } else {
+                    PAGE
+                },
+            );
+            let Page {
+                changes,
+                mut rows,
+                counts,
+                is_last,
+            } = self
+                .database
+                .read(move |reader| reading.page(reader, wanted))
+                .await?;
+            self.filter.apply(&self.database, &mut rows).await?;
+            for ((position, number), row) in changes.into_iter().zip(rows) {
+                if out.rows >= self.limit {
+                    return Ok(());
+                }
+                self.reading.since.set(position);
+                (self.number, self.pending) = (
+                    number,
+                    if self.reading.is_descending {
+                        number - 1
+                    } else {
+                        counts.changes - number
+                    },
+                );
+                if let Some(row) = row {
+                    self.send(out, row).await?;
+                }
+            }
+            if is_last {
+                self.pending = 0;
+                if !self.reading.is_descending {
+                    self.number = counts.changes;
+                    counts
+                        .last
+                        .positions()
+                        .iter()
+                        .for_each(|last| self.reading.since.raise(*last));
+                }
+                break;
+            }
+            tokio::task::yield_now().await;
+        }
+        Ok(())
+    }
+
+    async fn send(&self, out: &mut Out, Row { mut json, shown }: Row) -> Result<()> {
+        out.row(if self.is_list() { ",\n" } else { "" }).await;
+        if out.rows == 1 || out.rows.is_multiple_of(self.seq_interval) {
+            json["seq"] = self.seq().into();
+        }
+        if self.kind == Kind::EventSource {
+            out.text(format!("id: {}\ndata: ", self.seq()));
+        }
+        out.with_document(
+            &self.database,
+            &json,
+            shown.as_ref().filter(|_| self.includes_docs),
+        )
+        .await?;
+        out.text(match self.kind {
+            Kind::Normal | Kind::Longpoll => "",
+            Kind::Continuous => "\n",
+            Kind::EventSource => "\n\n",
+        });
+        Ok(())
+    }
+
+    fn is_list(&self) -> bool {
+        matches!(self.kind, Kind::Normal | Kind::Longpoll)
+    }
+
+    fn seq(&self) -> String {
+        self.reading
+            .since
+            .write(self.http.node().identity().store, self.number)
+    }
+}
+
+impl Reading {
+    fn page(&self, reader: &Reader<'_>, wanted: usize) -> Result<Page, DataError> {
+        let (changes, mut bytes) = (reader.changes(&self.since, self.is_descending, wanted)?, 0);
+        let mut page = Page {
+            changes: Vec::new(),
+            rows: Vec::new(),
+            counts: reader.totals.counts.clone(),
+            is_last: changes.len() < wanted,
+        };
+        for Changed {
+            position,
+            number,
+            document,
+        } in changes
+        {
+            if bytes > PAGE_BYTES {
+                page.is_last = false;
+                break;
+            }
+            page.changes.push((position, number));
+            let Some(document) = document else {
+                page.rows.push(None);
+                continue;
+            };
+            let leaves = if self.has_all_leaves {
+                reader.leaves(&document)?
+            } else {
+                vec![document.winner.clone()]
+            };
+            let mut json = json!({"seq": null, "id": document.id(), "changes": Json::from_iter(leaves.iter().map(|leaf| json!({"rev": leaf.rev.to_string()})))});
+            if document.winner.is_deleted {
+                json["deleted"] = true.into();
+            }
+            let shown = self.extras.as_ref().map_or(Ok(None), |extras| {
+                Opened::new(reader, document).winner(extras)
+            })?;
+            bytes += 256 * leaves.len() + shown.as_ref().map_or(0, Shown::bytes);
+            page.rows.push(Some(Row { json, shown }));
+        }
+        Ok(page)
+    }
+}

@@ -1,0 +1,124 @@
+//! Refusals as CouchDB words them. Clients compare some of the reasons, too.
+
+use axum::response::{IntoResponse, Response};
+use http::HeaderValue;
+use http::header::RETRY_AFTER;
+use serde_json::json;
+
+use atoll_api::http::Reason;
+use atoll_core::revisions::{Answer, Rev};
+
+use super::{Result, out};
+use crate::data::DataError;
+use crate::http::Refused;
+
+#[derive(Debug, Clone, thiserror::Error)]
+#[error("{name}: {reason}")]
+pub(super) struct Error {
+    status: u16,
+    pub(super) name: &'static str,
+    pub(super) reason: String,
+}
+
+impl Error {
+    pub(super) fn new(status: u16, name: &'static str, reason: impl Into<String>) -> Error {
+        Error {
+            status,
+            name,
+            reason: reason.into(),
+        }
+    }
+
+    pub(super) fn bad_request(reason: impl Into<String>) -> Error {
+        Error::new(400, "bad_request", reason)
+    }
+
+    pub(super) fn bad_query(reason: impl Into<String>) -> Error {
+        Error::new(400, "query_parse_error", reason)
+    }
+
+    pub(super) fn not_found(reason: impl Into<String>) -> Error {
+        Error::new(404, "not_found", reason)
+    }
+
+    pub(super) fn too_large(reason: impl Into<String>) -> Error {
+        Error::new(413, "too_large", reason)
+    }
+
+    pub(super) fn missing() -> Error {
+        Error::not_found("missing")
+    }
+
+    pub(super) fn conflict() -> Error {
+        Error::new(409, "conflict", "Document update conflict.")
+    }
+}
+
+/// The revision that was written.
+pub(super) fn outcome(answer: Answer) -> Result<Rev> {
+    Err(match answer {
+        Answer::Done(rev) => return Ok(rev),
+        Answer::Conflict => Error::conflict(),
+        Answer::Missing => Error::missing(),
+        Answer::NoDatabase => DataError::NoDatabase.into(),
+        Answer::MissingStub => Error::new(
+            412,
+            "missing_stub",
+            "an attachment is no longer stored; send it with its data",
+        ),
+    })
+}
+
+impl From<Refused> for Error {
+    fn from(Refused(problem): Refused) -> Error {
+        let (status, name) = match (problem.reason(), problem.status) {
+            (Some(Reason::OutcomeUnknown), _) => {
+                return Error::new(
+                    503,
+                    "service_unavailable",
+                    "whether the write stands is not known; repeat it with the same _id and _rev",
+                );
+            }
+            (Some(Reason::WrongState), _) | (_, 403) => (403, "forbidden"),
+            (_, 401) => (401, "unauthorized"),
+            (_, 404) => (404, "not_found"),
+            (_, 408) => (408, "timeout"),
+            (_, 413) => (413, "too_large"),
+            (_, 503) => (503, "service_unavailable"),
+            (_, 507) => (507, "insufficient_storage"),
+            (_, ..500) => (400, "bad_request"),
+            _ => (500, "internal_server_error"),
+        };
+        Error::new(status, name, problem.detail)
+    }
+}
+
+impl From<DataError> for Error {
+    fn from(error: DataError) -> Error {
+        Refused::from(error).into()
+    }
+}
+
+impl From<serde_json::Error> for Error {
+    fn from(error: serde_json::Error) -> Error {
+        Error::bad_request(format!(
+            "invalid UTF-8 JSON, or not what belongs here: {:.200}",
+            error.to_string()
+        ))
+    }
+}
+
+impl IntoResponse for Error {
+    fn into_response(self) -> Response {
+        let mut response = out::json(
+            self.status,
+            &json!({"error": self.name, "reason": self.reason}),
+        );
+        if self.status == 503 {
+            response
+                .headers_mut()
+                .insert(RETRY_AFTER, HeaderValue::from(1));
+        }
+        response
+    }
+}

@@ -1,0 +1,173 @@
+//! `multipart/related`: a document, and then its attachments as they are. CouchDB's replicator sends and expects it.
+//!
+//! The document says how long each attachment is, so only it is searched for a boundary. Parsers of forms do not fit: they
+//! buffer without bound before the first boundary, and some servers send parts without headers.
+
+use axum::body::Body;
+use bytes::{Buf as _, Bytes, BytesMut};
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use http::header::CONTENT_TYPE;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::batch::Batch;
+use super::call::Call;
+use super::error::Error;
+use super::incoming::{DOCUMENT_BYTES_MAX, Incoming, Source};
+use super::out::Out;
+use super::shown::Shown;
+use super::{Result, attachments, server};
+use crate::data::Database;
+
+const HEADERS_BYTES_MAX: usize = 8 << 10;
+/// With its history and the names of its attachments.
+const FIRST_PART_BYTES_MAX: usize = DOCUMENT_BYTES_MAX + (1 << 20);
+
+struct Parts {
+    frames: BoxStream<'static, Result<Bytes>>,
+    buffer: BytesMut,
+}
+
+pub(super) fn boundary(call: &Call) -> Result<Option<String>> {
+    let mut words = call.header(CONTENT_TYPE).split(';').map(str::trim);
+    if !words
+        .next()
+        .is_some_and(|media| media.eq_ignore_ascii_case("multipart/related"))
+    {
+        return Ok(None);
+    }
+    let named = words
+        .filter_map(|word| word.split_once('='))
+        .find(|(name, _)| name.eq_ignore_ascii_case("boundary"));
+    let boundary = named
+        .map(|(_, boundary)| boundary.trim_matches('"'))
+        .filter(|boundary| (1..=70).contains(&boundary.len()));
+    Ok(Some(
+        boundary
+            .ok_or_else(|| {
+                Error::bad_request("multipart/related needs a boundary of 1 to 70 characters")
+            })?
+            .to_owned(),
+    ))
+}
+
+pub(super) async fn receive(
+    call: &Call,
+    body: Body,
+    boundary: &str,
+    parse: impl FnOnce(&str) -> Result<Incoming> + Send + 'static,
+    batch: &mut Batch<'_>,
+) -> Result<Incoming> {
+    let expected = http_body::Body::size_hint(&body)
+        .upper()
+        .and_then(|bytes| usize::try_from(bytes).ok());
+    let _share = call
+        .http
+        .body_share(expected.unwrap_or(usize::MAX).min(FIRST_PART_BYTES_MAX))?;
+    server::counts(&call.database).await?;
+    let (mut parts, delimiter) = (
+        Parts {
+            frames: attachments::frames(body).boxed(),
+            buffer: BytesMut::new(),
+        },
+        format!("\r\n--{boundary}"),
+    );
+    parts.until(&delimiter[2..], HEADERS_BYTES_MAX).await?;
+    parts.until("\r\n\r\n", HEADERS_BYTES_MAX).await?;
+    let mut document = call
+        .parse_bytes(parts.until(&delimiter, FIRST_PART_BYTES_MAX).await?, parse)
+        .await?;
+    for (attachment, source) in document
+        .edit
+        .body
+        .attachments
+        .iter_mut()
+        .zip(&mut document.sources)
+    {
+        let Source::Follows { length, is_gzip } = *source else {
+            continue;
+        };
+        attachments::check_length(length)?;
+        parts.until("\r\n\r\n", HEADERS_BYTES_MAX).await?;
+        attachments::receive(batch, &document.id, attachment, is_gzip, parts.take(length)).await?;
+        parts.until(&delimiter, 0).await?;
+        *source = Source::Stored;
+    }
+    parts.until("--", 0).await.map(|_| document)
+}
+
+impl Parts {
+    /// Takes what comes before a mark, and the mark.
+    async fn until(&mut self, mark: &str, bytes_max: usize) -> Result<Bytes> {
+        for at in 0..=bytes_max {
+            while self.buffer.len() < at + mark.len() {
+                self.fill().await?;
+            }
+            if self.buffer[at] == mark.as_bytes()[0]
+                && self.buffer[at..].starts_with(mark.as_bytes())
+            {
+                let before = self.buffer.split_to(at);
+                self.buffer.advance(mark.len());
+                return Ok(before.freeze());
+            }
+        }
+        Err(malformed())
+    }
+
+    fn take(&mut self, length: u64) -> BoxStream<'_, Result<Bytes>> {
+        stream::try_unfold(
+            (self, usize::try_from(length).unwrap_or(usize::MAX)),
+            |(parts, left)| async move {
+                if parts.buffer.is_empty() {
+                    parts.fill().await?;
+                }
+                let taken = left.min(parts.buffer.len());
+                Ok((left > 0)
+                    .then(|| (parts.buffer.split_to(taken).freeze(), (parts, left - taken))))
+            },
+        )
+        .boxed()
+    }
+
+    async fn fill(&mut self) -> Result<()> {
+        self.buffer
+            .extend_from_slice(&self.frames.try_next().await?.ok_or_else(malformed)?);
+        Ok(())
+    }
+}
+
+fn malformed() -> Error {
+    Error::bad_request(
+        "a part is longer or shorter than it says: send the document, then each attachment that `follows` with exactly its `length`, and end lines with CRLF",
+    )
+}
+
+pub(super) fn new_boundary() -> String {
+    format!("{:032x}", rand::random::<u128>())
+}
+
+impl Out {
+    pub(super) async fn related(
+        &mut self,
+        database: &Database,
+        shown: &Shown,
+        boundary: &str,
+    ) -> Result<()> {
+        self.text(format!(
+            "--{boundary}\r\nContent-Type: application/json\r\n\r\n"
+        ));
+        self.buffer.extend(shown.without_data("follows"));
+        for attachment in &shown.attachments {
+            if shown.has_data(attachment) {
+                let (name, length) = (
+                    utf8_percent_encode(&attachment.name, NON_ALPHANUMERIC),
+                    attachment.upload.length,
+                );
+                self.text(format!("\r\n--{boundary}\r\nContent-Disposition: attachment; filename*=UTF-8''{name}\r\nContent-Length: {length}\r\n\r\n"));
+                self.attachment(database, attachment.upload, false).await?;
+            }
+        }
+        self.text(format!("\r\n--{boundary}--"));
+        Ok(())
+    }
+}

@@ -1,0 +1,125 @@
+//! Answers. A long one is made while the client takes it; if it fails after its first bytes, it breaks off.
+
+use std::fmt::Display;
+use std::io::Write as _;
+
+use axum::body::Body;
+use axum::response::Response;
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use futures_util::{StreamExt as _, stream};
+use http::header::{CONTENT_TYPE, ETAG};
+use http::{HeaderValue, StatusCode};
+use serde_json::Value as Json;
+use tokio::sync::mpsc;
+
+use super::Result;
+
+pub(super) const JSON: &str = "application/json";
+pub(super) const BYTES: &str = "application/octet-stream";
+const SENT_AT_BYTES: usize = 64 << 10;
+
+pub(super) struct Out {
+    pub(super) buffer: Vec<u8>,
+    sender: mpsc::Sender<Vec<u8>>,
+    /// Of the list that is being written.
+    pub(super) rows: usize,
+}
+
+struct Making {
+    work: BoxFuture<'static, Result<Out>>,
+    receiver: mpsc::Receiver<Vec<u8>>,
+}
+
+pub(super) fn json(status: u16, value: &Json) -> Response {
+    whole(status, JSON, format!("{value}\n"))
+}
+
+pub(super) fn whole(status: u16, media_type: &str, body: impl Into<Body>) -> Response {
+    let mut response = Response::new(body.into());
+    *response.status_mut() = StatusCode::from_u16(status).unwrap_or_default();
+    response.headers_mut().insert(
+        CONTENT_TYPE,
+        media_type
+            .parse()
+            .unwrap_or(HeaderValue::from_static(BYTES)),
+    );
+    response
+}
+
+pub(super) fn tagged(mut response: Response, tag: impl Display) -> Response {
+    response
+        .headers_mut()
+        .extend(HeaderValue::try_from(format!("\"{tag}\"")).map(|tag| (ETAG, tag)));
+    response
+}
+
+pub(super) async fn streamed<F: Future<Output = Result<Out>> + Send + 'static>(
+    media_type: &str,
+    make: impl FnOnce(Out) -> F,
+) -> Result<Response> {
+    let (sender, receiver) = mpsc::channel(1);
+    let (first, rest) = Making {
+        work: Box::pin(make(Out {
+            buffer: Vec::new(),
+            sender,
+            rows: 0,
+        })),
+        receiver,
+    }
+    .next()
+    .await?;
+    if rest.is_none() {
+        return Ok(whole(200, media_type, first));
+    }
+    let rest = stream::try_unfold(rest, |making| async {
+        match making {
+            Some(making) => making.next().await.map(Some),
+            None => Ok(None),
+        }
+    });
+    let mut response = whole(
+        200,
+        media_type,
+        Body::from_stream(stream::iter([Ok(first)]).chain(rest)),
+    );
+    // nginx would keep heartbeats back.
+    response
+        .headers_mut()
+        .insert("x-accel-buffering", HeaderValue::from_static("no"));
+    Ok(response)
+}
+
+impl Making {
+    async fn next(mut self) -> Result<(Bytes, Option<Making>)> {
+        tokio::select! {
+            biased;
+            Some(bytes) = self.receiver.recv() => Ok((bytes.into(), Some(self))),
+            out = &mut self.work => Ok(([self.receiver.try_recv().unwrap_or_default(), out?.buffer].concat().into(), None)),
+        }
+    }
+}
+
+impl Out {
+    pub(super) fn text(&mut self, text: impl Display) {
+        write!(self.buffer, "{text}").expect("a Vec grows");
+    }
+
+    /// Begins the next element of the list.
+    pub(super) async fn row(&mut self, separator: &str) {
+        self.flush_if_full().await;
+        self.text(if self.rows == 0 { "" } else { separator });
+        self.rows += 1;
+    }
+
+    pub(super) async fn flush_if_full(&mut self) {
+        if self.buffer.len() >= SENT_AT_BYTES {
+            self.flush().await;
+        }
+    }
+
+    pub(super) async fn flush(&mut self) {
+        // The receiver is dropped only with the work that sends.
+        let _ = self.sender.send(std::mem::take(&mut self.buffer)).await;
+    }
+}

@@ -1,0 +1,109 @@
+//! The databases of a collection of type Revisions.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use atoll_api::http::WriteConcern;
+use atoll_client::otlp;
+use atoll_core::revisions::keys::Name;
+use atoll_core::revisions::{Answer, Change};
+use atoll_core::{CollectionName, Key};
+use atoll_store::engine::{Budgeted, Read};
+use atoll_store::revisions::{self, Reader, Row, Span};
+use atoll_store::{Request, StoreError};
+
+use super::{Data, DataError, Write};
+
+const WITHIN: Duration = Duration::from_secs(5);
+
+/// A database, which need not exist.
+#[derive(Clone)]
+pub(crate) struct Database {
+    pub(crate) data: Data,
+    pub(crate) collection: CollectionName,
+    pub(crate) name: Name,
+}
+
+impl Data {
+    pub(crate) async fn databases(
+        &self,
+        collection: CollectionName,
+        span: Span,
+        limit: usize,
+    ) -> Result<Vec<Row<Name>>, DataError> {
+        Ok(self
+            .read_items(
+                limit,
+                move |read| revisions::databases(read, &collection, &span, limit),
+                Ok,
+            )
+            .await?
+            .0)
+    }
+}
+
+impl Database {
+    /// Reads one snapshot. If that takes long, it is begun again on another thread.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        read: impl Fn(&Reader<'_>) -> Result<T, DataError> + Send + 'static,
+    ) -> Result<T, DataError> {
+        let (collection, name) = (self.collection.clone(), self.name.clone());
+        let read = move |state: &dyn Read| {
+            Ok::<_, StoreError>(
+                Reader::open(state, &collection, name.clone())?
+                    .map_or(Err(DataError::NoDatabase), |reader| read(&reader)),
+            )
+        };
+        let node = &self.data.node().0;
+        let at_once = || {
+            self.data.check_whole().map(|()| {
+                Budgeted::attempt(&*node.engine, node.surroundings.work.deadline(), &read)
+            })
+        };
+        match node.published.if_unchanged(at_once) {
+            Some((Ok(Some(answer)), _)) => answer?,
+            _ => Box::pin(self.data.run(move |data| data.snapshot(read)?.0)).await,
+        }
+    }
+
+    /// Commits one entry. No key may come twice.
+    pub(crate) async fn write(
+        &self,
+        changes: Vec<(Key, Change)>,
+    ) -> Result<Vec<Answer>, DataError> {
+        let intents = changes
+            .into_iter()
+            .map(|(key, change)| change.intent(self.collection.clone(), key))
+            .collect();
+        let request = Request {
+            intents,
+            trace: otlp::current(),
+            idempotency: None,
+            generates_key: false,
+            is_away: false,
+        };
+        let write = Write {
+            request,
+            seen: Vec::new(),
+            concern: WriteConcern::Region,
+            within: WITHIN,
+            is_at_home: false,
+        };
+        Ok(Box::pin(self.data.write(write))
+            .await
+            .result?
+            .written
+            .answers)
+    }
+
+    pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
+        self.data
+            .node()
+            .0
+            .published
+            .waiters
+            .subscribe((self.collection.clone(), self.name.clone()))
+    }
+}

@@ -1,0 +1,97 @@
+//! Collections of type Revisions: when a region may have them, and their upkeep.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::{CollectionSpec, DataType, Level};
+use atoll_store::{StoreError, Upkeep, revisions};
+
+use crate::node::Inner;
+
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
+
+pub(crate) async fn drive(inner: Arc<Inner>) {
+    loop {
+        let began = inner.clock.elapsed();
+        let has_worked = inner.needs_upkeep().await
+            && inner
+                .propose_upkeep(Upkeep::Revisions {
+                    now: inner.trusted_time(),
+                })
+                .await
+                .is_ok();
+        // It takes half of the time at most.
+        tokio::time::sleep(if has_worked {
+            inner
+                .clock
+                .elapsed()
+                .saturating_sub(began)
+                .max(Duration::from_millis(1))
+        } else {
+            LOOKED_AT_EVERY
+        })
+        .await;
+    }
+}
+
+impl Inner {
+    async fn needs_upkeep(&self) -> bool {
+        let (catalog, engine) = (self.published.catalog(), Arc::clone(&self.engine));
+        if catalog.of_revisions().next().is_none()
+            || !self.group.leads()
+            || self.published.is_recovering()
+        {
+            return false;
+        }
+        let now = self.trusted_time();
+        let looked = self.surroundings.work.run(move || {
+            catalog
+                .of_revisions()
+                .any(|spec| revisions::needs_upkeep(&*engine, &spec.name, now).unwrap_or(false))
+        });
+        if !looked.await.unwrap_or(false) {
+            return false;
+        }
+        // It may write an entry.
+        self.ask_for_the_past().await;
+        self.check_rollback().is_ok()
+    }
+
+    /// The documents that have several live leaves.
+    pub(crate) fn count_branches(&self) -> Result<u64, StoreError> {
+        let catalog = self.published.catalog();
+        catalog
+            .of_revisions()
+            .map(|spec| {
+                self.engine
+                    .snapshot(|read| revisions::conflicts::count(read, &spec.name))
+            })
+            .sum()
+    }
+
+    /// Refuses a collection that some node could not follow. Every version applies the entries of type Revisions, so only
+    /// this region's nodes have to know it.
+    pub(crate) fn check_knows(&self, spec: &CollectionSpec) -> Result<(), Rejection> {
+        if spec.data_type != DataType::Revisions && !spec.rules.is_empty() {
+            return self.check_knows_rules(&format!("the rules of {}", spec.name));
+        }
+        if spec.data_type != DataType::Revisions
+            || self.published.catalog().level_of_nodes() >= Level::FIFTH
+        {
+            return Ok(());
+        }
+        match self
+            .group
+            .offers()
+            .into_iter()
+            .find(|(_, offer)| offer.level < Level::FIFTH)
+        {
+            None => Ok(()),
+            Some((node, _)) => Err(Refusal::RegionTooOld.because(format!(
+                "{} is of type Revisions, and node {node} is silent or runs an older version",
+                spec.name
+            ))),
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Makes the records of one document say what its slots say.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use atoll_core::revisions::keys::{self, Name};
+use atoll_core::revisions::{Head, Stored, Tree};
+use atoll_core::state::SlotName;
+use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector};
+
+use crate::error::StoreError;
+use crate::records;
+use crate::records::revisions::{self, ChangeRow, Counts, Summary, Table};
+use crate::region::{NewConflict, Resolution, Work};
+use crate::revisions::conflicts::{self, KIND, OUTCOME};
+
+impl Work<'_> {
+    /// `written` is the head that was just put, with its dot and what its writer had seen. Mostly it is the only one.
+    pub(super) fn index_document(
+        &mut self,
+        collection: &CollectionName,
+        name: &Name,
+        key: &Key,
+        written: Option<(Head, Dot, &VersionVector)>,
+    ) -> Result<(), StoreError> {
+        let mut totals = match self.totals(collection, name)? {
+            Some(totals) => totals,
+            None => self.index_database(collection, name, false)?,
+        };
+        let (root, before) = (
+            SlotName::root(collection, key),
+            self.summary(collection, key)?,
+        );
+        let is_news = written.is_some();
+        let tree = match written {
+            Some((head, dot, seen))
+                if seen.covers_all(&totals.database.emptied)
+                    && before
+                        .changes
+                        .iter()
+                        .all(|change| seen.covers(change.dot())) =>
+            {
+                Tree::of(head, dot)
+            }
+            _ => Tree::read(&self.tx, &root, &totals.database)?,
+        };
+        let after = self.summarize(&root, tree)?;
+        if after == before {
+            return Ok(());
+        }
+        for gone in before
+            .changes
+            .iter()
+            .filter(|change| !after.changes.contains(change))
+        {
+            self.tx
+                .set_record(revisions::change_key(collection, name, *gone), None);
+        }
+        for new in after
+            .changes
+            .iter()
+            .filter(|change| !before.changes.contains(change))
+        {
+            totals.counts.changes += 1;
+            totals.counts.last.raise(*new);
+            let row = ChangeRow {
+                key: key.bytes(),
+                number: totals.counts.changes,
+            };
+            self.tx.set_record(
+                revisions::change_key(collection, name, *new),
+                Some(records::encode(&row)),
+            );
+        }
+        for (summary, step) in [(&before, -1), (&after, 1)] {
+            count(&mut totals.counts, key, summary, step);
+            for field in summary
+                .fields
+                .iter()
+                .filter(|_| before.fields != after.fields)
+            {
+                self.tx.set_record(
+                    Table::Fields.key(collection, &[name.key().as_bytes(), field, key.as_bytes()]),
+                    (step > 0).then(|| key.as_bytes().to_vec()),
+                );
+            }
+        }
+        for owner in before
+            .uploads
+            .iter()
+            .filter(|upload| after.uploads.binary_search(upload).is_err())
+            .flat_map(|upload| name.owners(upload))
+        {
+            self.make_chunk_due(collection, &owner, self.next.time.millis());
+        }
+        if before.conflict_time != after.conflict_time {
+            self.list_conflict(collection, key, after.conflict_time)?;
+            if is_news {
+                self.tell_conflict(&root, before.conflict_time, &after);
+            }
+        }
+        self.tx.set_record(
+            Table::Documents.key(collection, &[key.as_bytes()]),
+            Some(records::encode(&after)),
+        );
+        self.set_totals(collection, name, totals);
+        Ok(())
+    }
+
+    pub(super) fn summary(
+        &self,
+        collection: &CollectionName,
+        key: &Key,
+    ) -> Result<Summary, StoreError> {
+        Ok(self
+            .tx
+            .record(&Table::Documents.key(collection, &[key.as_bytes()]))?
+            .map(revisions::decode)
+            .transpose()?
+            .unwrap_or_default())
+    }
+
+    fn summarize(
+        &self,
+        root: &SlotName,
+        Tree {
+            merged, changes, ..
+        }: Tree,
+    ) -> Result<Summary, StoreError> {
+        let summary = Summary {
+            changes,
+            winner: merged.leaves().next().map(|winner| Stored {
+                uploads: Vec::new(),
+                ..winner.clone()
+            }),
+            has_branches: merged.leaves().nth(1).is_some(),
+            conflict_time: merged
+                .live()
+                .nth(1)
+                .and(merged.live().map(|leaf| leaf.time).max()),
+            uploads: BTreeSet::from_iter(merged.stored.iter().flat_map(|stored| &stored.uploads))
+                .into_iter()
+                .copied()
+                .collect(),
+            fields: merged
+                .live()
+                .next()
+                .map_or(Ok(Vec::new()), |winner| self.field_rows(root, winner))?,
+            long_id: merged.long_id.clone(),
+        };
+        Ok(summary)
+    }
+
+    fn field_rows(&self, root: &SlotName, winner: &Stored) -> Result<Vec<Bytes>, StoreError> {
+        let fields = &self.catalog.collections[&root.collection].rules.fields;
+        if fields.is_empty() {
+            return Ok(Vec::new());
+        }
+        Ok(winner
+            .body(&self.tx, root)?
+            .unwrap_or_default()
+            .field_rows(fields))
+    }
+
+    pub(super) fn list_conflict(
+        &mut self,
+        collection: &CollectionName,
+        key: &Key,
+        time: Option<u64>,
+    ) -> Result<(), StoreError> {
+        let (id, time) = (
+            conflicts::id(collection, key).0.to_be_bytes(),
+            time.map(|time| time.to_be_bytes().to_vec()),
+        );
+        let listed = self
+            .tx
+            .record(&Table::ConflictTimes.key(collection, &[&id]))?;
+        if listed != time {
+            for (time, value) in [(&listed, None), (&time, Some(key.as_bytes().to_vec()))] {
+                if let Some(time) = time {
+                    self.tx
+                        .set_record(Table::Conflicts.key(collection, &[time, &id]), value);
+                }
+            }
+            self.tx
+                .set_record(Table::ConflictTimes.key(collection, &[&id]), time);
+        }
+        Ok(())
+    }
+
+    fn tell_conflict(&mut self, root: &SlotName, since: Option<u64>, after: &Summary) {
+        let collection = root.collection.clone();
+        match (since, after.conflict_time) {
+            (None, _) => self.group.conflicts.push(NewConflict {
+                id: conflicts::id(&collection, &root.key),
+                collection,
+                kind: KIND,
+                outcome: OUTCOME,
+            }),
+            (Some(since), None) => {
+                let after_ms = self
+                    .next
+                    .time
+                    .millis()
+                    .saturating_sub(Timestamp(since).millis());
+                self.group.resolutions.push(Resolution {
+                    collection,
+                    kind: KIND,
+                    after_ms,
+                });
+            }
+            (Some(_), Some(_)) => {}
+        }
+    }
+}
+
+fn count(counts: &mut Counts, key: &Key, summary: &Summary, step: i64) {
+    let Some(winner) = &summary.winner else {
+        return;
+    };
+    let all = if winner.is_deleted {
+        &mut counts.deleted
+    } else {
+        &mut counts.documents
+    };
+    *all = all.saturating_add_signed(step);
+    if !winner.is_deleted && keys::short_id(key).starts_with(keys::DESIGN) {
+        counts.designs = counts.designs.saturating_add_signed(step);
+    }
+}

@@ -1,0 +1,100 @@
+//! The changes of a database since a [`Sequence`] of any region.
+//!
+//! Each head has a row, in the order of its origin, so reading costs what has changed. A document is due while any of its
+//! heads was not read: a client that has the last one from another region may lack the others.
+
+use atoll_core::revisions::{Position, Sequence};
+
+use super::{Document, Reader, Span};
+use crate::error::StoreError;
+use crate::records::revisions::{self, ChangeRow, Table};
+
+/// One head.
+pub struct Changed {
+    /// Where a reader is who has taken it.
+    pub position: Position,
+    /// Counts the database's changes in this region.
+    pub number: u64,
+    /// Absent if it comes again with another of its heads.
+    pub document: Option<Document>,
+}
+
+impl Reader<'_> {
+    /// The next changes after `since`, or before it. There are `limit` of them, unless they are the last.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn changes(
+        &self,
+        since: &Sequence,
+        is_descending: bool,
+        limit: usize,
+    ) -> Result<Vec<Changed>, StoreError> {
+        let mut origins = Vec::new();
+        for last in self
+            .totals
+            .counts
+            .last
+            .positions()
+            .iter()
+            .filter(|last| is_descending || !since.covers(**last))
+        {
+            origins.push(self.changes_of(last.replica, since, is_descending, limit)?);
+        }
+        let (mut changes, mut since) = (Vec::new(), since.clone());
+        let turn = |(_, row): &(Position, ChangeRow)| {
+            if is_descending {
+                row.number
+            } else {
+                !row.number
+            }
+        };
+        while changes.len() < limit
+            && let Some((position, row)) = origins
+                .iter_mut()
+                .max_by_key(|rows| rows.last().map(turn))
+                .and_then(Vec::pop)
+        {
+            since.raise(position);
+            let is_its_turn = |document: &Document| match is_descending {
+                true => document.summary.changes.last() == Some(&position),
+                false => document
+                    .summary
+                    .changes
+                    .iter()
+                    .all(|change| since.covers(*change)),
+            };
+            changes.push(Changed {
+                position,
+                number: row.number,
+                document: self
+                    .document(revisions::decode_key(&row.key)?.1)?
+                    .filter(is_its_turn),
+            });
+        }
+        Ok(changes)
+    }
+
+    /// The next one last.
+    fn changes_of(
+        &self,
+        replica: u64,
+        since: &Sequence,
+        is_descending: bool,
+        limit: usize,
+    ) -> Result<Vec<(Position, ChangeRow)>, StoreError> {
+        let prefix = Table::Changes.key(self.collection, &[self.name.key().as_bytes()]);
+        let mut span = Span {
+            is_descending,
+            ..Span::of_prefix(&replica.to_be_bytes())
+        };
+        if let Some(position) = since.get(replica) {
+            span.pass(
+                &revisions::change_key(self.collection, &self.name, position)[prefix.len()..],
+            );
+        }
+        let rows = span.read(self.read, &prefix, limit)?.into_iter().rev();
+        rows.map(|(place, row)| Ok((revisions::decode_position(&place)?, revisions::decode(row)?)))
+            .collect()
+    }
+}

@@ -1,0 +1,25 @@
+# Devices that work offline, and sync with whichever region they reach: see docs/offline.md.
+apiVersion: atoll.dev/v1alpha1
+kind: GeoStore
+metadata:
+  name: offline
+spec:
+  topology:
+    type: AllToAll
+  regions:
+    - name: eu
+    - name: us
+    - name: ap
+  browserOrigins:
+    - https://notes.example.org
+---
+apiVersion: atoll.dev/v1alpha1
+kind: Collection
+metadata:
+  name: notes
+spec:
+  storeRef:
+    name: offline
+  type: Revisions
+  fields:
+    - path: /folder
