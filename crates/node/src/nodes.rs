@@ -332,13 +332,18 @@ pub(crate) async fn join(inner: Arc<Inner>, others: Vec<String>) {
         return;
     };
     let mut addresses = others.iter().cycle();
+    let mut asked_last = None;
     loop {
         let standings = inner.group.standings();
         let mine = standings.iter().find(|s| s.id == applicant.id);
         if mine.is_some_and(|s| s.part == Part::Leader && s.member == applicant.member) {
             return;
         }
+        // A learner is not told when its leader is replaced before it was admitted, so others are asked in between.
         let leader = inner.group.leader().map(|(_, member)| member.address);
+        let is_worth_asking =
+            |leader: &String| others.is_empty() || asked_last.as_ref() != Some(leader);
+        let leader = leader.filter(is_worth_asking);
         let Some(address) = leader.or_else(|| addresses.next().cloned()) else {
             return;
         };
@@ -360,6 +365,7 @@ pub(crate) async fn join(inner: Arc<Inner>, others: Vec<String>) {
             }
             Err(error) => tracing::debug!(%error, address, "this node is not admitted yet"),
         }
+        asked_last = Some(address);
         tokio::time::sleep(ASK_AGAIN).await;
     }
 }

@@ -167,6 +167,11 @@ impl Torment<'_> {
     pub(super) fn has_dead(&self) -> bool {
         self.departures.dead.is_some_and(|dead| self.is_known(dead))
     }
+
+    /// The region that died before anybody took its announcement, and so before any entry left it.
+    pub(super) fn died_unknown(&self) -> Option<usize> {
+        self.departures.dead.filter(|&dead| !self.is_known(dead))
+    }
 }
 
 /// Which region a member is.
@@ -187,6 +192,12 @@ impl Lost {
         let removed = members.filter(|member| member.removed_by.is_some());
         let last = |member: &Member| Some((place_of(member)?, member.last));
         Lost(removed.filter_map(last).collect())
+    }
+
+    /// With all entries of a region that nobody knew.
+    pub(super) fn and_all_of(mut self, region: Option<usize>) -> Lost {
+        self.0.extend(region.map(|region| (region, 0)));
+        self
     }
 
     /// Whether a region was removed.

@@ -416,7 +416,7 @@ impl<'a> Torment<'a> {
         let ends = self.ends()?;
         let history = self.history.borrow();
         let lost = ends.first().map(|end| Lost::of(&end.shown.catalog));
-        let lost = lost.unwrap_or_default();
+        let lost = lost.unwrap_or_default().and_all_of(self.died_unknown());
         acknowledged::check(&history, &ends, &lost)?;
         dots::check(&history, &ends)?;
         once::check(&ends)?;

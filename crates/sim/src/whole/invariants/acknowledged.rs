@@ -1,6 +1,6 @@
 //! Acknowledged: in the end every node of every region has every write that was acknowledged, under the dot
 //! that its client was told. Excused are those lost with a region that was removed by force, when the number
-//! that was repeated then names them.
+//! that was repeated then names them, and those of a region that died before any other one knew it.
 //!
 //! Seen to fail: disks that say that they sync and do not, of regions that lose power (`Mischief::LyingDisksUnwatched`).
 
