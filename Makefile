@@ -2,7 +2,7 @@
 # Each target first does what it needs, so each works alone on a fresh machine that has Rust.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build demo test sim torture verify fix bench crds print-bin image e2e e2e-kind e2e-short telemetry-test proxies mixed
+.PHONY: help setup build demo test sim torture verify fix bench crds print-bin image e2e e2e-kind e2e-short telemetry-test proxies mixed clients
 
 # One directory outside the tree for every target: RocksDB is compiled once for demo, test and verify.
 # It is keyed by the compiler; set CARGO_TARGET_DIR to use another one.
@@ -42,13 +42,17 @@ demo: build ## run a three-region store here and check every claim; DEMO_ARGS="�
 # Doc tests come last, so that the output ends with cargo's own summary. Stories on Kubernetes are told where root and Go
 # are at hand, in half an hour at most: most of it the first time, when Kubernetes is built. `E2E=no` leaves them out.
 E2E_SECONDS := 1800
-test: setup ## all tests, simulated schedules, the short stories on Kubernetes
+test: setup ## all tests, stock clients, simulated schedules, the short stories on Kubernetes
 	cargo test --locked --workspace --no-fail-fast --lib --bins --tests
 	cargo test $(IN_BENCH)
-	$(CARGO_BUILD) --bin atoll-sim
+	$(CARGO_BUILD) --bin atoll --bin atoll-sim
+	@clients/couch/run "$(CARGO_TARGET_DIR)/debug/atoll"
 	"$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES)
 	@$(if $(filter no,$(E2E)),echo "e2e: LEFT OUT: E2E=no",OPTIONAL=1 SHORT=1 WITHIN=$(E2E_SECONDS) KEEP= e2e/run local)
 	cargo test --locked --workspace --no-fail-fast --doc
+
+clients: build ## PouchDB against each region of a store on this machine; HISTORIES=…
+	@clients/couch/run "$(CARGO_TARGET_DIR)/debug/atoll"
 
 sim: setup ## simulate N=… schedules, or replay one with SEED=…
 	$(CARGO_BUILD) --bin atoll-sim
@@ -91,7 +95,7 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts|recovery|rules BENCH_ARGS="…"
+bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts|recovery|rules|couch BENCH_ARGS="…"
 	$(CARGO_BUILD) --release --bin atoll
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)

@@ -2,7 +2,7 @@
 # Checks for what a build needs beside Rust, and installs what is missing on Debian and Ubuntu.
 #
 # Needed: clang and clang++ (RocksDB), libclang with its headers (bindgen), cc (Rust's linker).
-# Wanted: python3 (`make verify`), iso-codes (the demo's data; it falls back on a small sample).
+# Wanted: python3 (`make verify`), Node.js with npm (`make clients`, `make test`), iso-codes (the demo's data; it falls back on a small sample).
 # Near-instant when everything is there. `--verbose` says so, and tries wanted packages again.
 set -eu
 
@@ -39,6 +39,8 @@ needs() {
 # What is missing and only wanted: names of Debian packages.
 wants() {
     has python3 || echo python3
+    has node || echo nodejs
+    has npm || echo npm
     [ -r "$iso_codes" ] || [ "$(uname)" = Darwin ] || echo iso-codes
 }
 
@@ -130,11 +132,11 @@ advise() {
     needs | sed 's/^/  - /'
     cat <<'END'
 Install it, then run the same command again:
-  Debian, Ubuntu   sudo apt-get install clang libclang-dev python3 iso-codes
-  Fedora           sudo dnf install gcc-c++ clang clang-devel python3 iso-codes
+  Debian, Ubuntu   sudo apt-get install clang libclang-dev python3 nodejs npm iso-codes
+  Fedora           sudo dnf install gcc-c++ clang clang-devel python3 nodejs npm iso-codes
   macOS            xcode-select --install
 Elsewhere: clang, clang++ and libclang of one version. When libclang is in an unusual place, set
-LIBCLANG_PATH to its directory. python3 serves `make verify`; iso-codes is the demo's data set.
+LIBCLANG_PATH to its directory. python3 serves `make verify`, Node.js `make test`; iso-codes is the demo's data set.
 END
 }
 

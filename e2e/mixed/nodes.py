@@ -23,7 +23,7 @@ COLLECTIONS: list[dict[str, object]] = [
 
 
 class RequestError(Exception):
-    """A node did not answer, or not with 200."""
+    """A node did not answer, or not with success."""
 
 
 def until(what: str, is_so: Callable[[], object]) -> None:
@@ -52,7 +52,7 @@ class Node:
         self.url = f"http://{HOST}:{self.port}"
         self._process: subprocess.Popen[bytes] | None = None
 
-    def configure(self, region_nodes: list["Node"], endpoints: dict[str, list[str]]) -> None:
+    def configure(self, region_nodes: list["Node"], endpoints: dict[str, list[str]], topology: dict[str, str] | None = None) -> None:
         """Writes the one file that both versions start with; `endpoints` are those of all regions."""
         config: dict[str, object] = {
             "store": {"name": "shop", "id": "00000000000000aa"},
@@ -60,7 +60,7 @@ class Node:
             "listen": f"{HOST}:{self.port}",
             "data": str(self.data),
             "peers": [{"region": name, "endpoints": urls} for name, urls in endpoints.items() if name != self.region],
-            "topology": {"type": "AllToAll", "regions": list(endpoints)},
+            "topology": {"type": "AllToAll", "regions": list(endpoints), **(topology or {})},
             "objectives": {"maxClockSkew": "10s"},
             "collections": COLLECTIONS,
         }
@@ -98,7 +98,7 @@ class Node:
 
     def call(self, method: str, path: str, body: object = None, headers: dict[str, str] | None = None) -> Any:
         status, text = self.ask(method, path, body, headers)
-        if status != http.client.OK:
+        if status >= http.client.MULTIPLE_CHOICES:
             raise RequestError(f"{self.name}: {method} {path}: {status} {text}")
         return json.loads(text)
 

@@ -11,11 +11,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from couch import passed_on
 from nodes import PATIENCE_SECONDS, Node, key_path, settle, until
 from writers import load
 
 REGIONS = ["eu", "us", "ap"]
 NODES = 3
+NEWEST = 5
 # Load goes on for so long after each step: long enough for a level to rise that should not.
 LINGER_SECONDS = 5
 ROW = "| {:<42} | {:>6} | {:>7} | {:>6} | {:>13} | {:<6} | {:>5} | {:>6} |"
@@ -91,24 +93,24 @@ def upgrade(store: Store, old: Path, new: Path) -> None:
     with store.step("all but one new again, window 0s", level=1):
         replace([first, *others], new)
         store.set_window("0s")
-    with store.step("the last one new, window 10s", level=4):
+    with store.step("the last one new, window 10s", level=NEWEST):
         store.set_window("10s")
         replace([last], new)
-        until("all nodes are at level 4", lambda: {node.level() for node in store.nodes} == {4})
+        until(f"all nodes are at level {NEWEST}", lambda: {node.level() for node in store.nodes} == {NEWEST})
 
 
 def too_late(store: Store, old: Path, new: Path) -> None:
     node = store.nodes[-1]
-    with store.step("an old node is refused, a new one joins", level=4):
+    with store.step("an old node is refused, a new one joins", level=NEWEST):
         node.stop()
         refused = run(old, "node", "--config", node.file)
-        if refused.returncode == 0 or "format 4" not in " ".join(refused.stdout.split()):
+        if refused.returncode == 0 or f"format {NEWEST}" not in " ".join(refused.stdout.split()):
             sys.exit(f"mixed: FAILED: the old program did not refuse the directory by name:\n{refused.stdout}")
         shutil.rmtree(node.data)
         node.start(old)
-        until("an empty old node is refused a vote", lambda: "does not know level 4" in node.log.read_text())
+        until("an empty old node is refused a vote", lambda: f"does not know level {NEWEST}" in node.log.read_text())
         replace([node], new)
-    print(f"\nThe old program, on a directory of level 4:\n{refused.stdout}")
+    print(f"\nThe old program, on a directory of level {NEWEST}:\n{refused.stdout}")
 
 
 def main() -> None:
@@ -118,6 +120,7 @@ def main() -> None:
     arguments = parser.parse_args()
     root = Path(tempfile.mkdtemp(prefix="atoll-mixed-"))
     print(f"Data and logs, kept if this fails: {root}\n")
+    passed_on(root, arguments.old, arguments.new)
     store = Store(root, arguments.new)
     try:
         upgrade(store, arguments.old, arguments.new)

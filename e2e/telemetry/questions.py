@@ -14,6 +14,7 @@ VARIABLES = {
 # Not made here, and why.
 EXEMPT = {
     "atoll_tls_refused_total": "has a zero beside it in panels",
+    "atoll_index_pending": "no collection here is of type Revisions",
     **dict.fromkeys(
         ["atoll_constraints_broken", "atoll_rules_pending", "atoll_writes_sent_total", "atoll_merge_failures_total"],
         "no collection here has rules; crates/cli/tests/rules reads them from a node",

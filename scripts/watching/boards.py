@@ -126,6 +126,11 @@ NODES = Board("atoll-node", "Atoll: Node", "One node: requests, its part in the 
         Panel("Refused for a certificate", "Connections a second.", "timeseries", "cps", [(f"sum by (side, reason) (rate(atoll_tls_refused_total{{{N}}}[{WINDOW}])) or vector(0)", "{{side}} {{reason}}")], 8),
         Panel("Telemetry dropped", "A second: the collector does not take it.", "timeseries", "cps", [(f'sum by (instance, signal) (rate(atoll_telemetry_items_total{{{N},result="dropped"}}[{WINDOW}]))', "{{instance}} {{signal}}")], 8),
     ]),
+    Row("CouchDB's protocol", [
+        Panel("Devices that listen", "Feeds of changes now.", "timeseries", "short", [(f"sum by (instance) (atoll_couch_feeds{{{N}}})", "{{instance}}")], 8),
+        Panel("Pushes and pulls", "Requests a second.", "timeseries", "reqps", [(f'sum by (http_route) (rate(atoll_http_server_request_duration_seconds_count{{{N},http_route=~"/couch/.*/_bulk_.*"}}[{WINDOW}])) or on () vector(0)', "{{http_route}}")], 8),
+        Panel("Being indexed", "1: the collection answers 503.", "timeseries", "short", [(f"max by (collection) (atoll_index_pending{{{N}}}) or on () vector(0)", "{{collection}}")], 8),
+    ]),
     Row("The region's group", [
         Panel("Leads", "Which node does.", "timeseries", "short", [(f"max by (instance) (atoll_raft_leads{{{N}}})", "{{instance}}")], 8),
         Panel("Commit", "Median and 99th percentile.", "timeseries", "s", [(quantile(0.5, "atoll_raft_commit_seconds", N, "instance"), "{{instance}} median"), (quantile(0.99, "atoll_raft_commit_seconds", N, "instance"), "{{instance}} p99")], 8),

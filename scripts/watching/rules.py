@@ -19,7 +19,7 @@ REGION = f"{STORE}, atoll_region"
 LINK = f"{STORE}, link_from, link_to"
 OPERATOR = "namespace, job"
 # Of clients: not probes, and not Prometheus itself.
-ASKED = 'http_route=~"/v1/.*"'
+ASKED = 'http_route=~"/(v1|couch)/.*"'
 
 RECORDS = [
     Record("atoll:link_lag_seconds", f"max by ({LINK}) (atoll_replication_lag_seconds)", LINK),

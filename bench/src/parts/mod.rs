@@ -1,5 +1,6 @@
 //! The parts of the benchmark, and the turns that systems take at one.
 
+mod couch;
 mod counts;
 mod growth;
 mod reads;
@@ -29,6 +30,8 @@ pub(crate) enum Part {
     Recovery,
     /// Declared fields, homes and merge functions
     Rules,
+    /// CouchDB's protocol
+    Couch,
 }
 
 impl Part {
@@ -41,6 +44,7 @@ impl Part {
             Self::Counts => counts::FIGURES.into(),
             Self::Recovery => Vec::new(),
             Self::Rules => rules::FIGURES.into(),
+            Self::Couch => couch::FIGURES.into(),
         }
     }
 }
@@ -79,7 +83,12 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             report.compare(name, peer.name(), |figure| match options.part {
                 Part::Writes if options.nodes == 1 => writes::goal(figure, peer),
                 Part::Recovery => Some(Goal::AtLeast(0.2)),
-                Part::Writes | Part::Reads | Part::Growth | Part::Counts | Part::Rules => None,
+                Part::Writes
+                | Part::Reads
+                | Part::Growth
+                | Part::Counts
+                | Part::Rules
+                | Part::Couch => None,
             });
         }
         match options.part {
@@ -88,6 +97,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             Part::Growth => growth::compare(name, options, report),
             Part::Recovery => recovery::compare(name, report),
             Part::Rules => rules::compare(name, report),
+            Part::Couch => couch::compare(name, report),
             Part::Counts => {}
         }
     }
@@ -103,6 +113,7 @@ async fn atoll_turn(program: &Program, options: &Options, report: &mut Report) -
         Part::Growth => growth::atoll(program, options, report).await,
         Part::Recovery => recovery::atoll(program, options, report).await,
         Part::Rules => rules::atoll(program, options, report).await,
+        Part::Couch => couch::atoll(program, options, report).await,
         Part::Counts => counts::atoll(program, options, report).await,
     }
 }
@@ -111,7 +122,7 @@ async fn peer_turn(peer: Peer, options: &Options, report: &mut Report) -> Result
     match options.part {
         Part::Writes => writes::peer(peer, options, report).await,
         Part::Reads => reads::peer(peer, options, report).await,
-        Part::Growth | Part::Rules => Ok(()),
+        Part::Growth | Part::Rules | Part::Couch => Ok(()),
         Part::Recovery => recovery::peer(peer, options, report).await,
         Part::Counts => counts::peer(peer, options, report).await,
     }

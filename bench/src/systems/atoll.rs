@@ -30,6 +30,8 @@ pub(crate) struct Shape {
     pub(crate) collections: u64,
     /// Node `n` dumps its profiles to `callgrind.n.1`, `callgrind.n.2`, ….
     pub(crate) callgrind: bool,
+    /// `limits.connections`, unless it is the default.
+    pub(crate) connections: Option<usize>,
 }
 
 impl Shape {
@@ -37,6 +39,7 @@ impl Shape {
         regions: REGIONS,
         collections: 1,
         callgrind: false,
+        connections: None,
     };
 }
 
@@ -117,6 +120,9 @@ impl Atoll {
             "objectives": {"maxClockSkew": "60s"},
             "collections": Value::from_iter(numbered.chain(named)),
         });
+        if let Some(connections) = shape.connections {
+            file["limits"] = json!({"connections": connections});
+        }
         if self.ports.len() > self.regions {
             file["node"] = member(node);
             file["nodes"] = nodes(region).map(member).collect();

@@ -7,9 +7,9 @@ groups:
       - record: atoll:conflicts:rate5m
         expr: 'sum by (namespace, atoll_store, atoll_region, collection) (max by (namespace, atoll_store, atoll_region, collection, kind, outcome) (rate(atoll_conflicts_total[5m])))'
       - record: atoll:requests:rate5m
-        expr: 'sum by (namespace, atoll_store, atoll_region) (rate(atoll_http_server_request_duration_seconds_count{http_route=~"/v1/.*"}[5m]))'
+        expr: 'sum by (namespace, atoll_store, atoll_region) (rate(atoll_http_server_request_duration_seconds_count{http_route=~"/(v1|couch)/.*"}[5m]))'
       - record: atoll:request_errors:ratio5m
-        expr: 'sum by (namespace, atoll_store, atoll_region) (rate(atoll_http_server_request_duration_seconds_count{http_route=~"/v1/.*",http_response_status_code=~"5.."}[5m])) / sum by (namespace, atoll_store, atoll_region) (rate(atoll_http_server_request_duration_seconds_count{http_route=~"/v1/.*"}[5m]))'
+        expr: 'sum by (namespace, atoll_store, atoll_region) (rate(atoll_http_server_request_duration_seconds_count{http_route=~"/(v1|couch)/.*",http_response_status_code=~"5.."}[5m])) / sum by (namespace, atoll_store, atoll_region) (rate(atoll_http_server_request_duration_seconds_count{http_route=~"/(v1|couch)/.*"}[5m]))'
       - record: atoll:log_retained:ratio
         expr: 'max by (namespace, atoll_store, atoll_region, blocked_by) (atoll_log_retained_bytes{blocked_by!=""}) / on (namespace, atoll_store, atoll_region) group_left max by (namespace, atoll_store, atoll_region) (atoll_objective_log_bytes)'
       - record: atoll:disk_free:ratio

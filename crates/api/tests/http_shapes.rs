@@ -219,6 +219,7 @@ fn status() -> Status {
             max_skew_seconds: 0.5,
         },
         collections: vec![CollectionStatus {
+            indexing: true,
             name: "pages".into(),
             data_type: DataType::Register,
             conflicts: Some(conflicts),

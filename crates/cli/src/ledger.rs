@@ -1,5 +1,7 @@
 //! Resolving a conflict: an ordinary write whose context covers all siblings.
 
+pub(crate) mod branches;
+
 use atoll_api::http::{
     BatchAnswer, BatchOperation, BatchRequest, Conflict, ConflictVersion, RawJson,
 };

@@ -3,7 +3,7 @@
 //! Nothing else in Atoll makes HTTP calls: timeouts, retries and headers live here.
 //!
 //! - [`Client`]: one region, by one or several of its servers, and all that HTTP v1 can be asked; `data`,
-//!   `ledger`, `admin`, `rules` and `members` by topic
+//!   `ledger`, `admin`, `rules`, `couch` and `members` by topic
 //! - [`Connection`]: one bare connection, for load generators
 //! - [`Session`]: all that a client has seen
 //! - [`NodeClient`]: calls from one node to another
@@ -18,6 +18,7 @@ mod attempts;
 mod body;
 mod client;
 mod connection;
+mod couch;
 mod data;
 mod dialer;
 mod error;

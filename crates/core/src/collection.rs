@@ -37,6 +37,15 @@ impl DataType {
         DataType::Revisions,
     ];
 
+    /// The types whose keys are written one by one, by puts, patches and operations.
+    pub const OF_KEYS: [DataType; 5] = [
+        DataType::Register,
+        DataType::Document,
+        DataType::Counter,
+        DataType::Set,
+        DataType::Map,
+    ];
+
     /// The name used in manifests and the stored form.
     #[must_use]
     pub const fn name(self) -> &'static str {

@@ -58,6 +58,11 @@ impl Inner {
                     ))
                 })
                 .collect(),
+            indexing: catalog
+                .of_revisions()
+                .map(|spec| (spec.name.to_string(), self.is_indexing(spec)))
+                .collect(),
+            couch_feeds: self.published.waiters.count(),
             copied_bytes: self.published.recovery().bytes,
             returned: self.published.recovery().returned,
             converged_ages: equal.map(|(r, since)| (shown(*r), age(since))).collect(),

@@ -58,6 +58,11 @@ impl Inner {
         self.check_rollback().is_ok()
     }
 
+    pub(crate) fn is_indexing(&self, spec: &CollectionSpec) -> bool {
+        spec.data_type == DataType::Revisions
+            && revisions::is_indexing(&*self.engine, &spec.name).unwrap_or(false)
+    }
+
     /// The documents that have several live leaves.
     pub(crate) fn count_branches(&self) -> Result<u64, StoreError> {
         let catalog = self.published.catalog();

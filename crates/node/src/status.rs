@@ -99,6 +99,7 @@ pub(crate) fn of(inner: &Inner) -> Status {
                     data_type: declared.data_type,
                     conflicts: conflicts(declared),
                     rules: inner.rules_status(&catalog, spec),
+                    indexing: inner.is_indexing(spec),
                 }
             })
             .collect(),

@@ -33,6 +33,13 @@ impl Waiters {
         }
     }
 
+    pub(crate) fn count(&self) -> u64 {
+        self.all()
+            .values()
+            .map(|sender| sender.receiver_count() as u64)
+            .sum()
+    }
+
     /// The whole state was replaced.
     pub(crate) fn wake_all(&self) {
         self.all()
@@ -59,6 +66,7 @@ mod tests {
         });
         let waiting = [0, 1].map(|n| waiters.subscribe(database(n)));
         (2..10_000).for_each(|n| drop(waiters.subscribe(database(n))));
+        assert_eq!(waiters.count(), 2);
         waiters.wake(&[database(1)]);
         assert_eq!(waiting.map(|one| one.has_changed().unwrap()), [false, true]);
         assert!(waiters.all().len() < 16);

@@ -333,11 +333,21 @@ fn said(status: Status) -> NodeReport {
         clock: Some(status.clock.state),
         tls: status.tls,
         level: status.level.as_ref().map_or(0, |level| level.now),
+        newest_level: status
+            .level
+            .as_ref()
+            .map_or(0, |level| level.next.unwrap_or(level.now)),
         retention: status.retention,
         browser_origins: status.browser_origins,
         recovery: status.recovery,
         rollback_window: status.level.map(|level| level.rollback_window),
         collections: collections.collect(),
+        indexing: status
+            .collections
+            .iter()
+            .filter(|one| one.indexing)
+            .map(|one| one.name.clone())
+            .collect(),
         rules: status
             .collections
             .into_iter()

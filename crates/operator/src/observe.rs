@@ -13,7 +13,7 @@ use atoll_api::http::{
     NodeStatus, RecoveryStatus, RetentionStatus, RulesStatus, TlsStatus, TopologyStatus,
 };
 use atoll_api::manifest::{
-    ByteSize, CollectionDefinition, CollectionName, NodeTemplate, RegionName, TimeSpan,
+    ByteSize, CollectionDefinition, CollectionName, DataType, NodeTemplate, RegionName, TimeSpan,
 };
 use serde::{Deserialize, Serialize};
 
@@ -196,6 +196,8 @@ pub struct NodeReport {
     pub browser_origins: Option<Vec<atoll_api::manifest::Origin>>,
     /// The store's level; 0 in a version that has none.
     pub level: u8,
+    /// The greatest level that its version knows.
+    pub newest_level: u8,
     /// What it keeps; absent in a version that keeps everything.
     pub retention: Option<RetentionStatus>,
     /// Its last recovery.
@@ -206,6 +208,8 @@ pub struct NodeReport {
     pub tls: Option<TlsStatus>,
     /// Its collections.
     pub collections: Vec<CollectionDefinition>,
+    /// The names of those that it is indexing.
+    pub indexing: Vec<String>,
     /// How their rules stand.
     pub rules: Vec<RulesStatus>,
     /// The members of the store, as it knows them.
@@ -221,6 +225,12 @@ pub struct NodeReport {
 }
 
 impl NodeReport {
+    /// Whether its version has this type. One that lacks it would refuse a whole list of collections.
+    pub(crate) fn knows(&self, data_type: DataType) -> bool {
+        const LEVEL_OF_REVISIONS: u8 = 5;
+        data_type != DataType::Revisions || self.newest_level >= LEVEL_OF_REVISIONS
+    }
+
     /// A collection as it has it.
     pub(crate) fn collection(&self, name: &CollectionName) -> Option<&CollectionDefinition> {
         self.collections.iter().find(|has| has.name == *name)

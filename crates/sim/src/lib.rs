@@ -9,7 +9,8 @@
 //! - [`node`]: one region; [`clients`], [`retries`], [`commits`], [`faults`], [`members`]: what happens to it
 //! - [`links`], [`sources`], [`tending`], [`healing`]: how regions talk
 //! - [`book`]: what was seen, which the invariants ask
-//! - [`rules`]: schedules of their own for homes, indexes and constraints
+//! - [`rules`]: schedules of their own for homes, indexes and constraints; [`revisions`]: for CouchDB's databases; both
+//!   on a [`trio`] of regions
 //! - [`campaign`]: many seeds on all cores
 
 mod book;
@@ -32,6 +33,7 @@ mod mischief_tests;
 mod node;
 mod reach;
 mod retries;
+pub mod revisions;
 mod rounds;
 pub mod rules;
 mod schedule;
@@ -39,6 +41,7 @@ mod snapshot;
 mod sources;
 mod tending;
 mod topology;
+mod trio;
 pub mod whole;
 mod world;
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use atoll_sim::campaign::{Campaign, Failed, Progress, Simulate, run};
 use atoll_sim::whole::{self, Mischief, Scenario, Schedule, process};
-use atoll_sim::{Report, rules, simulate};
+use atoll_sim::{Report, revisions, rules, simulate};
 use clap::Parser;
 
 /// Plays seeded schedules of faults against Atoll's core, replication and store, and some against whole nodes,
@@ -24,6 +24,9 @@ struct Arguments {
     /// Play schedules of homes, indexes and constraints, and no others
     #[arg(long, conflicts_with = "whole")]
     rules: bool,
+    /// Play schedules of CouchDB's databases and devices, and no others
+    #[arg(long, conflicts_with_all = ["whole", "rules"])]
+    revisions: bool,
     /// A fault put in by hand, to see it caught
     #[arg(long, hide = true, requires = "whole")]
     mischief: Option<String>,
@@ -52,16 +55,40 @@ const SCHEDULES: u64 = 2000;
 /// After so many schedules, one of whole nodes: it takes some hundred times as long.
 const WHOLE_ONE_IN: u64 = 400;
 
+/// Schedules of one subject.
+struct Kind {
+    /// Also its flag.
+    name: &'static str,
+    simulate: Simulate,
+    /// What its ledger has in the end.
+    left: &'static str,
+}
+
+const RULES: Kind = Kind {
+    name: "rules",
+    simulate: rules::simulate,
+    left: "broken constraints",
+};
+const REVISIONS: Kind = Kind {
+    name: "revisions",
+    simulate: revisions::simulate,
+    left: "documents in conflict",
+};
+
+impl Arguments {
+    fn kind(&self) -> Option<Kind> {
+        self.rules
+            .then_some(RULES)
+            .or(self.revisions.then_some(REVISIONS))
+    }
+}
+
 fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
     match arguments.seed {
         Some(seed) if arguments.whole => replay_whole(seed, &arguments),
         Some(seed) => Ok(replay(
-            if arguments.rules {
-                rules::simulate
-            } else {
-                simulate
-            },
+            arguments.kind().map_or(simulate, |kind| kind.simulate),
             seed,
             arguments.trace,
         )),
@@ -210,8 +237,8 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             .map(|minutes| Duration::from_secs(60 * minutes)),
         threads: threads(arguments)?,
     };
-    if arguments.rules {
-        return Ok(play_rules(campaign));
+    if let Some(kind) = arguments.kind() {
+        return Ok(kind.play(campaign));
     }
     let shows_progress = std::io::stderr().is_terminal();
     let played = run(campaign, |progress| {
@@ -226,11 +253,14 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Ok(progress) => {
             say(&line(&progress));
             say(&summary(&progress.report));
-            if play_rules(Campaign {
+            let as_many = Campaign {
                 schedules: Some(progress.schedules),
                 time: None,
                 ..campaign
-            }) != ExitCode::SUCCESS
+            };
+            if [RULES, REVISIONS]
+                .iter()
+                .any(|kind| kind.play(as_many) != ExitCode::SUCCESS)
             {
                 return Ok(ExitCode::FAILURE);
             }
@@ -249,32 +279,39 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     })
 }
 
-fn play_rules(campaign: Campaign) -> ExitCode {
-    match run(
-        Campaign {
-            simulate: rules::simulate,
-            ..campaign
-        },
-        |_| {},
-    ) {
-        Ok(progress) => {
-            let Report {
-                acknowledged,
-                refused,
-                conflicts,
-                ..
-            } = progress.report;
-            say(&format!(
-                "rules: {}\n{acknowledged} writes accepted, {refused} refused, {conflicts} broken constraints at rest",
-                line(&progress)
-            ));
-            ExitCode::SUCCESS
-        }
-        Err(Failed { seed, violation }) => {
-            say(&format!(
-                "seed {seed} of rules breaks {violation}\nreplay it: make sim SEED={seed} SIM_ARGS='--rules --trace'"
-            ));
-            ExitCode::FAILURE
+impl Kind {
+    fn play(&self, campaign: Campaign) -> ExitCode {
+        let Kind {
+            name,
+            simulate,
+            left,
+        } = *self;
+        match run(
+            Campaign {
+                simulate,
+                ..campaign
+            },
+            |_| {},
+        ) {
+            Ok(progress) => {
+                let Report {
+                    acknowledged,
+                    refused,
+                    conflicts,
+                    ..
+                } = progress.report;
+                say(&format!(
+                    "{name}: {}\n{acknowledged} writes accepted, {refused} refused, {conflicts} {left} at rest",
+                    line(&progress)
+                ));
+                ExitCode::SUCCESS
+            }
+            Err(Failed { seed, violation }) => {
+                say(&format!(
+                    "seed {seed} of {name} breaks {violation}\nreplay it: make sim SEED={seed} SIM_ARGS='--{name} --trace'"
+                ));
+                ExitCode::FAILURE
+            }
         }
     }
 }

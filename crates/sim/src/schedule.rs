@@ -222,7 +222,7 @@ pub(crate) fn region_name(place: usize) -> RegionName {
 
 /// Some data types: with all of them, few writes meet.
 fn types(dice: &mut Dice) -> Vec<DataType> {
-    let mut all = DataType::ALL.to_vec();
+    let mut all = DataType::OF_KEYS.to_vec();
     dice.shuffle(&mut all);
     all.truncate(1 + dice.index(all.len()));
     all

@@ -209,6 +209,9 @@ pub struct CollectionStatus {
     /// Absent where it has none. With a merge function, `conflicts` says what is shown otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rules: Option<super::RulesStatus>,
+    /// Of type Revisions: its documents are being indexed, and it answers 503 until then.
+    #[serde(default, skip_serializing_if = "super::raw_json::is_false")]
+    pub indexing: bool,
 }
 
 impl CollectionStatus {

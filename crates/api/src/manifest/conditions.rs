@@ -165,6 +165,8 @@ words! {
         StandingBy,
         /// Homes are changing, or an index is being built.
         RulesPending,
+        /// Documents that came before their collection was declared are being indexed.
+        Indexing,
         /// The ledger has rows of broken constraints.
         ConstraintBroken,
         /// Nobody can tell now.

@@ -358,7 +358,11 @@ fn collection() -> Shape {
     (
         "CollectionStatus",
         vec![("name", text()), ("type", data_type())],
-        vec![("conflicts", of("Conflicts")), ("rules", of("RulesStatus"))],
+        vec![
+            ("conflicts", of("Conflicts")),
+            ("rules", of("RulesStatus")),
+            ("indexing", flag()),
+        ],
     )
 }
 

@@ -5,7 +5,7 @@ use clap::{ArgGroup, Args, Subcommand};
 
 use crate::failure::Failure;
 use crate::input;
-use crate::ledger::{self, Choice};
+use crate::ledger::{self, Choice, branches};
 use crate::output;
 use crate::target::TargetArguments;
 use crate::wording;
@@ -54,7 +54,7 @@ struct List {
 struct Resolve {
     /// Conflict
     id: String,
-    /// Take the version of this region (or with this dot)
+    /// Take the version of this region (or with this dot, or revision)
     #[arg(long, value_name = "REGION")]
     take: Option<String>,
     /// Take this value (JSON)
@@ -117,6 +117,15 @@ impl Resolve {
             (None, None) => Choice::Delete,
         };
         let client = target.client().await?;
+        let conflict = client.conflict(&self.id).await?;
+        if conflict.kind == branches::KIND && self.keep.is_none() {
+            let deleted = branches::resolve(&client, &conflict, &choice).await?;
+            return output::show(
+                target.format(),
+                &serde_json::json!({"deleted": deleted}),
+                |_| format!("deleted {}; every region will show it", deleted.join(", ")),
+            );
+        }
         let answer = match &self.keep {
             Some(key) => ledger::keep(&client, &self.id, key).await?,
             None => ledger::resolve(&client, &self.id, &choice, self.replace).await?,

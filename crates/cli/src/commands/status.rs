@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use atoll_api::http::{
-    ClockState, ConnectivityState, LevelStatus, LinkRole, LinkState, LinkStatus, NodeRole,
-    NodeStatus, Overview, RegionOverview, Status, Vector,
+    ClockState, CollectionStatus, ConnectivityState, LevelStatus, LinkRole, LinkState, LinkStatus,
+    NodeRole, NodeStatus, Overview, RegionOverview, Status, Vector,
 };
-use atoll_api::manifest::{Policy, Role};
+use atoll_api::manifest::{DataType, Policy, Role};
 use clap::Args;
 
 use crate::dev::signals::{Signal, Signals};
@@ -248,7 +248,7 @@ fn collections_table(overview: &Overview) -> String {
             ]
         })
         .collect();
-    output::table(
+    let mut table = output::table(
         [
             "COLLECTION",
             "TYPE",
@@ -256,7 +256,20 @@ fn collections_table(overview: &Overview) -> String {
             "UPDATE AND DELETE",
         ],
         &rows,
-    )
+    );
+    for CollectionStatus { name, indexing, .. } in status
+        .collections
+        .iter()
+        .filter(|one| one.data_type == DataType::Revisions)
+    {
+        let state = if *indexing {
+            format!("; {} is indexing it", status.region)
+        } else {
+            String::new()
+        };
+        table.push_str(&format!("\nCouchDB's clients find {name} at /couch/{name} of each region's address for clients{state}"));
+    }
+    table
 }
 
 /// A line for each collection with homes or constraints.

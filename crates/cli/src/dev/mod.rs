@@ -95,6 +95,22 @@ fn welcome(manifest: &StoreManifest, entry: &DevStore, settings: &Settings) -> S
     if nodes > entry.regions.len() {
         regions = format!("{regions} of {nodes} nodes");
     }
+    let of_revisions = manifest
+        .collections
+        .iter()
+        .filter(|collection| collection.data_type == DataType::Revisions);
+    let couch: String = of_revisions
+        .map(|collection| {
+            let addresses = entry
+                .regions
+                .iter()
+                .map(|region| format!("{}/couch/{}", region.server, collection.name));
+            format!(
+                "\nFor CouchDB's clients: {}\n",
+                Vec::from_iter(addresses).join(" ")
+            )
+        })
+        .collect();
     let sample = if settings.files.is_empty() {
         "It is the built-in sample: `atoll dev sample > store.yaml` saves its manifest, to be changed and run with \
          `atoll dev -f store.yaml`.\n"
@@ -102,7 +118,7 @@ fn welcome(manifest: &StoreManifest, entry: &DevStore, settings: &Settings) -> S
         ""
     };
     format!(
-        "Store {} runs here: {regions}{wan}. Its data is {kept}.\n{sample}\n{}\n\nTry it:\n{}\nCtrl-C ends it.",
+        "Store {} runs here: {regions}{wan}. Its data is {kept}.\n{sample}\n{}\n{couch}\nTry it:\n{}\nCtrl-C ends it.",
         manifest.name,
         output::table(["REGION", "ADDRESS"], &rows),
         first_steps(manifest, entry),

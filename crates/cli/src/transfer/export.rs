@@ -5,10 +5,12 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
-use atoll_api::http::{KeyItem, KeyPage, KeyQuery};
+use atoll_api::http::{CollectionStatus, KeyItem, KeyPage, KeyQuery, RawJson};
+use atoll_api::manifest::DataType;
 use atoll_client::{Client, ReadOptions};
 
 use super::checkpoint::{Checkpoint, Exporting};
+use super::leaves::Database;
 use crate::failure::Failure;
 use crate::output;
 use crate::progress;
@@ -44,27 +46,22 @@ impl Export {
             Some(path) => Sink::open(path, &self.source(client).await?)?,
             None => Sink::default(),
         };
-        let mut query = KeyQuery {
-            prefix: self.prefix.clone(),
-            start: sink.resume_at().or_else(|| self.start.clone()),
-            end: None,
-            limit: Some(self.page_keys),
-            values: true,
-        };
         let bar = progress::open_ended();
         bar.set_message(format!("exporting {}", self.collection));
         bar.set_position(sink.kept);
-        let mut written = 0;
-        loop {
-            let options = ReadOptions::default();
-            let KeyPage { items, next } = client.page(&self.collection, &query, &options).await?;
+        let (mut written, resume_at) = (0, sink.resume_at());
+        let write = |items: &[KeyItem]| {
             written += items.len() as u64;
-            sink.write(&items)?;
             bar.set_position(sink.kept + written);
-            if next.is_none() {
-                break;
-            }
-            query.start = next;
+            sink.write(items)
+        };
+        let has_revisions = |one: &CollectionStatus| {
+            one.name == self.collection && one.data_type == DataType::Revisions
+        };
+        if client.status().await?.collections.iter().any(has_revisions) {
+            self.databases(client, resume_at, write).await?;
+        } else {
+            self.keys(client, resume_at, write).await?;
         }
         bar.finish_and_clear();
         let (kept, unresolved) = (sink.kept, sink.unresolved);
@@ -76,6 +73,72 @@ impl Export {
             written,
             unresolved,
         })
+    }
+
+    async fn keys(
+        &self,
+        client: &Client,
+        resume_at: Option<String>,
+        mut write: impl FnMut(&[KeyItem]) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let mut query = KeyQuery {
+            prefix: self.prefix.clone(),
+            start: resume_at.or_else(|| self.start.clone()),
+            end: None,
+            limit: Some(self.page_keys),
+            values: true,
+        };
+        loop {
+            let KeyPage { items, next } = client
+                .page(&self.collection, &query, &ReadOptions::default())
+                .await?;
+            write(&items)?;
+            if next.is_none() {
+                return Ok(());
+            }
+            query.start = next;
+        }
+    }
+
+    /// Documents come in the order of their changes, so a database that was interrupted is written again.
+    async fn databases(
+        &self,
+        client: &Client,
+        resume_at: Option<String>,
+        mut write: impl FnMut(&[KeyItem]) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let (prefix, start) = (
+            self.prefix.as_deref().unwrap_or_default(),
+            self.start.as_deref().unwrap_or_default(),
+        );
+        let first = resume_at.as_deref().unwrap_or(start);
+        for name in client
+            .couch::<Vec<String>>(&[&self.collection, "_all_dbs"], &[], None)
+            .await?
+        {
+            let key = format!("{name}:");
+            if !(key.starts_with(prefix) || prefix.starts_with(&key))
+                || (*key < *first && !first.starts_with(&key))
+            {
+                continue;
+            }
+            let value = RawJson::from_text("{}").ok();
+            write(&[KeyItem {
+                key,
+                value,
+                ..KeyItem::default()
+            }])?;
+            let mut database = Database::new(client, &self.collection, &name);
+            while database
+                .next(
+                    self.page_keys,
+                    |key| key.starts_with(prefix) && key >= start,
+                    &mut |item| write(&[item]),
+                )
+                .await?
+            {}
+        }
+        Ok(())
     }
 
     async fn source(&self, client: &Client) -> Result<Exporting, Failure> {

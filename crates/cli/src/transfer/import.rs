@@ -2,7 +2,7 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use atoll_api::http::{BatchAnswer, BatchRequest};
+use atoll_api::http::BatchRequest;
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, ClientError, WriteOptions};
 use futures_util::StreamExt as _;
@@ -11,6 +11,7 @@ use futures_util::stream::FuturesOrdered;
 use indicatif::ProgressBar;
 
 use super::checkpoint::{Checkpoint, Reached};
+use super::leaves;
 use super::reading::{Batch, Reading};
 use super::source::Origin;
 use crate::failure::Failure;
@@ -68,6 +69,7 @@ impl Import {
         let skipped = reading.reached.lines;
         let mut flight = Flight {
             client,
+            data_type,
             checkpoint,
             unit: reading.unit(),
             sent: FuturesOrdered::new(),
@@ -121,6 +123,7 @@ impl Import {
 /// Batches that are on their way, in the order of their records.
 struct Flight<'a> {
     client: &'a Client,
+    data_type: DataType,
     checkpoint: Option<Checkpoint>,
     unit: &'static str,
     sent: FuturesOrdered<BoxFuture<'a, Result<Landed, Failure>>>,
@@ -132,7 +135,7 @@ struct Flight<'a> {
 
 /// A batch that is written.
 struct Landed {
-    answer: BatchAnswer,
+    keys: u64,
     reached: Reached,
     bytes_read: u64,
 }
@@ -144,12 +147,20 @@ impl Flight<'_> {
             .iter()
             .map(|operation| operation.key.clone());
         self.keys.push_back(keys.collect());
-        self.sent
-            .push_back(Box::pin(send(self.client, batch, self.unit)));
+        self.sent.push_back(Box::pin(send(
+            self.client,
+            self.data_type,
+            batch,
+            self.unit,
+        )));
     }
 
-    /// Whether a key of the batch is on its way: of two records of one key the later must stand.
+    /// Whether a key of the batch is on its way: of two records of one key the later must stand. Revisions keep their
+    /// order altogether: a design document may refuse what comes before it.
     fn overlaps(&self, batch: &Batch) -> bool {
+        if self.data_type == DataType::Revisions {
+            return !self.sent.is_empty();
+        }
         let mut operations = batch.operations.iter();
         operations.any(|operation| self.keys.iter().any(|keys| keys.contains(&operation.key)))
     }
@@ -161,11 +172,11 @@ impl Flight<'_> {
         };
         self.keys.pop_front();
         let Landed {
-            answer,
+            keys,
             reached,
             bytes_read,
         } = sent?;
-        self.written += answer.operations as u64;
+        self.written += keys;
         self.reached = reached.lines;
         bar.set_position(bytes_read);
         match &self.checkpoint {
@@ -177,8 +188,8 @@ impl Flight<'_> {
     /// Waits for what was sent after a batch that failed: it may be written, but it is not the end of all that is.
     async fn settle(&mut self) {
         while let Some(sent) = self.sent.next().await {
-            if let Ok(Landed { answer, .. }) = sent {
-                self.written += answer.operations as u64;
+            if let Ok(Landed { keys, .. }) = sent {
+                self.written += keys;
             }
         }
     }
@@ -200,35 +211,53 @@ impl Flight<'_> {
     }
 }
 
-async fn send(client: &Client, batch: Batch, unit: &str) -> Result<Landed, Failure> {
+async fn send(
+    client: &Client,
+    data_type: DataType,
+    batch: Batch,
+    unit: &str,
+) -> Result<Landed, Failure> {
     let Batch {
         operations,
         numbers,
         reached,
         bytes_read,
     } = batch;
-    let options = WriteOptions::default();
-    match client.batch(&BatchRequest { operations }, &options).await {
-        Ok(answer) => Ok(Landed {
-            answer,
-            reached,
-            bytes_read,
-        }),
-        Err(error) => Err(failed(error, &numbers, unit)),
-    }
+    let keys = if data_type == DataType::Revisions {
+        leaves::write(client, &operations)
+            .await
+            .map_err(|failure| failure.during(range(&numbers, unit)))?;
+        operations.len()
+    } else {
+        let answer = client
+            .batch(&BatchRequest { operations }, &WriteOptions::default())
+            .await;
+        answer
+            .map_err(|error| failed(error, &numbers, unit))?
+            .operations
+    };
+    Ok(Landed {
+        keys: keys as u64,
+        reached,
+        bytes_read,
+    })
 }
 
 fn failed(error: ClientError, numbers: &[u64], unit: &str) -> Failure {
     let operation = error.problem().and_then(|problem| problem.operation);
     let place = match operation.and_then(|operation| numbers.get(operation)) {
         Some(number) => format!("{unit} {number}"),
-        None => format!(
-            "{unit}s {} to {}",
-            numbers.first().copied().unwrap_or_default(),
-            numbers.last().copied().unwrap_or_default()
-        ),
+        None => range(numbers, unit),
     };
     Failure::from(error).during(place)
+}
+
+fn range(numbers: &[u64], unit: &str) -> String {
+    format!(
+        "{unit}s {} to {}",
+        numbers.first().copied().unwrap_or_default(),
+        numbers.last().copied().unwrap_or_default()
+    )
 }
 
 /// The collection's type, by which records are read.

@@ -57,7 +57,8 @@ fn set_json(
     let wrong = |expected: &str| format!("a {} holds {expected}", data_type.name());
     match data_type {
         DataType::Revisions => {
-            return Err("documents with revisions are not written by batches".to_owned());
+            super::leaves::check(&operation.key, &value)?;
+            operation.put = Some(value);
         }
         DataType::Register => operation.put = Some(value),
         DataType::Document => {

@@ -7,7 +7,7 @@
 //! - `shape`: what a record becomes, MongoDB's by `extended_json`; `line`: the write of it, by the collection's type
 //! - `reading`: records as batches; `import`: batches in flight, in order; `checkpoint`: how far it came
 //!
-//! `export` writes pages to a file that is whole or named `.part`.
+//! `export` writes pages to a file that is whole or named `.part`. `leaves` has the lines of type Revisions, both ways.
 
 mod checkpoint;
 mod elements;
@@ -15,6 +15,7 @@ pub(crate) mod export;
 mod extended_json;
 pub(crate) mod format;
 pub(crate) mod import;
+pub(crate) mod leaves;
 mod line;
 mod reading;
 mod records;

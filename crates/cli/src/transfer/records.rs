@@ -27,24 +27,31 @@ pub(crate) trait Records: Send {
 pub(crate) struct Lines<R> {
     text: R,
     number: u64,
+    bytes_max: usize,
 }
 
 impl<R: BufRead> Lines<R> {
-    pub(crate) fn new(text: R) -> Self {
-        Lines { text, number: 0 }
+    pub(crate) fn new(text: R, bytes_max: usize) -> Self {
+        Lines {
+            text,
+            number: 0,
+            bytes_max,
+        }
     }
 }
 
 impl<R: BufRead + Send> Records for Lines<R> {
     fn next(&mut self) -> Result<Option<Record>, Failure> {
         let mut line = Vec::new();
-        let mut bounded = (&mut self.text).take(RECORD_BYTES_MAX as u64);
+        let mut bounded = (&mut self.text).take(self.bytes_max as u64);
         let number = self.number + 1;
         let place = || format!("line {number}");
         let read = bounded.read_until(b'\n', &mut line);
         match read.map_err(|error| unreadable(&place(), &error))? {
             0 => return Ok(None),
-            RECORD_BYTES_MAX.. => return Err(endless(&place())),
+            length if length >= self.bytes_max => {
+                return Err(longer_than(self.bytes_max, &place()));
+            }
             _ => {}
         }
         self.number = number;
@@ -60,7 +67,12 @@ pub(crate) fn whole(bytes: Vec<u8>, place: &str) -> Result<String, Failure> {
 
 /// A record that does not end.
 pub(crate) fn endless(place: &str) -> Failure {
-    Failure::new(format!("{place} is longer than 64 MiB")).help("is a quote or a bracket missing?")
+    longer_than(RECORD_BYTES_MAX, place)
+}
+
+fn longer_than(bytes_max: usize, place: &str) -> Failure {
+    Failure::new(format!("{place} is longer than {} MiB", bytes_max >> 20))
+        .help("is a quote or a bracket missing?")
 }
 
 /// What to do when reading fails.

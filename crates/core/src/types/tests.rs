@@ -167,7 +167,7 @@ fn each_type_takes_its_own_actions() {
         (json("{"), ""),
     ];
     for (action, taken_by) in table {
-        for data_type in DataType::ALL {
+        for data_type in DataType::OF_KEYS {
             let is_taken = taken_by.split(' ').any(|name| name == data_type.name());
             let name = data_type.name();
             assert_eq!(

@@ -91,7 +91,7 @@ fn a_batch_is_refused_whole() {
 
 #[test]
 fn what_changes_nothing_makes_no_entry() {
-    for data_type in DataType::ALL {
+    for data_type in DataType::OF_KEYS {
         let mut world = world(data_type);
         assert!(
             !write(&mut world, &[intent(Action::Delete, None)]).unwrap(),

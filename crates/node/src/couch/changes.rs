@@ -1,5 +1,6 @@
 //! `_changes`: one row for each document that has changed, and waiting for more.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use axum::body::Body;
@@ -24,6 +25,8 @@ use crate::http::Http;
 /// The default and the most of `timeout` and `heartbeat`.
 const WAIT_MS: usize = 60_000;
 const HEARTBEAT_MS_MIN: usize = 50;
+/// Beyond so many, a document that regions wrote at once may have two rows.
+const TOLD_MAX: usize = 100_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
@@ -46,6 +49,8 @@ struct Reading {
 pub(super) struct Row {
     pub(super) json: Json,
     pub(super) shown: Option<Shown>,
+    /// All that it tells of.
+    heads: Vec<Position>,
 }
 
 struct Page {
@@ -72,6 +77,8 @@ struct Feed {
     number: u64,
     /// At most so many changes are left.
     pending: u64,
+    /// Heads still to come whose documents this answer has already.
+    told: BTreeSet<Position>,
 }
 
 pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
@@ -130,6 +137,7 @@ pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
         ),
         number: 0,
         pending: 0,
+        told: BTreeSet::new(),
         http: call.http,
         database: call.database,
     };
@@ -252,12 +260,20 @@ impl Feed {
                         counts.changes - number
                     },
                 );
-                if let Some(row) = row {
+                if let Some(row) = row.filter(|_| !self.told.remove(&position)) {
+                    let (since, room) = (&self.reading.since, TOLD_MAX - self.told.len());
+                    self.told.extend(
+                        row.heads
+                            .iter()
+                            .filter(|head| !since.covers(**head))
+                            .take(room),
+                    );
                     self.send(out, row).await?;
                 }
             }
             if is_last {
                 self.pending = 0;
+                self.told.clear();
                 if !self.reading.is_descending {
                     self.number = counts.changes;
                     counts
@@ -273,7 +289,13 @@ impl Feed {
         Ok(())
     }
 
-    async fn send(&self, out: &mut Out, Row { mut json, shown }: Row) -> Result<()> {
+    async fn send(
+        &self,
+        out: &mut Out,
+        Row {
+            mut json, shown, ..
+        }: Row,
+    ) -> Result<()> {
         out.row(if self.is_list() { ",\n" } else { "" }).await;
         if out.rows == 1 || out.rows.is_multiple_of(self.seq_interval) {
             json["seq"] = self.seq().into();
@@ -339,11 +361,12 @@ impl Reading {
             if document.winner.is_deleted {
                 json["deleted"] = true.into();
             }
+            let heads = document.summary.changes.clone();
             let shown = self.extras.as_ref().map_or(Ok(None), |extras| {
                 Opened::new(reader, document).winner(extras)
             })?;
             bytes += 256 * leaves.len() + shown.as_ref().map_or(0, Shown::bytes);
-            page.rows.push(Some(Row { json, shown }));
+            page.rows.push(Some(Row { json, shown, heads }));
         }
         Ok(page)
     }

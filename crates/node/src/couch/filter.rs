@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use serde_json::json;
+use serde_json::{Value as Json, json};
 
 use atoll_core::revisions::keys;
 use atoll_functions::design::Role;
@@ -38,10 +38,15 @@ impl Filter {
             Some("_doc_ids") => Filter::Ids(serde_json::from_str(
                 params.text("doc_ids").ok_or_else(|| lacks("doc_ids"))?,
             )?),
-            Some("_design") => Filter::Design,
-            Some("_selector") => Filter::Selector(Selector::parse(
-                &params.json("selector")?.ok_or_else(|| lacks("selector"))?,
-            )?),
+            // PouchDB doubles a name that has no slash.
+            Some("_design" | "_design/_design") => Filter::Design,
+            Some("_selector") => match params
+                .json::<Json>("selector")?
+                .ok_or_else(|| lacks("selector"))?
+            {
+                selector if selector.is_object() => Filter::Selector(Selector::parse(&selector)?),
+                _ => return Err(Error::bad_request("Selector error: expected a JSON object")),
+            },
             Some("_view") => {
                 let view = design::member(
                     database,

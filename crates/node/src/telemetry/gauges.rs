@@ -34,6 +34,10 @@ pub struct Gauges {
     pub let_go: u64,
     /// Collection with rules → the rows of its broken constraints, and whether some rule is not in force yet.
     pub rules: Vec<(String, u64, bool)>,
+    /// Collection of type Revisions → whether its documents are being indexed.
+    pub indexing: Vec<(String, bool)>,
+    /// Answers to `_changes` that are under way.
+    pub couch_feeds: u64,
     /// Peer → seconds since equality with it was last proved.
     pub converged_ages: Vec<(String, f64)>,
     /// Whether there is a way between all regions; `None` while that is not known.
@@ -392,6 +396,25 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
                 );
             }
         },
+    );
+    gauges.counts(
+        "atoll.index.pending",
+        "{collection}",
+        "1: its documents are being indexed.",
+        |gauges, tell| {
+            for (name, is_indexing) in &gauges.indexing {
+                tell(
+                    (*is_indexing).into(),
+                    &[KeyValue::new("collection", name.clone())],
+                );
+            }
+        },
+    );
+    gauges.counts(
+        "atoll.couch.feeds",
+        "{feed}",
+        "Clients that read or wait for the changes of a database.",
+        |gauges, tell| tell(gauges.couch_feeds, &[]),
     );
     gauges.counts(
         "atoll.conflicts.open",

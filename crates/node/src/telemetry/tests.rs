@@ -57,6 +57,8 @@ fn gauges() -> Gauges {
         damaged: false,
         let_go: 1,
         rules: vec![("users".into(), 2, false)],
+        indexing: vec![("notes".into(), false)],
+        couch_feeds: 3,
         links: vec![LinkGauge {
             from: "us".into(),
             to: "eu".into(),

@@ -95,9 +95,9 @@ async fn an_upgraded_store_stays_as_it_was_until_the_longest_window_has_passed()
 
     assert_eq!(set_window(&us, "1s").await, 200);
     for running in [&eu, &us] {
-        until(running, |level| level.now == 4).await;
+        until(running, |level| level.now == 5).await;
     }
-    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 4"; 2]);
+    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 5"; 2]);
 
     // The ledger keeps its values when the first release's entries leave the log.
     let ledger = async || {

@@ -19,7 +19,8 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
     let left = said.collections.iter().filter(|has| !is_declared(has));
     let settled = declared
         .iter()
-        .map(|wanted| taken(wanted, said, world.observed));
+        .map(|wanted| taken(wanted, said, world.observed))
+        .filter(|wanted| said.knows(wanted.data_type) || said.collection(&wanted.name).is_some());
     let mut wanted: Vec<_> = settled.chain(left).cloned().collect();
     wanted.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
     let mut has = said.collections.clone();

@@ -9,6 +9,7 @@ use super::conditions::{Holds, dated};
 use super::{ConditionState, Found};
 use crate::error::PassError;
 use crate::names;
+use crate::observe::NodeReport;
 use crate::plan::collections::of_other_type;
 use crate::validate::Verdict;
 
@@ -145,6 +146,17 @@ fn progress(collection: &Collection, found: &Found<'_>) -> Vec<ConditionState> {
         has != wanted
     });
     let lacks: Vec<String> = lacks.map(|region| region.name.to_string()).collect();
+    let is_indexing = |said: &NodeReport| said.indexing.contains(&name);
+    if let Some(region) = found
+        .declared
+        .here()
+        .find(|region| found.observed.said(&region.name).is_some_and(is_indexing))
+    {
+        return under_way(
+            ConditionReason::Indexing,
+            &format!("region {} is indexing its documents", region.name),
+        );
+    }
     if lacks.is_empty() {
         let (reason, words) = (
             ConditionReason::AsDeclared,
@@ -157,11 +169,28 @@ fn progress(collection: &Collection, found: &Found<'_>) -> Vec<ConditionState> {
             words,
         )];
     }
-    let words = refusal(&name, found, &[Reason::RegionTooOld, Reason::WrongState])
+    let words = wanted
+        .and_then(|wanted| too_old(wanted, found))
+        .or_else(|| refusal(&name, found, &[Reason::RegionTooOld, Reason::WrongState]))
         .unwrap_or_else(|| format!("not yet in {}", lacks.join(", ")));
-    let reason = ConditionReason::DeclaringCollections;
+    under_way(ConditionReason::DeclaringCollections, &words)
+}
+
+/// Why a region is not told of a collection.
+fn too_old(wanted: &CollectionDefinition, found: &Found<'_>) -> Option<String> {
+    let (region, _) = found
+        .observed
+        .answering()
+        .find(|(_, said)| !said.knows(wanted.data_type))?;
+    Some(format!(
+        "region {region} runs a version without the type {}; it passes the data on, and shows it once it is upgraded",
+        wanted.data_type.name()
+    ))
+}
+
+fn under_way(reason: ConditionReason, words: &str) -> Vec<ConditionState> {
     vec![
-        ConditionState::new(ConditionKind::Ready, Holds::False, reason, &*words),
+        ConditionState::new(ConditionKind::Ready, Holds::False, reason, words),
         ConditionState::new(ConditionKind::Reconciling, Holds::True, reason, words),
     ]
 }
@@ -170,8 +199,41 @@ fn progress(collection: &Collection, found: &Found<'_>) -> Vec<ConditionState> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
     use super::*;
-    use crate::plan::plan;
     use crate::plan::scenarios::{STORE, at_rest, declared, world};
+    use crate::plan::{Chore, plan};
+
+    #[test]
+    fn revisions_are_kept_from_a_region_of_an_older_version_and_the_status_says_so() {
+        let object = "apiVersion: atoll.dev/v1alpha1\nkind: Collection\nmetadata: { name: notes }\n\
+                      spec: { storeRef: { name: shop }, type: Revisions }\n";
+        let declared = declared(&format!("{STORE}---\n{object}"));
+        let observed = world(&at_rest().replacen(
+            "isConverged: true",
+            "isConverged: true\n      newestLevel: 5",
+            1,
+        ));
+        let plan = plan(&declared, &observed);
+        assert!(
+            matches!(&plan.chores[..], [Chore::PutCollections { region, .. }] if region.as_str() == "eu"),
+            "{:?}",
+            plan.chores
+        );
+        let verdict = Verdict {
+            name: "notes".to_owned(),
+            fault: None,
+        };
+        let status = of_collection(
+            &serde_yaml_ng::from_str(object).unwrap(),
+            &verdict,
+            &Found::of(&declared, &observed, &plan),
+        );
+        assert!(
+            status.conditions[0]
+                .message
+                .contains("region us runs a version without the type Revisions"),
+            "{status:?}"
+        );
+    }
 
     /// Caught: `TryingAgain` at the store, for ever, and no word at the collection.
     #[test]

@@ -1,23 +1,21 @@
 //! The invariants. What is expected is read off the JSON that clients get, without any index.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::ControlFlow;
 
-use bytes::Bytes;
 use serde_json::Value as Json;
 
 use atoll_core::view::Answer;
 use atoll_core::{CollectionName, Entry, types};
-use atoll_store::engine::{Direction, Family};
+use atoll_store::engine::Family;
 use atoll_store::lookup::Lookup;
 use atoll_store::{Command, Region, Upkeep, query, violations};
 
 use super::writes::KEYS;
-use super::{ACCOUNTS, EMAIL, REGIONS, World, empty_region};
+use super::{ACCOUNTS, EMAIL, World};
 use crate::Violation;
+use crate::trio::{REGIONS, Records, equal, records};
 
 type Documents = BTreeMap<&'static str, Json>;
-type Records = Vec<(Vec<u8>, Vec<u8>)>;
 
 /// At every moment, in every region.
 pub(super) fn no_address_twice(region: &Region) -> Result<(), Violation> {
@@ -33,48 +31,37 @@ pub(super) fn no_address_twice(region: &Region) -> Result<(), Violation> {
 impl World {
     pub(super) fn check_at_rest(&mut self) -> Result<(), Violation> {
         self.never_two_homes()?;
-        let (first, indexes) = (&self.seats[0], records(&self.seats[0].region, b"field/")?);
+        let (first, indexes) = (
+            &self.store.seats[0],
+            records(&self.store.seats[0].region, Family::Meta, b"field/")?,
+        );
         no_address_twice(&first.region)?;
         self.report.conflicts += rows_follow_documents(&first.region)?;
-        let mut follower = empty_region(0)?;
-        let commands = first
-            .commands
-            .iter()
-            .map(|command| Command::decode(&command.encode()))
-            .collect::<Result<Vec<_>, _>>()?;
-        for group in commands.chunk_by(|a, b| !a.stands_alone() && !b.stands_alone()) {
-            follower.apply(group, Bytes::new())?;
-            follower.reload()?;
-        }
-        equal(
-            "any-grouping",
-            &records(&first.region, b"")?,
-            &records(&follower, b"")?,
-        )?;
+        self.store.check_any_grouping(0)?;
         for place in 1..REGIONS {
             equal(
                 "any-order",
                 &indexes,
-                &records(&self.seats[place].region, b"field/")?,
+                &records(&self.store.seats[place].region, Family::Meta, b"field/")?,
             )?;
         }
-        self.apply(
+        self.store.apply(
             0,
             Command::Configure {
                 collections: Vec::new(),
             },
         )?;
-        self.apply(0, Command::Upkeep(Upkeep::Index))?;
+        self.store.apply(0, Command::Upkeep(Upkeep::Index))?;
         equal(
             "index-dropped",
             &Records::new(),
-            &records(&self.seats[0].region, b"field/")?,
+            &records(&self.store.seats[0].region, Family::Meta, b"field/")?,
         )?;
         self.configure(0)?;
         equal(
             "index-rebuilt",
             &indexes,
-            &records(&self.seats[0].region, b"field/")?,
+            &records(&self.store.seats[0].region, Family::Meta, b"field/")?,
         )
     }
 
@@ -87,8 +74,9 @@ impl World {
                     .any(|y| x.collection == y.collection && x.key == y.key)
             })
         };
-        for (home, _) in self.at_home.iter().map(|&place| &self.entries[place]) {
+        for (home, _) in self.at_home.iter().map(|&place| &self.store.entries[place]) {
             for (other, _) in self
+                .store
                 .entries
                 .iter()
                 .filter(|(other, _)| other.dot != home.dot && shares_key(home, other))
@@ -203,28 +191,4 @@ fn holders(documents: &Documents, pointer: &str) -> BTreeMap<String, BTreeSet<St
         }
     }
     holders
-}
-
-fn records(region: &Region, prefix: &[u8]) -> Result<Records, Violation> {
-    let mut records = Records::new();
-    region.engine().scan_prefix(
-        Family::Meta,
-        prefix,
-        Direction::Forward,
-        &mut |key, value| {
-            records.push((key.to_vec(), value.to_vec()));
-            ControlFlow::Continue(())
-        },
-    )?;
-    Ok(records)
-}
-
-fn equal<T: PartialEq + std::fmt::Debug>(
-    invariant: &'static str,
-    expected: &T,
-    found: &T,
-) -> Result<(), Violation> {
-    (expected == found)
-        .then_some(())
-        .ok_or_else(|| Violation::new(invariant, format!("expected {expected:?}, found {found:?}")))
 }

@@ -4,25 +4,17 @@
 mod checks;
 mod writes;
 
-use std::sync::Arc;
-
-use bytes::Bytes;
-
 use atoll_core::collection::Rules;
 use atoll_core::field::Field;
 use atoll_core::home::{HomeBy, Homes};
-use atoll_core::{
-    CollectionSpec, DataType, Entry, Level, Path, Policy, ReplicaId, StoreId, Timestamp,
-    UpdateDelete, VersionVector, wire,
-};
-use atoll_store::engine::MemoryEngine;
-use atoll_store::{Command, Identity, Outcome, Region, Request, Upkeep};
+use atoll_core::{CollectionSpec, DataType, Level, Path, Policy, UpdateDelete, VersionVector};
+use atoll_store::{Command, Outcome, Request, Upkeep};
 
 use crate::dice::Dice;
 use crate::schedule::region_name;
+use crate::trio::{REGIONS, Trio};
 use crate::{Report, Trace, Violation};
 
-const REGIONS: usize = 3;
 /// Anywhere, with a unique field and a reference to itself.
 const PEOPLE: &str = "people";
 /// At home by a unique field.
@@ -34,23 +26,14 @@ const BOSS: &str = "/boss";
 
 struct World {
     dice: Dice,
-    seats: Vec<Seat>,
-    /// All entries, in the order of writing, which is causal.
-    entries: Vec<(Entry, Bytes)>,
-    /// The places of those among them that a home has written to [`PAGES`].
+    store: Trio,
+    /// What a client of each region read a while ago.
+    contexts: [VersionVector; REGIONS],
+    /// The places of the entries that a home has written to [`PAGES`].
     at_home: Vec<usize>,
     /// What regions take over, one by one.
     manifest: Vec<CollectionSpec>,
-    now_ms: u64,
-    trace: Option<Box<Trace>>,
     report: Report,
-}
-
-struct Seat {
-    region: Region,
-    commands: Vec<Command>,
-    /// What a client read a while ago.
-    context: VersionVector,
 }
 
 /// Plays the schedule of a seed.
@@ -59,39 +42,16 @@ struct Seat {
 /// The first [`Violation`].
 pub fn simulate(seed: u64, trace: Option<Box<Trace>>) -> Result<Report, Violation> {
     let mut dice = Dice::new(seed);
-    let seat = |place| {
-        Ok(Seat {
-            region: empty_region(place)?,
-            commands: Vec::new(),
-            context: VersionVector::new(),
-        })
-    };
-    let seats = (0..REGIONS).map(seat).collect::<Result<_, Violation>>()?;
     let mut world = World {
         manifest: manifest(&mut dice)?,
         dice,
-        seats,
-        entries: Vec::new(),
+        store: Trio::new(trace)?,
+        contexts: Default::default(),
         at_home: Vec::new(),
-        now_ms: 1 << 40,
-        trace,
         report: Report::default(),
     };
     world.play()?;
     Ok(world.report)
-}
-
-fn empty_region(place: usize) -> Result<Region, Violation> {
-    let engine = Arc::new(MemoryEngine::new());
-    Region::form(
-        &*engine,
-        &Identity {
-            store: StoreId(1),
-            region: region_name(place),
-            replica: ReplicaId(place as u64 + 1),
-        },
-    )?;
-    Region::open(engine)?.ok_or_else(|| Violation::broken("a region is not formed"))
 }
 
 fn manifest(dice: &mut Dice) -> Result<Vec<CollectionSpec>, Violation> {
@@ -152,16 +112,7 @@ fn manifest(dice: &mut Dice) -> Result<Vec<CollectionSpec>, Violation> {
 
 impl World {
     fn play(&mut self) -> Result<(), Violation> {
-        for place in 0..REGIONS {
-            self.apply(place, Command::Announce { now: self.now() })?;
-            self.apply(
-                place,
-                Command::Level {
-                    now: self.now(),
-                    level: Level::NEWEST,
-                },
-            )?;
-        }
+        self.store.begin(Level::NEWEST)?;
         self.rest()?;
         let changes_one_in = *self.dice.pick(&[4, 12, 1000]);
         for _ in 0..self.dice.between(20, 120) {
@@ -170,7 +121,7 @@ impl World {
             }
             let place = self.dice.index(REGIONS);
             self.step(place)?;
-            checks::no_address_twice(&self.seats[place].region)?;
+            checks::no_address_twice(&self.store.seats[place].region)?;
         }
         self.rest()?;
         self.check_at_rest()
@@ -180,9 +131,9 @@ impl World {
         match self.dice.below(16) {
             0..=3 => {
                 let (from, most) = (self.dice.index(REGIONS), self.dice.index(12));
-                self.deliver(from, place, most)
+                self.store.deliver(from, place, most)
             }
-            4 | 5 => self.tell_stable(place),
+            4 | 5 => self.store.tell_stable(place),
             6 | 7 => {
                 self.configure(place)?;
                 if self.dice.one_in(4) {
@@ -192,17 +143,18 @@ impl World {
                 }
             }
             8 => {
-                let old = self.applied(place).clone();
-                self.seats[place].context = old.clone();
-                self.apply(
-                    place,
-                    Command::Upkeep(Upkeep::Truncate {
-                        now: self.now(),
-                        old,
-                        bytes_max: u64::MAX,
-                    }),
-                )
-                .map(drop)
+                let old = self.store.applied(place).clone();
+                self.contexts[place] = old.clone();
+                self.store
+                    .apply(
+                        place,
+                        Command::Upkeep(Upkeep::Truncate {
+                            now: self.store.now(),
+                            old,
+                            bytes_max: u64::MAX,
+                        }),
+                    )
+                    .map(drop)
             }
             _ => self.write(place),
         }
@@ -210,25 +162,25 @@ impl World {
 
     /// Each region is asked in turn, until one takes it.
     fn write(&mut self, first: usize) -> Result<(), Violation> {
-        let request: Request = writes::draw(&mut self.dice, &self.seats[first].context)?;
+        let request: Request = writes::draw(&mut self.dice, &self.contexts[first])?;
         self.report.operations += 1;
         for place in (first..first + REGIONS).map(|place| place % REGIONS) {
-            let (next, collection) = (self.entries.len(), &request.intents[0].collection);
-            let outcome = self.apply(
+            let (next, collection) = (self.store.entries.len(), &request.intents[0].collection);
+            let outcome = self.store.apply(
                 place,
                 Command::Write {
-                    now: self.now(),
+                    now: self.store.now(),
                     requests: vec![request.clone()],
                 },
             )?;
             if matches!(&outcome, Outcome::Written(all) if all[0].is_ok()) {
                 self.report.acknowledged += 1;
-                let has_homes = self.seats[place].region.catalog().collections[collection]
+                let has_homes = self.store.seats[place].region.catalog().collections[collection]
                     .rules
                     .homes
                     .is_some();
                 self.at_home.extend(
-                    (next..self.entries.len())
+                    (next..self.store.entries.len())
                         .filter(|_| has_homes && collection.as_str() == PAGES),
                 );
                 return Ok(());
@@ -241,10 +193,10 @@ impl World {
     fn rest(&mut self) -> Result<(), Violation> {
         for round in 0..3 {
             for place in 0..REGIONS {
-                (0..REGIONS).try_for_each(|from| self.deliver(from, place, usize::MAX))?;
+                (0..REGIONS).try_for_each(|from| self.store.deliver(from, place, usize::MAX))?;
                 match round {
                     0 => self.configure(place).and_then(|()| self.declare(place))?,
-                    _ => self.tell_stable(place)?,
+                    _ => self.store.tell_stable(place)?,
                 }
             }
         }
@@ -252,91 +204,26 @@ impl World {
     }
 
     fn configure(&mut self, place: usize) -> Result<(), Violation> {
-        self.apply(
-            place,
-            Command::Configure {
-                collections: self.manifest.clone(),
-            },
-        )
-        .map(drop)
+        self.store
+            .apply(
+                place,
+                Command::Configure {
+                    collections: self.manifest.clone(),
+                },
+            )
+            .map(drop)
     }
 
     fn declare(&mut self, place: usize) -> Result<(), Violation> {
-        self.apply(
-            place,
-            Command::Upkeep(Upkeep::Declare {
-                now: self.now(),
-                is_read_only: false,
-            }),
-        )
-        .map(drop)
-    }
-
-    fn deliver(&mut self, from: usize, to: usize, most: usize) -> Result<(), Violation> {
-        let lacking = self.entries.iter().filter(|(entry, _)| {
-            self.applied(from).covers(entry.dot) && !self.applied(to).covers(entry.dot)
-        });
-        let frames: Vec<_> = lacking
-            .take(most)
-            .map(|(_, frame)| frame.clone().into())
-            .collect();
-        if frames.is_empty() {
-            return Ok(());
-        }
-        self.apply(
-            to,
-            Command::Remote {
-                now: self.now(),
-                sender: self.seats[from].region.replica(),
-                frames,
-            },
-        )
-        .map(drop)
-    }
-
-    /// What all have, and what all entries still to come here have seen.
-    fn tell_stable(&mut self, place: usize) -> Result<(), Violation> {
-        let to_come = self
-            .entries
-            .iter()
-            .filter(|(entry, _)| !self.applied(place).covers(entry.dot))
-            .map(|(entry, _)| &entry.dependencies);
-        let vector = (0..REGIONS)
-            .map(|other| self.applied(other))
-            .chain(to_come)
-            .fold(self.applied(place).clone(), |all, one| all.meet(one));
-        self.apply(place, Command::Stable { vector }).map(drop)
-    }
-
-    fn apply(&mut self, place: usize, command: Command) -> Result<Outcome, Violation> {
-        let mut group = self.seats[place].region.apply(&[&command], Bytes::new())?;
-        if let Some(trace) = &mut self.trace {
-            trace(&format!(
-                "r{place} applies {command:?}\n  {:?}",
-                group.outcomes
-            ));
-        }
-        self.seats[place].commands.push(command);
-        self.now_ms += 1;
-        for arrival in group
-            .arrivals
-            .into_iter()
-            .filter(|arrival| arrival.sender.is_none())
-        {
-            self.entries.push((
-                wire::decode_entry(&arrival.frame).map_err(Violation::broken)?,
-                arrival.frame,
-            ));
-        }
-        Ok(group.outcomes.remove(0))
-    }
-
-    fn applied(&self, place: usize) -> &VersionVector {
-        &self.seats[place].region.applied().vector
-    }
-
-    fn now(&self) -> Timestamp {
-        Timestamp::from_millis(self.now_ms)
+        self.store
+            .apply(
+                place,
+                Command::Upkeep(Upkeep::Declare {
+                    now: self.store.now(),
+                    is_read_only: false,
+                }),
+            )
+            .map(drop)
     }
 }
 

@@ -22,6 +22,7 @@ pub(super) struct Plan {
     /// Commands between two flushes, and kept behind the last: few, so that states are sent.
     commands_kept: u64,
     topology: &'static str,
+    has_revisions: bool,
 }
 
 impl Plan {
@@ -35,6 +36,7 @@ impl Plan {
             nodes,
             commands_kept: *dice.pick(&[10_000, 10_000, 40]),
             topology: ["AllToAll", "Ring"][dice.index(2)],
+            has_revisions: false,
         }
     }
 
@@ -45,6 +47,7 @@ impl Plan {
             regions,
             formed: regions,
             nodes,
+            has_revisions: true,
             ..Plan::draw(dice)
         }
     }
@@ -57,6 +60,7 @@ impl Plan {
             nodes: 3,
             commands_kept: 10_000,
             topology: "AllToAll",
+            has_revisions: false,
         }
     }
 
@@ -98,7 +102,7 @@ impl Plan {
             json!({ "region": peer, "endpoints": nodes.collect::<Vec<_>>() })
         };
         let peers = names.iter().filter(|peer| **peer != name).map(peer);
-        let config = json!({
+        let mut config = json!({
             "store": { "name": "torment", "id": "00000000000000aa" },
             "region": name,
             "listen": format!("0.0.0.0:{PORT}"),
@@ -119,6 +123,12 @@ impl Plan {
                 "commandsKept": self.commands_kept,
             },
         });
+        if let Some(collections) = config["collections"]
+            .as_array_mut()
+            .filter(|_| self.has_revisions)
+        {
+            collections.push(json!({ "name": "notes", "type": "Revisions" }));
+        }
         NodeConfig::from_yaml("simulated", &config.to_string()).map_err(Violation::broken)
     }
 }

@@ -24,6 +24,8 @@ pub(super) struct Tally {
     pub(super) batches: RefCell<Vec<Acknowledged>>,
     /// The keys of `pages`, and elements of `tags/all`, that were made and not deleted. Each is one writer's own.
     pub(super) names: RefCell<BTreeSet<String>>,
+    /// The document and the revision of each leaf that was pushed to `notes/all`.
+    pub(super) leaves: RefCell<BTreeSet<(String, String)>>,
     pub(super) is_paused: Cell<bool>,
     pub(super) under_way: Cell<usize>,
 }
@@ -84,11 +86,41 @@ impl Writer {
                 shared,
                 deletes,
             });
+            self.push(&format!("note-{}", n % 20), &format!("1-{name}"))
+                .await;
             let mut names = self.tally.names.borrow_mut();
             names.retain(|name| Some(name) != gone.as_ref());
             names.insert(name.clone());
             mine.push(name);
         }
+    }
+
+    /// Pushes a leaf as a device does, once: it counts if it is acknowledged.
+    async fn push(&mut self, id: &str, rev: &str) {
+        let server = self.dice.pick(&self.servers).clone();
+        let pushed = async {
+            let mut connection = Connection::open_in(&self.network, &server, PATIENCE).await?;
+            connection
+                .send_with(
+                    &Method::PUT,
+                    "/couch/notes/all",
+                    HeaderMap::new(),
+                    "".into(),
+                )
+                .await?;
+            let path = format!("/couch/notes/all/{id}?new_edits=false&rev={rev}");
+            connection
+                .send_with(&Method::PUT, &path, HeaderMap::new(), "{}".into())
+                .await
+        };
+        self.tally.under_way.update(|count| count + 1);
+        if pushed.await.is_ok_and(|answer| answer.status == 201) {
+            self.tally
+                .leaves
+                .borrow_mut()
+                .insert((id.to_owned(), rev.to_owned()));
+        }
+        self.tally.under_way.update(|count| count - 1);
     }
 
     async fn insist(&mut self, name: &str, batch: &Value) -> (Dot, VersionVector) {

@@ -209,10 +209,10 @@ mod tests {
             Policy::KeepSiblings,
             Policy::OriginPriority(vec!["eu".parse().unwrap(), "us".parse().unwrap()]),
         ];
-        let specs: Vec<CollectionSpec> = (0..DataType::ALL.len())
+        let specs: Vec<CollectionSpec> = (0..DataType::OF_KEYS.len())
             .map(|i| CollectionSpec {
                 name: format!("c{i}").parse().unwrap(),
-                data_type: DataType::ALL[i],
+                data_type: DataType::OF_KEYS[i],
                 policy: policies[i % 3].clone(),
                 update_delete: UpdateDelete::ALL[i % 3],
                 rules: Rules::default(),

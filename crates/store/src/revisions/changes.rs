@@ -1,7 +1,7 @@
 //! The changes of a database since a [`Sequence`] of any region.
 //!
-//! Each head has a row, in the order of its origin, so reading costs what has changed. A document is due while any of its
-//! heads was not read: a client that has the last one from another region may lack the others.
+//! Each head has a row, in the order of its origin, so reading costs what has changed. A document is due with each of its
+//! heads: a client may stop between two of them, and go on in a region that has only the other one.
 
 use atoll_core::revisions::{Position, Sequence};
 
@@ -15,7 +15,7 @@ pub struct Changed {
     pub position: Position,
     /// Counts the database's changes in this region.
     pub number: u64,
-    /// Absent if it comes again with another of its heads.
+    /// Absent if it has no leaf, and in descending order at all heads but its last.
     pub document: Option<Document>,
 }
 
@@ -41,7 +41,7 @@ impl Reader<'_> {
         {
             origins.push(self.changes_of(last.replica, since, is_descending, limit)?);
         }
-        let (mut changes, mut since) = (Vec::new(), since.clone());
+        let mut changes = Vec::new();
         let turn = |(_, row): &(Position, ChangeRow)| {
             if is_descending {
                 row.number
@@ -55,14 +55,8 @@ impl Reader<'_> {
                 .max_by_key(|rows| rows.last().map(turn))
                 .and_then(Vec::pop)
         {
-            since.raise(position);
-            let is_its_turn = |document: &Document| match is_descending {
-                true => document.summary.changes.last() == Some(&position),
-                false => document
-                    .summary
-                    .changes
-                    .iter()
-                    .all(|change| since.covers(*change)),
+            let is_its_turn = |document: &Document| {
+                !is_descending || document.summary.changes.last() == Some(&position)
             };
             changes.push(Changed {
                 position,

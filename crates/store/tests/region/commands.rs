@@ -90,7 +90,7 @@ pub(crate) fn spec(
 pub(crate) fn all_types(policy: &Policy, update_delete: UpdateDelete) -> Vec<CollectionSpec> {
     ["r", "d", "c", "s", "m"]
         .into_iter()
-        .zip(DataType::ALL)
+        .zip(DataType::OF_KEYS)
         .map(|(name, data_type)| spec(name, data_type, policy.clone(), update_delete))
         .collect()
 }

@@ -26,6 +26,7 @@ mod recovery;
 mod regions;
 mod rejected;
 mod remote;
+mod revisions;
 mod rules;
 mod shown;
 mod stable;

@@ -50,7 +50,7 @@ fn keys() -> Vec<String> {
 /// Collections of all types that hold the same keys; every fifth one is deleted again.
 fn fill(kind: Kind) -> Seat {
     let mut seat = Seat::new(kind, &identity(0));
-    let types = [0, 1, 2, 3, 4, 0].map(|t| DataType::ALL[t]);
+    let types = [0, 1, 2, 3, 4, 0].map(|t| DataType::OF_KEYS[t]);
     let specs: Vec<_> = COLLECTIONS
         .into_iter()
         .zip(types)
@@ -64,6 +64,7 @@ fn fill(kind: Kind) -> Seat {
             DataType::Counter => ops(r#"{"increment": 1}"#),
             DataType::Set => ops(r#"{"add": ["p", "q", ""]}"#),
             DataType::Map => ops(r#"{"put": {"f": 1}, "increment": {"g": 1}}"#),
+            DataType::Revisions => unreachable!("it has no pages of keys"),
         };
         for (n, key) in keys().iter().enumerate() {
             seat.write(0, &[intent(spec.name.as_str(), key, change.clone())])

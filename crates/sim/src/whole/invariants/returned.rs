@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use atoll_core::revisions::keys::Name;
 use atoll_core::types;
 use atoll_core::view::Answer;
+use atoll_store::revisions::{Reader, Span};
 
 use super::super::end::NodeEnd;
 use super::super::writers::Tally;
@@ -17,7 +19,14 @@ pub(in crate::whole) fn check(tally: &Tally, end: &NodeEnd) -> Result<(), Violat
     let (batches, names, shown) = (tally.batches.borrow(), tally.names.borrow(), &end.shown);
     let (mut votes, mut tags, mut pages) = (0, BTreeSet::new(), BTreeSet::new());
     let mut explained = BTreeSet::new();
-    for ((collection, key), slots) in &shown.slots {
+    if let Some((id, rev)) = tally.leaves.borrow().difference(&leaves(end)?).next() {
+        return fails(format!("revision {rev} of {id} is lost"));
+    }
+    for ((collection, key), slots) in shown
+        .slots
+        .iter()
+        .filter(|((name, _), _)| name.as_str() != "notes")
+    {
         if slots.iter().any(|(_, slot)| slot.is_deleted()) {
             return fails(format!("the tombstone of {key} is left"));
         }
@@ -78,4 +87,26 @@ pub(in crate::whole) fn check(tally: &Tally, end: &NodeEnd) -> Result<(), Violat
         0 => Ok(()),
         left => fails(format!("{left} entries are left in the log")),
     }
+}
+
+/// As a node's index has them.
+fn leaves(end: &NodeEnd) -> Result<BTreeSet<(String, String)>, Violation> {
+    let (collection, mut leaves) = ("notes".parse().map_err(Violation::broken)?, BTreeSet::new());
+    let reader =
+        Name::new("all").map_or(Ok(None), |name| Reader::open(&*end.disk, &collection, name))?;
+    let reader =
+        reader.ok_or_else(|| Violation::new(NAME, format!("{} has no notes", end.name)))?;
+    for document in reader
+        .list(None, &Span::default(), usize::MAX)?
+        .into_iter()
+        .filter_map(|row| row.1)
+    {
+        leaves.extend(
+            reader
+                .leaves(&document)?
+                .iter()
+                .map(|leaf| (document.id().to_owned(), leaf.rev.to_string())),
+        );
+    }
+    Ok(leaves)
 }

@@ -33,9 +33,10 @@ impl Work<'_> {
             self.summary(collection, key)?,
         );
         let is_news = written.is_some();
+        // A writer that has not seen its database's delete keeps revisions that went with it.
         let tree = match written {
             Some((head, dot, seen))
-                if seen.covers_all(&totals.database.emptied)
+                if seen.covers_all(&totals.database.changed)
                     && before
                         .changes
                         .iter()

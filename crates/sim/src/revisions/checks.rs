@@ -1,0 +1,212 @@
+//! The invariants. What is expected follows from what clients wrote and deleted, without heads or index.
+
+use std::collections::BTreeSet;
+
+use atoll_core::revisions::{Body, Rev};
+use atoll_core::{Dot, VersionVector};
+use atoll_store::Command;
+use atoll_store::engine::Family;
+use atoll_store::records::slot_key;
+use atoll_store::revisions::{Reader, conflicts};
+
+use super::{IDS, Revision, World};
+use crate::Violation;
+use crate::trio::{REGIONS, equal, records};
+
+/// The leaves of a document, the winner first. Each has its body and its attachments.
+pub(super) fn leaves(
+    reader: &Reader<'_>,
+    id: &'static str,
+) -> Result<Vec<(Revision, Body)>, Violation> {
+    let key = reader.name.document(id);
+    let Some(document) = reader.document(key.clone())? else {
+        return Ok(Vec::new());
+    };
+    let (ancestry, mut all) = (reader.tree(&key)?.ancestry(), Vec::new());
+    for leaf in reader.leaves(&document)? {
+        let lacks = |what| {
+            Violation::new(
+                "leaves-are-whole",
+                format!("{} of {id} lacks its {what}", leaf.rev),
+            )
+        };
+        let body = reader.body(&key, &leaf)?.ok_or_else(|| lacks("body"))?;
+        for attachment in &body.attachments {
+            reader
+                .chunk(&reader.name.owner(&attachment.upload, 0))?
+                .ok_or_else(|| lacks("attachment"))?;
+        }
+        all.push((
+            Revision {
+                id,
+                history: ancestry.history(&leaf.rev).collect(),
+                is_deleted: leaf.is_deleted,
+            },
+            body,
+        ));
+    }
+    Ok(all)
+}
+
+impl World {
+    /// At every moment, a region shows the leaves of what it has applied, without what a delete of the database has seen.
+    pub(super) fn check_region(&self, place: usize) -> Result<(), Violation> {
+        let (applied, mut emptied, shown) = (
+            self.store.applied(place),
+            VersionVector::new(),
+            self.shown(place)?,
+        );
+        self.deletes
+            .iter()
+            .filter(|(dot, _)| applied.covers(*dot))
+            .for_each(|(_, seen)| emptied.merge(seen));
+        for (id, shown) in IDS.into_iter().zip(&shown) {
+            let written = |counts: &dyn Fn(Dot) -> bool| {
+                Vec::from_iter(
+                    self.written
+                        .iter()
+                        .filter(|one| {
+                            one.revision.id == id && applied.covers(one.dot) && counts(one.dot)
+                        })
+                        .map(|one| &one.revision),
+                )
+            };
+            let (all, kept) = (written(&|_| true), written(&|dot| !emptied.covers(dot)));
+            let leaves = |children: &[&Revision]| -> BTreeSet<(bool, Rev)> {
+                let is_leaf = |one: &&&Revision| {
+                    children
+                        .iter()
+                        .all(|child| !child.history[1..].contains(&one.history[0]))
+                };
+                kept.iter()
+                    .filter(is_leaf)
+                    .map(|one| (!one.is_deleted, one.history[0].clone()))
+                    .collect()
+            };
+            // A revision whose child went with the database may go with it.
+            let (least, most, found) = (
+                leaves(&all),
+                leaves(&kept),
+                BTreeSet::from_iter(shown.iter().cloned()),
+            );
+            let fails = |invariant| {
+                Err(Violation::new(
+                    invariant,
+                    format!(
+                        "r{place} shows {shown:?} of {id}; expected from {least:?} to {most:?}"
+                    ),
+                ))
+            };
+            if !found.is_superset(&least) {
+                return fails("no-leaf-lost");
+            }
+            if !found.is_subset(&most) {
+                return fails("no-leaf-comes-back");
+            }
+            if !found.iter().rev().eq(shown) {
+                return fails("one-winner");
+            }
+        }
+        let count = |holds: fn(&[(bool, Rev)]) -> bool| {
+            shown.iter().filter(|leaves| holds(leaves)).count() as u64
+        };
+        let counts = self
+            .reader(place)?
+            .map(|reader| reader.totals.counts)
+            .unwrap_or_default();
+        let open = conflicts::count(&**self.store.seats[place].region.engine(), &self.collection)?;
+        let expected = [
+            count(|leaves| matches!(leaves, [(true, _), ..])),
+            count(|leaves| matches!(leaves, [(false, _), ..])),
+            count(|leaves| matches!(leaves, [_, (true, _), ..])),
+        ];
+        equal(
+            "counts-follow-documents",
+            &expected,
+            &[counts.documents, counts.deleted, open],
+        )
+    }
+
+    pub(super) fn check_at_rest(&mut self) -> Result<(), Violation> {
+        let (shown, state) = (
+            self.shown(0)?,
+            records(&self.store.seats[0].region, Family::State, b"")?,
+        );
+        for place in 0..REGIONS {
+            self.check_region(place)?;
+            equal("any-order", &shown, &self.shown(place)?)?;
+            equal(
+                "same-slots",
+                &state,
+                &records(&self.store.seats[place].region, Family::State, b"")?,
+            )?;
+            self.check_device(place, &shown)?;
+        }
+        let chunks = state.iter().filter(|(key, _)| {
+            slot_key::decode(key).is_ok_and(|at| at.key.as_str().starts_with('~'))
+        });
+        equal("no-chunk-left", &self.uploads_named()?, &chunks.count())?;
+        self.store.check_any_grouping(1)?;
+        self.report.conflicts +=
+            conflicts::count(&**self.store.seats[0].region.engine(), &self.collection)?;
+        self.store.apply(
+            0,
+            Command::Configure {
+                collections: Vec::new(),
+            },
+        )?;
+        self.declare(0)?;
+        equal("index-rebuilt", &shown, &self.shown(0)?)?;
+        self.check_region(0)
+    }
+
+    /// Wherever a device has been, one region gives it the rest, and the next one nothing more.
+    fn check_device(&mut self, device: usize, shown: &[Vec<(bool, Rev)>]) -> Result<(), Violation> {
+        let place = self.dice.index(REGIONS);
+        self.pull(device, place, true)?;
+        for (id, leaves) in IDS.into_iter().zip(shown) {
+            if let Some((_, rev)) = leaves
+                .iter()
+                .find(|(_, rev)| !self.devices[device].knows(id, rev))
+            {
+                return Err(Violation::new(
+                    "roaming-misses-nothing",
+                    format!("device {device} lacks {rev} of {id}"),
+                ));
+            }
+        }
+        equal(
+            "roaming-repeats-nothing",
+            &0,
+            &self.pull(device, (place + 1) % REGIONS, true)?,
+        )
+    }
+
+    /// Of each document: whether each leaf is live, and its name.
+    fn shown(&self, place: usize) -> Result<Vec<Vec<(bool, Rev)>>, Violation> {
+        let Some(reader) = self.reader(place)? else {
+            return Ok(vec![Vec::new(); IDS.len()]);
+        };
+        let named = |(mut revision, _): (Revision, Body)| {
+            (!revision.is_deleted, revision.history.swap_remove(0))
+        };
+        IDS.into_iter()
+            .map(|id| Ok(leaves(&reader, id)?.into_iter().map(named).collect()))
+            .collect()
+    }
+
+    fn uploads_named(&self) -> Result<usize, Violation> {
+        let mut uploads = BTreeSet::new();
+        if let Some(reader) = self.reader(0)? {
+            for id in IDS {
+                uploads.extend(
+                    reader
+                        .tree(&self.database.document(id))?
+                        .readable(&reader.totals.database)
+                        .flat_map(|stored| stored.uploads.clone()),
+                );
+            }
+        }
+        Ok(uploads.len())
+    }
+}
