@@ -119,7 +119,7 @@ spec:
                 nullable: true
                 type: string
               fields:
-                description: 'Documents: fields that keys can be found by, and their constraints.'
+                description: 'Documents: fields that keys can be found by, and their constraints. Revisions: fields for _find.'
                 items:
                   description: A field that keys can be found by.
                   properties:
@@ -226,6 +226,7 @@ spec:
                 - Counter
                 - Set
                 - Map
+                - Revisions
                 type: string
                 x-kubernetes-validations:
                 - message: 'the type of a collection never changes: make a new collection, and copy with atoll export and atoll import'
@@ -301,7 +302,9 @@ spec:
             - message: 'a Counter or a Set merges by itself and has no policy: remove conflicts'
               rule: '!(self.type in [''Counter'', ''Set'']) || !has(self.conflicts) || !(has(self.conflicts.policy) || has(self.conflicts.origins) || has(self.conflicts.updateDelete))'
             - message: 'fields and soft deletes are for Documents: remove them'
-              rule: self.type == 'Document' || (!has(self.fields) && (!has(self.deletes) || self.deletes == 'Hard'))
+              rule: self.type == 'Document' || ((self.type == 'Revisions' || !has(self.fields)) && (!has(self.deletes) || self.deletes == 'Hard'))
+            - message: 'Revisions keep all branches, in every region: remove conflicts, ids, homes and the constraints of fields'
+              rule: self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))
           status:
             default:
               observedGeneration: -1

@@ -55,6 +55,15 @@ spec:
           spec:
             description: A geo-distributed, multi-leader store.
             properties:
+              browserOrigins:
+                description: 'Web pages that may call /couch, such as `https://app.example.org`; the port * stands for any. Default: none.'
+                items:
+                  maxLength: 300
+                  pattern: ^[A-Za-z0-9+.-]+://([A-Za-z0-9._-]+|\[[A-Za-z0-9:.]+\])(:([0-9]{1,5}|[*]))?/?$
+                  type: string
+                maxItems: 32
+                nullable: true
+                type: array
               deletionPolicy:
                 default: Retain
                 description: What becomes of volumes when their store is deleted. Those of a region that is taken out of `regions` go in any case.

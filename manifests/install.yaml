@@ -175,7 +175,7 @@ spec:
                 type: string
               fields:
                 description: 'Documents: fields that keys can be found by, and their
-                  constraints.'
+                  constraints. Revisions: fields for _find.'
                 items:
                   description: A field that keys can be found by.
                   properties:
@@ -289,6 +289,7 @@ spec:
                 - Counter
                 - Set
                 - Map
+                - Revisions
                 type: string
                 x-kubernetes-validations:
                 - message: 'the type of a collection never changes: make a new collection,
@@ -374,8 +375,14 @@ spec:
                 || !(has(self.conflicts.policy) || has(self.conflicts.origins) ||
                 has(self.conflicts.updateDelete))'
             - message: 'fields and soft deletes are for Documents: remove them'
-              rule: self.type == 'Document' || (!has(self.fields) && (!has(self.deletes)
-                || self.deletes == 'Hard'))
+              rule: self.type == 'Document' || ((self.type == 'Revisions' || !has(self.fields))
+                && (!has(self.deletes) || self.deletes == 'Hard'))
+            - message: 'Revisions keep all branches, in every region: remove conflicts,
+                ids, homes and the constraints of fields'
+              rule: self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids)
+                || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home')
+                || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references)
+                || has(f.enforce))))
           status:
             default:
               observedGeneration: -1
@@ -516,6 +523,16 @@ spec:
           spec:
             description: A geo-distributed, multi-leader store.
             properties:
+              browserOrigins:
+                description: 'Web pages that may call /couch, such as `https://app.example.org`;
+                  the port * stands for any. Default: none.'
+                items:
+                  maxLength: 300
+                  pattern: ^[A-Za-z0-9+.-]+://([A-Za-z0-9._-]+|\[[A-Za-z0-9:.]+\])(:([0-9]{1,5}|[*]))?/?$
+                  type: string
+                maxItems: 32
+                nullable: true
+                type: array
               deletionPolicy:
                 default: Retain
                 description: What becomes of volumes when their store is deleted.

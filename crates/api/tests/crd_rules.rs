@@ -356,6 +356,16 @@ fn collection_cases() -> Vec<Case> {
             with(collection(), &[("/spec/deletes", json!("Soft"))]),
         ),
         case(
+            "Revisions keep all branches",
+            with(
+                collection(),
+                &[
+                    ("/spec/type", json!("Revisions")),
+                    ("/spec/fields", json!([{ "path": "/a", "unique": true }])),
+                ],
+            ),
+        ),
+        case(
             "home and whenAway",
             with(
                 collection(),

@@ -15,7 +15,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-const SETTINGS: &str = r#"{"changes": "1h", "maxAge": "72h", "catchUpRate": "50Mi"}"#;
+const SETTINGS: &str = r#"{"changes": "1h", "maxAge": "72h", "catchUpRate": "50Mi",
+    "browserOrigins": ["https://app.example.org"]}"#;
 
 fn text(word: &str) -> Option<String> {
     Some(word.to_owned())

@@ -21,6 +21,7 @@ use url::Url;
 
 use crate::attempts::{Attempts, Made, Servers};
 use crate::body;
+use crate::couch;
 use crate::dialer::{Connector, Dialer};
 use crate::error::ClientError;
 use crate::options::to_value;
@@ -411,7 +412,7 @@ impl Client {
     pub(crate) fn refusal(&self, status: StatusCode, body: &[u8]) -> ClientError {
         match serde_json::from_slice::<Problem>(body) {
             Ok(problem) if !problem.reason_word.is_empty() => {
-                ClientError::Refused(Box::new(problem))
+                ClientError::Refused(Box::new(couch::in_own_words(problem, status, body)))
             }
             _ => self.unexpected(status, &shown(body)),
         }

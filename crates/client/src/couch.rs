@@ -4,8 +4,9 @@
 
 use std::time::Duration;
 
+use atoll_api::http::Problem;
 use bytes::Bytes;
-use http::Method;
+use http::{Method, StatusCode};
 use serde::de::DeserializeOwned;
 
 use crate::body;
@@ -15,6 +16,16 @@ use crate::request::{Answer, Request};
 
 /// Attachments take long.
 const PATIENCE: Duration = Duration::from_secs(600);
+
+/// A refusal at `/couch` names its kind in `error`, and has a sentence as its `reason`. Any other one stays as it is.
+pub(crate) fn in_own_words(mut problem: Problem, status: StatusCode, body: &[u8]) -> Problem {
+    let told: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
+    if let Some(error) = told["error"].as_str() {
+        problem.detail = std::mem::replace(&mut problem.reason_word, error.to_owned());
+        problem.status = status.as_u16();
+    }
+    problem
+}
 
 impl Client {
     /// Most bytes of an answer at `/couch`.
@@ -63,7 +74,8 @@ impl Client {
             .ask(self.couch_request(Method::PUT, &[collection, database], &[])?)
             .await
         {
-            Ok(_) | Err(ClientError::Unexpected { status: 412, .. }) => Ok(()),
+            Ok(_) => Ok(()),
+            Err(ClientError::Refused(problem)) if problem.status == 412 => Ok(()),
             Err(error) => Err(error),
         }
     }

@@ -183,8 +183,12 @@ impl Work<'_> {
         document: &SlotName,
         database: &Database,
     ) -> Result<Option<Operation>, StoreError> {
-        let mut writes = Vec::new();
-        for stored in Tree::read(&self.tx, document, database)?.merged.stored {
+        let (tree, mut writes) = (Tree::read(&self.tx, document, database)?, Vec::new());
+        // What one head replaces is a leaf again if only that head goes with a delete of the database. The next write drops it.
+        if tree.changes.len() > 1 {
+            return Ok(None);
+        }
+        for stored in tree.merged.stored {
             if stored.is_compacted(database)
                 && !self.tx.slot(&document.at(stored.path()))?.is_empty()
             {
