@@ -39,12 +39,20 @@ async function lagging(seed, work) {
   }
 }
 
+/** Afterwards the device has every leaf that the region had before, wherever it has been. */
+async function sync(one, region, seed) {
+  const { results } = await region.changes({ style: "all_docs" });
+  await one.sync(region);
+  const leaves = Object.fromEntries(results.map(({ id, changes }) => [id, changes.map(({ rev }) => rev)]));
+  assert.deepEqual(await one.revsDiff(leaves), {}, `a device misses revisions, seed ${seed}`);
+}
+
 async function roam({ seed, devices, regions }) {
   const below = dice(seed);
   for (let step = 0; step < 40; step++) {
     const [one, _id, what] = [devices[below(3)], `note${below(4)}`, below(10)];
     const known = await one.get(_id).catch(() => undefined);
-    if (what < 4) await one.sync(regions[below(3)]);
+    if (what < 4) await sync(one, regions[below(3)], seed);
     else if (what === 4 && known) await one.remove(known);
     else await one.put({ _id, _rev: known?._rev, text: `${seed}/${step}` });
   }
