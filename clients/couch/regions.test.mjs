@@ -39,12 +39,15 @@ async function lagging(seed, work) {
   }
 }
 
-/** Afterwards the device has every leaf that the region had before, wherever it has been. */
+/** Afterwards the device has every leaf that the region had before, or a descendant, wherever it has been. */
 async function sync(one, region, seed) {
   const { results } = await region.changes({ style: "all_docs" });
   await one.sync(region);
-  const leaves = Object.fromEntries(results.map(({ id, changes }) => [id, changes.map(({ rev }) => rev)]));
-  assert.deepEqual(await one.revsDiff(leaves), {}, `a device misses revisions, seed ${seed}`);
+  for (const { id, changes } of results) {
+    const leaves = await one.get(id, { open_revs: "all", revs: true });
+    const known = leaves.flatMap(({ ok }) => ok._revisions.ids.map((hash, n) => `${ok._revisions.start - n}-${hash}`));
+    for (const { rev } of changes) assert.ok(known.includes(rev), `a device misses ${rev} of ${id}, seed ${seed}`);
+  }
 }
 
 async function roam({ seed, devices, regions }) {
