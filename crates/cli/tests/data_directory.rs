@@ -93,7 +93,7 @@ async fn a_newer_format_is_refused() {
     check_refused(
         region,
         |_| {},
-        &[&directory, "data format 7", "formats up to 4"],
+        &[&directory, "data format 7", "formats up to 5"],
     )
     .await;
 

@@ -60,7 +60,7 @@ async fn a_new_store_waits_for_its_declared_regions_and_for_no_window() {
     );
     let us = store.start("us").await;
     for running in [&eu, &us] {
-        until(running, |level| (level.now, level.next) == (4, None)).await;
+        until(running, |level| (level.now, level.next) == (5, None)).await;
         assert_eq!(
             running.node().vector().total(),
             3,
