@@ -310,7 +310,7 @@ mod tests {
     #[test]
     fn revisions_hold_in_schedules_that_end_in_conflicts() {
         let mut sum = Report::default();
-        for seed in (0..300).chain([371, 920, 1188]) {
+        for seed in (0..300).chain([371, 920, 1188, 53412]) {
             sum.add(
                 &simulate(seed, None)
                     .unwrap_or_else(|violation| panic!("seed {seed} breaks {violation}")),

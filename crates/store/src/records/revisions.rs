@@ -96,7 +96,7 @@ pub struct Summary {
     pub conflict_time: Option<u64>,
     #[prost(string, optional, tag = "5")]
     pub(crate) long_id: Option<String>,
-    /// In order.
+    /// Of its readable revisions, in order.
     #[prost(message, repeated, tag = "6")]
     pub(crate) uploads: Vec<Upload>,
     /// The number and the value of each row in [`Table::Fields`].

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use atoll_core::revisions::keys::{self, Name};
-use atoll_core::revisions::{Head, Stored, Tree};
+use atoll_core::revisions::{Database, Head, Stored, Tree};
 use atoll_core::state::SlotName;
 use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector};
 
@@ -46,7 +46,7 @@ impl Work<'_> {
             }
             _ => Tree::read(&self.tx, &root, &totals.database)?,
         };
-        let after = self.summarize(&root, tree)?;
+        let after = self.summarize(&root, tree, &totals.database)?;
         if after == before {
             return Ok(());
         }
@@ -128,6 +128,7 @@ impl Work<'_> {
         Tree {
             merged, changes, ..
         }: Tree,
+        database: &Database,
     ) -> Result<Summary, StoreError> {
         let summary = Summary {
             changes,
@@ -140,7 +141,7 @@ impl Work<'_> {
                 .live()
                 .nth(1)
                 .and(merged.live().map(|leaf| leaf.time).max()),
-            uploads: BTreeSet::from_iter(merged.stored.iter().flat_map(|stored| &stored.uploads))
+            uploads: BTreeSet::from_iter(merged.readable(database).flat_map(|stored| &stored.uploads))
                 .into_iter()
                 .copied()
                 .collect(),
