@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -190,7 +191,17 @@ impl Node {
         Node::start_with(config, Surroundings::default(), Listener::Tcp(listener)).await
     }
 
-    async fn start_with(
+    /// Boxed, or every crate that starts a node compiles all that the node awaits once more: minutes for each test.
+    #[inline(never)]
+    fn start_with(
+        config: NodeConfig,
+        surroundings: Surroundings,
+        listener: Listener,
+    ) -> BoxFuture<'static, Result<Running, StartError>> {
+        Box::pin(Node::assemble(config, surroundings, listener))
+    }
+
+    async fn assemble(
         config: NodeConfig,
         surroundings: Surroundings,
         listener: Listener,
