@@ -46,13 +46,13 @@ test: setup ## all tests, stock clients, simulated schedules, the short stories 
 	cargo test --locked --workspace --no-fail-fast --lib --bins --tests
 	cargo test $(IN_BENCH)
 	$(CARGO_BUILD) --bin atoll --bin atoll-sim
-	@clients/couch/run "$(CARGO_TARGET_DIR)/debug/atoll"
+	@clients/run "$(CARGO_TARGET_DIR)/debug/atoll"
 	"$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES)
 	@$(if $(filter no,$(E2E)),echo "e2e: LEFT OUT: E2E=no",OPTIONAL=1 SHORT=1 WITHIN=$(E2E_SECONDS) KEEP= e2e/run local)
 	cargo test --locked --workspace --no-fail-fast --doc
 
-clients: build ## PouchDB against each region of a store on this machine; HISTORIES=…
-	@clients/couch/run "$(CARGO_TARGET_DIR)/debug/atoll"
+clients: build ## PouchDB and Yjs against each region of a store on this machine; ONLY=couch|live HISTORIES=…
+	@clients/run "$(CARGO_TARGET_DIR)/debug/atoll" $(ONLY)
 
 sim: setup ## simulate N=… schedules, or replay one with SEED=…
 	$(CARGO_BUILD) --bin atoll-sim
@@ -95,10 +95,13 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts|recovery|rules|couch BENCH_ARGS="…"
+bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts|recovery|rules|couch|live BENCH_ARGS="…"
 	$(CARGO_BUILD) --release --bin atoll
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
+else ifeq ($(PART),live)
+	@clients/install live
+	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node --expose-gc clients/live/bench.mjs
 else
 	cargo build $(IN_BENCH) --release
 	"$(CARGO_TARGET_DIR)/bench/release/atoll-bench" $(or $(PART),writes) "atoll=$(CARGO_TARGET_DIR)/release/atoll" \

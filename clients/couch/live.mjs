@@ -6,7 +6,7 @@ import { Agent } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { PouchDB, contents, device } from "./devices.mjs";
-import { until } from "./store.mjs";
+import { until } from "../store.mjs";
 
 const [ca, ...services] = process.argv.slice(2);
 const told = { written: 0, reconnects: 0, failures: [] };

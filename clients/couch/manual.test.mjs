@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
-import { call, dev } from "./store.mjs";
+import { call, dev } from "../store.mjs";
 
 const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 

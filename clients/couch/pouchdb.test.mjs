@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 
 import { PouchDB, contents, device, fresh } from "./devices.mjs";
-import { REGIONS, ask, call, dev, until } from "./store.mjs";
+import { REGIONS, ask, call, dev, until } from "../store.mjs";
 
 const store = await dev();
 const numbered = (count) => Array.from({ length: count }, (_, n) => ({ _id: `n${String(n).padStart(5, "0")}`, n, folder: `f${n % 5}` }));

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ask, call, dev, processes } from "./store.mjs";
+import { ask, call, dev, processes } from "../store.mjs";
 
 const store = await dev();
 const url = store.couch("eu", "db");

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { PouchDB, contents, device, dice, fresh } from "./devices.mjs";
-import { REGIONS, ask, call, processes, until } from "./store.mjs";
+import { REGIONS, ask, call, processes, until } from "../store.mjs";
 
 const HISTORIES = Number(process.env.HISTORIES ?? 30);
 const AT_ONCE = 10;

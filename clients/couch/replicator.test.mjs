@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 
 import { PouchDB, contents, fresh } from "./devices.mjs";
-import { ask, call, dev } from "./store.mjs";
+import { ask, call, dev } from "../store.mjs";
 
 const store = await dev();
 

@@ -18,7 +18,7 @@ NEXT = "next"
 def tell(story):
     if not shop.is_reachable(story):
         return
-    story.run([str(CLIENTS / "install")], None, 180)
+    story.run([str(ROOT / "clients/install"), "couch"], None, 180)
     for machine in story.names("nodes"):
         story.machine("inside", machine, "ctr", "-n", "k8s.io", "images", "tag", "--force", f"docker.io/library/{IMAGE}", f"docker.io/library/atoll:{NEXT}")
     story.kubectl("apply", "-f", str(ROOT / "manifests/samples/offline.yaml"))

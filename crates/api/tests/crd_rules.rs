@@ -366,6 +366,19 @@ fn collection_cases() -> Vec<Case> {
             ),
         ),
         case(
+            "a Text merges all edits",
+            with(
+                collection(),
+                &[
+                    ("/spec/type", json!("Text")),
+                    (
+                        "/spec/writes",
+                        json!({ "at": "Home", "home": { "region": "eu" } }),
+                    ),
+                ],
+            ),
+        ),
+        case(
             "home and whenAway",
             with(
                 collection(),

@@ -36,6 +36,7 @@ mod request;
 mod resend;
 mod rules;
 mod session;
+mod texts;
 pub mod tls;
 
 pub use client::{Client, Settings};

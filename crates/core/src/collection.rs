@@ -7,6 +7,7 @@ use crate::generated::Ids;
 use crate::home::Homes;
 use crate::ids::{CollectionName, RegionName};
 
+use crate::level::Level;
 pub use crate::member::Regions;
 
 /// What the keys of a collection hold.
@@ -24,17 +25,20 @@ pub enum DataType {
     Map,
     /// Databases of documents with CouchDB's revision trees.
     Revisions,
+    /// What Yjs shares: texts, maps, arrays and XML that several people edit at once.
+    Text,
 }
 
 impl DataType {
     /// All types, in their stored order.
-    pub const ALL: [DataType; 6] = [
+    pub const ALL: [DataType; 7] = [
         DataType::Register,
         DataType::Document,
         DataType::Counter,
         DataType::Set,
         DataType::Map,
         DataType::Revisions,
+        DataType::Text,
     ];
 
     /// The types whose keys are written one by one, by puts, patches and operations.
@@ -56,6 +60,21 @@ impl DataType {
             DataType::Set => "Set",
             DataType::Map => "Map",
             DataType::Revisions => "Revisions",
+            DataType::Text => "Text",
+        }
+    }
+
+    /// The level that a node has to know to have a collection of it. Every version applies and relays its entries.
+    #[must_use]
+    pub const fn level(self) -> Level {
+        match self {
+            DataType::Register
+            | DataType::Document
+            | DataType::Counter
+            | DataType::Set
+            | DataType::Map => Level::FIRST,
+            DataType::Revisions => Level::FIFTH,
+            DataType::Text => Level::SIXTH,
         }
     }
 
@@ -139,6 +158,19 @@ pub struct CollectionSpec {
     pub update_delete: UpdateDelete,
     /// What else it declares.
     pub rules: Rules,
+}
+
+impl CollectionSpec {
+    /// The level that a node has to know to read this declaration.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        let of_rules = if self.rules.is_empty() {
+            Level::FIRST
+        } else {
+            Level::FOURTH
+        };
+        self.data_type.level().max(of_rules)
+    }
 }
 
 /// What a collection may declare from level 4 on.

@@ -19,8 +19,10 @@ impl Level {
     pub const FOURTH: Level = Level(4);
     /// Collections of type Revisions. Their entries are those of level 1, so a region may have them before the store is here.
     pub const FIFTH: Level = Level(5);
+    /// Collections of type Text, in the same way.
+    pub const SIXTH: Level = Level(6);
     /// The greatest that this program knows.
-    pub const NEWEST: Level = Level::FIFTH;
+    pub const NEWEST: Level = Level::SIXTH;
 
     /// The level of that number, if this program knows it.
     #[must_use]

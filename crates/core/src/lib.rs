@@ -48,6 +48,7 @@ pub mod scalar;
 pub mod slot;
 pub mod state;
 pub mod sweep;
+pub mod text;
 pub mod token;
 pub mod topology;
 pub mod trace;

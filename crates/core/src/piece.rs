@@ -112,8 +112,8 @@ pub(crate) fn put_head(
         .collect()
 }
 
-/// There are several only after a region has run on an old copy of its data.
-fn of_slot<T: Message + Default>(path: &Path, slot: &Slot) -> impl Iterator<Item = Piece<T>> {
+/// The pieces in a slot. There are several only after a region has run on an old copy of its data.
+pub fn of_slot<T: Message + Default>(path: &Path, slot: &Slot) -> impl Iterator<Item = Piece<T>> {
     slot.siblings.iter().filter_map(|version| {
         Some(Piece {
             path: path.clone(),
@@ -124,7 +124,7 @@ fn of_slot<T: Message + Default>(path: &Path, slot: &Slot) -> impl Iterator<Item
     })
 }
 
-fn decode<T: Message + Default>(content: &Content) -> Option<T> {
+pub(crate) fn decode<T: Message + Default>(content: &Content) -> Option<T> {
     match content {
         Content::Value(Value {
             media: Some(media),

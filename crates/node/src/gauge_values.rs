@@ -63,6 +63,8 @@ impl Inner {
                 .map(|spec| (spec.name.to_string(), self.is_indexing(spec)))
                 .collect(),
             couch_feeds: self.published.waiters.count(),
+            live_connections: self.rooms.connections(),
+            live_texts: self.rooms.texts(),
             copied_bytes: self.published.recovery().bytes,
             returned: self.published.recovery().returned,
             converged_ages: equal.map(|(r, since)| (shown(*r), age(since))).collect(),

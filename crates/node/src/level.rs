@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::{LevelStatus, RegionSettings};
-use atoll_core::Level;
+use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::{CollectionSpec, Level};
 use atoll_replication::level::{self, Next};
 use atoll_store::Command;
 
@@ -44,6 +45,31 @@ impl Node {
 }
 
 impl Inner {
+    /// Refuses a collection that some node could not follow. Every version applies the entries of the newer types, so only
+    /// this region's nodes have to know one.
+    pub(crate) fn check_knows(&self, spec: &CollectionSpec) -> Result<(), Rejection> {
+        let level = spec.data_type.level();
+        if level == Level::FIRST && !spec.rules.is_empty() {
+            return self.check_knows_rules(&format!("the rules of {}", spec.name));
+        }
+        if self.published.catalog().level_of_nodes() >= level {
+            return Ok(());
+        }
+        match self
+            .group
+            .offers()
+            .into_iter()
+            .find(|(_, offer)| offer.level < level)
+        {
+            None => Ok(()),
+            Some((node, _)) => Err(Refusal::RegionTooOld.because(format!(
+                "{} is of type {}, and node {node} is silent or runs an older version",
+                spec.name,
+                spec.data_type.name()
+            ))),
+        }
+    }
+
     /// Proposes the next level, if it is time and this node is the one to do it.
     #[allow(
         clippy::redundant_closure_for_method_calls,

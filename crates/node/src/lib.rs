@@ -15,6 +15,7 @@
 //! - `access`: who comes in, and who may have what
 //! - `data`: reads and writes, for every protocol
 //! - `couch`: CouchDB's protocol; `revisions`: upkeep of its collections; `waiters`: who waits for which database
+//! - `live`: Yjs over WebSockets; `ephemeral`: messages that are never stored; `subscribers`: who listens to either
 //! - `http`: the routes; `telemetry`: the instruments, `gauge_values`: their values; [`limits`]: what the storage can do at best
 
 mod access;
@@ -25,6 +26,7 @@ mod concern;
 pub mod config;
 mod couch;
 mod data;
+mod ephemeral;
 mod formation;
 mod functions;
 mod gauge_values;
@@ -32,6 +34,7 @@ mod http;
 mod level;
 pub mod limits;
 mod link;
+mod live;
 mod members;
 mod node;
 mod nodes;
@@ -48,6 +51,7 @@ mod rollback;
 mod rules;
 mod start;
 mod status;
+mod subscribers;
 pub mod surroundings;
 mod tasks;
 pub mod telemetry;

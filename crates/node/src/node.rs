@@ -21,10 +21,12 @@ use atoll_store::{Catalog, Command, Identity, Outcome, Request, Upkeep, Written}
 
 use crate::clock::Clock;
 use crate::config::{NodeConfig, PeerConfig};
+use crate::ephemeral::Ephemeral;
 use crate::functions::Functions;
 use crate::link::Peers;
 use crate::link::declared::Declared;
 use crate::link::overview::LinkBoard;
+use crate::live::Rooms;
 use crate::overview::Asking;
 use crate::proposer::Proposer;
 use crate::published::Published;
@@ -85,6 +87,8 @@ pub(crate) struct Inner {
     pub(crate) open_conflicts: AtomicU64,
     pub(crate) broken: Broken,
     pub(crate) functions: Functions,
+    pub(crate) rooms: Rooms,
+    pub(crate) ephemeral: Ephemeral,
     /// What was known while this region joins.
     pub(crate) joining: Mutex<Joining>,
     /// Cancelled first of all in an orderly stop: no new requests, no links served.

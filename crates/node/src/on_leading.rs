@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::{MemberList, MemberStatus};
-use atoll_core::{CollectionSpec, DataType};
+use atoll_core::{CollectionSpec, Level};
 use atoll_store::{Catalog, Command};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
@@ -128,7 +128,7 @@ impl Node {
 fn is_on_the_way(catalog: &Catalog, found: &Catalog, configured: &[CollectionSpec]) -> bool {
     let is_either = |spec: &CollectionSpec| {
         let has = catalog.collections.get(&spec.name);
-        let may_wait = !spec.rules.is_empty() || spec.data_type == DataType::Revisions;
+        let may_wait = spec.level() > Level::FIRST;
         has == Some(spec) || (may_wait && has == found.collections.get(&spec.name))
     };
     configured.iter().all(is_either)

@@ -12,13 +12,15 @@ use tokio::time::Instant;
 use atoll_api::http::ConflictRate;
 use atoll_core::member::RolledBack;
 use atoll_core::state::ConflictId;
-use atoll_core::{ReplicaId, Timestamp, VersionVector};
+use atoll_core::text::Notice;
+use atoll_core::{CollectionName, Key, ReplicaId, Timestamp, VersionVector};
 use atoll_store::records::recovery::Recovery;
 use atoll_store::records::retained::Retained;
 use atoll_store::region::Resolution;
 use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
 use crate::rates::ConflictRates;
+use crate::subscribers::Subscribers;
 use crate::telemetry::Metrics;
 use crate::waiters::Waiters;
 
@@ -103,6 +105,7 @@ pub(crate) struct Published {
     conflict_rates: ConflictRates,
     noticed: broadcast::Sender<Noticed>,
     pub(crate) waiters: Waiters,
+    pub(crate) texts: Subscribers<(CollectionName, Key), Notice>,
 }
 
 #[derive(Default)]
@@ -129,6 +132,7 @@ impl Published {
             conflict_rates: ConflictRates::default(),
             noticed: broadcast::Sender::new(NOTICES_MAX),
             waiters: Waiters::default(),
+            texts: Subscribers::default(),
         }
     }
 
@@ -162,6 +166,7 @@ impl Published {
             conflicts,
             resolutions,
             databases,
+            texts,
         } = group;
         if !Arc::ptr_eq(&self.catalog(), region.catalog()) {
             *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
@@ -188,6 +193,7 @@ impl Published {
                 *tail = Tail::default();
                 let _ = self.noticed.send(None);
                 self.waiters.wake_all();
+                self.texts.end_all();
             }
             tail.extend(arrivals);
             drop(tail);
@@ -196,6 +202,9 @@ impl Published {
         }
         self.end_change();
         self.waiters.wake(&databases);
+        for (text, notice) in texts {
+            self.texts.send(&text, notice);
+        }
         if !conflicts.is_empty() && self.noticed.receiver_count() > 0 {
             let _ = self
                 .noticed
@@ -226,6 +235,7 @@ impl Published {
         self.arrivals.send_replace(applied.arrival);
         self.end_change();
         self.waiters.wake_all();
+        self.texts.end_all();
     }
 
     /// Makes known that the state cannot be changed any more. What was said first is the cause.

@@ -1,10 +1,9 @@
-//! Collections of type Revisions: when a region may have them, and their upkeep.
+//! The upkeep of collections of type Revisions.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use atoll_core::intent::{Refusal, Rejection};
-use atoll_core::{CollectionSpec, DataType, Level};
+use atoll_core::{CollectionSpec, DataType};
 use atoll_store::{StoreError, Upkeep, revisions};
 
 use crate::node::Inner;
@@ -73,30 +72,5 @@ impl Inner {
                     .snapshot(|read| revisions::conflicts::count(read, &spec.name))
             })
             .sum()
-    }
-
-    /// Refuses a collection that some node could not follow. Every version applies the entries of type Revisions, so only
-    /// this region's nodes have to know it.
-    pub(crate) fn check_knows(&self, spec: &CollectionSpec) -> Result<(), Rejection> {
-        if spec.data_type != DataType::Revisions && !spec.rules.is_empty() {
-            return self.check_knows_rules(&format!("the rules of {}", spec.name));
-        }
-        if spec.data_type != DataType::Revisions
-            || self.published.catalog().level_of_nodes() >= Level::FIFTH
-        {
-            return Ok(());
-        }
-        match self
-            .group
-            .offers()
-            .into_iter()
-            .find(|(_, offer)| offer.level < Level::FIFTH)
-        {
-            None => Ok(()),
-            Some((node, _)) => Err(Refusal::RegionTooOld.because(format!(
-                "{} is of type Revisions, and node {node} is silent or runs an older version",
-                spec.name
-            ))),
-        }
     }
 }

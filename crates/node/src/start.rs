@@ -20,6 +20,7 @@ use atoll_store::{Region, StoreError};
 use crate::access::Door;
 use crate::clock::Clock;
 use crate::config::NodeConfig;
+use crate::ephemeral::{self, Ephemeral};
 use crate::formation::{self, Entrances};
 use crate::functions::{self, Functions};
 use crate::http;
@@ -28,6 +29,7 @@ use crate::link::Peers;
 use crate::link::declared::Declared;
 use crate::link::inbound::Inbound;
 use crate::link::overview::LinkBoard;
+use crate::live::Rooms;
 use crate::members;
 use crate::node::{Inner, Node};
 use crate::nodes;
@@ -307,6 +309,8 @@ impl Node {
             open_conflicts: AtomicU64::new(0),
             broken: Mutex::default(),
             functions: Functions::default(),
+            rooms: Rooms::default(),
+            ephemeral: Ephemeral::default(),
             joining: Mutex::default(),
             closing: CancellationToken::new(),
             config,
@@ -364,6 +368,7 @@ impl Node {
         tasks.spawn_until_stopped(recovery::damage::watch(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::damage::clear_up(Arc::clone(&inner), set_aside));
         tasks.spawn_until_stopped(members::letting_go::drive(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(ephemeral::exchange(Arc::clone(&inner)));
         if let Some(tls) = tls {
             inner.tasks.spawn_until_stopped(tls.watch());
         }

@@ -227,8 +227,7 @@ pub struct NodeReport {
 impl NodeReport {
     /// Whether its version has this type. One that lacks it would refuse a whole list of collections.
     pub(crate) fn knows(&self, data_type: DataType) -> bool {
-        const LEVEL_OF_REVISIONS: u8 = 5;
-        data_type != DataType::Revisions || self.newest_level >= LEVEL_OF_REVISIONS
+        self.newest_level.max(1) >= data_type.level()
     }
 
     /// A collection as it has it.

@@ -160,6 +160,7 @@ pub(crate) fn pack_downstream(message: &Downstream, zstd: &mut Zstd) -> (u8, Vec
             known,
             regions,
             hearing,
+            ephemeral,
         }) => {
             let region = |(replica, name): &(ReplicaId, RegionName)| pb::Region {
                 replica: replica.0,
@@ -171,6 +172,7 @@ pub(crate) fn pack_downstream(message: &Downstream, zstd: &mut Zstd) -> (u8, Vec
                 known: pack_matrix(known),
                 regions: regions.iter().map(region).collect(),
                 hearing: hearing.iter().map(pack_row).collect(),
+                ephemeral: ephemeral.clone(),
             };
             (HEARTBEAT, heartbeat.encode_to_vec())
         }
@@ -215,6 +217,7 @@ pub(crate) fn unpack_downstream(
                 known,
                 regions,
                 hearing,
+                ephemeral,
             } = read(payload)?;
             let region = |r: pb::Region| Ok((ReplicaId(r.replica), unpack_region(&r.name)?));
             Downstream::Heartbeat(Heartbeat {
@@ -223,6 +226,7 @@ pub(crate) fn unpack_downstream(
                 known: unpack_matrix(known)?,
                 regions: regions.into_iter().map(region).collect::<Result<_, _>>()?,
                 hearing: unpack_rows(hearing)?,
+                ephemeral,
             })
         }
         PONG => {

@@ -18,7 +18,7 @@
 //! - [`topology`]: who pulls from whom → [`healing`]: and while some are dead or cut off → [`report`]: is there
 //!   a way · [`steps`]: from one topology to another
 //! - [`level`]: when the store's level rises · [`clock_jump`]: whether the own wall clock has jumped
-//! - [`proof`]: since when regions are known to be equal
+//! - [`proof`]: since when regions are known to be equal · [`ephemeral`]: messages that are never stored
 //! - [`clock`], [`lag`]: how far peers' clocks and links are off · [`backoff`]: when to dial again
 
 mod asks;
@@ -29,6 +29,7 @@ pub mod clock_jump;
 mod codec;
 pub mod delivery;
 mod draft;
+pub mod ephemeral;
 pub mod frame;
 pub mod healing;
 pub mod hearing;

@@ -10,6 +10,7 @@ pub use atoll_core::topology::Carries;
 use atoll_core::wire::pb::Vector;
 use atoll_core::{Level, RegionName, ReplicaId, StoreId, VersionVector};
 
+use crate::ephemeral;
 use crate::hearing::Row;
 
 /// Version of the conversation, named in Hello and in every frame.
@@ -137,6 +138,8 @@ pub struct Heartbeat {
     pub regions: Vec<(ReplicaId, RegionName)>,
     /// Who hears whom, as far as the source knows.
     pub hearing: Vec<Row>,
+    /// Messages that are never stored.
+    pub ephemeral: Vec<ephemeral::Message>,
 }
 
 /// The answer to a clock probe.
@@ -319,6 +322,8 @@ pub(crate) mod pb {
         pub(crate) regions: Vec<Region>,
         #[prost(message, repeated, tag = "5")]
         pub(crate) hearing: Vec<Row>,
+        #[prost(message, repeated, tag = "6")]
+        pub(crate) ephemeral: Vec<super::ephemeral::Message>,
     }
 
     #[derive(Clone, PartialEq, Message)]

@@ -16,6 +16,7 @@ use atoll_core::{Dot, RegionName, ReplicaId, StoreId, VersionVector};
 
 use crate::Now;
 use crate::draft::Draft;
+use crate::ephemeral::{Queue, Recent, Taken};
 use crate::knowledge::Knowledge;
 use crate::log::{Arrived, Log};
 use crate::message::{
@@ -116,6 +117,7 @@ pub struct Source {
     /// It is sent no entries for now.
     is_held: bool,
     beat: Beat,
+    ephemeral: Queue,
 }
 
 /// What the last heartbeat said.
@@ -178,6 +180,7 @@ impl Source {
             lingers_until: Duration::ZERO,
             is_held: false,
             beat: Beat::default(),
+            ephemeral: Queue::default(),
         })
     }
 
@@ -189,6 +192,18 @@ impl Source {
     /// Stops lingering: somebody waits until the target has an entry.
     pub fn flush(&mut self) {
         self.lingers_until = Duration::ZERO;
+    }
+
+    /// Has the next heartbeat carry the messages from `position` on, as far as this link carries entries of their origins.
+    /// Answers with how many were dropped.
+    pub fn pass_on(&mut self, recent: &Recent, position: &mut u64) -> u64 {
+        recent.pass_on(position, &mut self.ephemeral, |Taken { message, from }| {
+            let is_carried = self.carries == Carries::Everything || from.is_none();
+            is_carried
+                && !self.is_held
+                && message.origin != self.target.0
+                && *from != Some(self.target)
+        })
     }
 
     /// What the target is known to have.
@@ -294,8 +309,9 @@ impl Source {
             }
         }
         let vector = log.vector();
-        self.beat.outdated =
-            vector != self.beat.vector || knowledge.revision() != self.beat.revision;
+        self.beat.outdated = vector != self.beat.vector
+            || knowledge.revision() != self.beat.revision
+            || !self.ephemeral.is_empty();
         if self.beat.outdated && now.elapsed >= self.beat_earliest() {
             return Ok(Some(self.heartbeat(vector, knowledge, now)));
         }
@@ -375,6 +391,7 @@ impl Source {
             known: knowledge.matrix(),
             regions: knowledge.regions(),
             hearing,
+            ephemeral: self.ephemeral.take(),
         })
     }
 

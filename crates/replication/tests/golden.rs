@@ -119,6 +119,7 @@ fn downstream() -> Vec<(Downstream, &'static str)> {
         entries,
     };
     let heartbeat = Heartbeat {
+        ephemeral: Vec::new(),
         source_ms: 1_700_000_000_000,
         vector: vector(),
         known: vec![(ReplicaId(3), vector())],

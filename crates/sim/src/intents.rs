@@ -18,7 +18,7 @@ pub(crate) fn change(data_type: DataType, n: u64, dice: &mut Dice) -> Action {
         DataType::Counter => counter(dice),
         DataType::Set => set(dice),
         DataType::Map => map(n, dice),
-        DataType::Revisions => unreachable!("they have schedules of their own"),
+        DataType::Revisions | DataType::Text => unreachable!("they have schedules of their own"),
     }
 }
 

@@ -9,8 +9,8 @@
 //! - [`node`]: one region; [`clients`], [`retries`], [`commits`], [`faults`], [`members`]: what happens to it
 //! - [`links`], [`sources`], [`tending`], [`healing`]: how regions talk
 //! - [`book`]: what was seen, which the invariants ask
-//! - [`rules`]: schedules of their own for homes, indexes and constraints; [`revisions`]: for CouchDB's databases; both
-//!   on a [`trio`] of regions
+//! - [`rules`]: schedules of their own for homes, indexes and constraints; [`revisions`]: for CouchDB's databases;
+//!   [`texts`]: for live text; all on a [`trio`] of regions
 //! - [`campaign`]: many seeds on all cores
 
 mod book;
@@ -40,6 +40,7 @@ mod schedule;
 mod snapshot;
 mod sources;
 mod tending;
+pub mod texts;
 mod topology;
 mod trio;
 pub mod whole;

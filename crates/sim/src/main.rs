@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use atoll_sim::campaign::{Campaign, Failed, Progress, Simulate, run};
 use atoll_sim::whole::{self, Mischief, Scenario, Schedule, process};
-use atoll_sim::{Report, revisions, rules, simulate};
+use atoll_sim::{Report, revisions, rules, simulate, texts};
 use clap::Parser;
 
 /// Plays seeded schedules of faults against Atoll's core, replication and store, and some against whole nodes,
@@ -27,6 +27,9 @@ struct Arguments {
     /// Play schedules of CouchDB's databases and devices, and no others
     #[arg(long, conflicts_with_all = ["whole", "rules"])]
     revisions: bool,
+    /// Play schedules of texts that are typed, folded, deleted and restored, and no others
+    #[arg(long, conflicts_with_all = ["whole", "rules", "revisions"])]
+    texts: bool,
     /// A fault put in by hand, to see it caught
     #[arg(long, hide = true, requires = "whole")]
     mischief: Option<String>,
@@ -74,12 +77,18 @@ const REVISIONS: Kind = Kind {
     simulate: revisions::simulate,
     left: "documents in conflict",
 };
+const TEXTS: Kind = Kind {
+    name: "texts",
+    simulate: texts::simulate,
+    left: "deleted texts",
+};
 
 impl Arguments {
     fn kind(&self) -> Option<Kind> {
         self.rules
             .then_some(RULES)
             .or(self.revisions.then_some(REVISIONS))
+            .or(self.texts.then_some(TEXTS))
     }
 }
 
@@ -258,7 +267,7 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 time: None,
                 ..campaign
             };
-            if [RULES, REVISIONS]
+            if [RULES, REVISIONS, TEXTS]
                 .iter()
                 .any(|kind| kind.play(as_many) != ExitCode::SUCCESS)
             {

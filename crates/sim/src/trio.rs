@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use atoll_core::text::Notice;
 use atoll_core::{Entry, Level, ReplicaId, StoreId, Timestamp, VersionVector, wire};
 use atoll_store::engine::{Direction, Family, MemoryEngine};
 use atoll_store::{Command, Identity, Outcome, Region};
@@ -27,6 +28,8 @@ pub(crate) struct Trio {
 pub(crate) struct Seat {
     pub(crate) region: Region,
     commands: Vec<Command>,
+    /// All that editors there were told.
+    pub(crate) notices: Vec<Notice>,
 }
 
 impl Trio {
@@ -35,6 +38,7 @@ impl Trio {
             Ok(Seat {
                 region: empty_region(place)?,
                 commands: Vec::new(),
+                notices: Vec::new(),
             })
         };
         Ok(Trio {
@@ -126,6 +130,9 @@ impl Trio {
             ));
         }
         self.seats[place].commands.push(command);
+        self.seats[place]
+            .notices
+            .extend(group.texts.into_iter().map(|(_, notice)| notice));
         self.now_ms += 1;
         for arrival in group
             .arrivals

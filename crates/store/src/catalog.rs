@@ -117,12 +117,21 @@ impl Catalog {
             .is_some_and(|spec| spec.data_type == DataType::Revisions)
     }
 
+    /// Whether a collection is of type Text.
+    #[must_use]
+    pub fn has_texts(&self, collection: &CollectionName) -> bool {
+        self.collections
+            .get(collection)
+            .is_some_and(|spec| spec.data_type == DataType::Text)
+    }
+
     /// The level that a node of this region has to know. It may be above the store's.
     #[must_use]
     pub fn level_of_nodes(&self) -> Level {
-        self.of_revisions()
-            .next()
-            .map_or(self.level, |_| self.level.max(Level::FIFTH))
+        self.collections
+            .values()
+            .map(|spec| spec.data_type.level())
+            .fold(self.level, Level::max)
     }
 
     /// How to look at a collection; `None` when there is none of that name.

@@ -139,8 +139,11 @@ impl Command {
         match self {
             Command::Level { level, .. } => *level,
             Command::Upkeep(upkeep) => upkeep.level(),
-            Command::Configure { .. } if self.declares_revisions() => Level::FIFTH,
-            Command::Configure { .. } if self.declares_rules() => Level::FOURTH,
+            Command::Configure { collections } => collections
+                .iter()
+                .map(CollectionSpec::level)
+                .max()
+                .unwrap_or_default(),
             Command::Remote { frames, .. } => {
                 let levels = frames.iter().map(|frame| wire::frame_level(frame.bytes()));
                 levels.max().unwrap_or_default()
@@ -150,7 +153,6 @@ impl Command {
             | Command::Member { .. }
             | Command::DeclaredTopology { .. }
             | Command::Write { .. }
-            | Command::Configure { .. }
             | Command::Stable { .. }
             | Command::Trim { .. }
             | Command::Forget { .. }

@@ -23,6 +23,9 @@ pub enum StoreError {
     /// Somebody lacks entries that the log has dropped.
     #[error("the log no longer reaches back that far")]
     Truncated,
+    /// A text names a version that is not stored.
+    #[error("the bytes of a folded text are missing")]
+    NoWhole,
     /// A collection of type Revisions cannot be read yet.
     #[error("the collection's documents are being indexed; try again, or ask another region")]
     Indexing,

@@ -30,6 +30,7 @@ pub mod records;
 pub mod region;
 pub mod revisions;
 pub mod salvage;
+pub mod texts;
 mod transaction;
 pub mod transfer;
 pub mod violations;

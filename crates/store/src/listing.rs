@@ -5,6 +5,7 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use atoll_core::state::SlotName;
+use atoll_core::text::VERSION_KEYS;
 use atoll_core::{CollectionName, DataType, Dot, Key, Timestamp, VersionVector, types};
 
 use crate::catalog::Catalog;
@@ -55,8 +56,9 @@ pub fn misses_deletes(
         .filter(|spec| only.is_none_or(|name| *name == spec.name))
     {
         let forgotten = forgotten::read(read, &spec.name)?;
+        // Folds remove pieces of a text, and a deleted one keeps them.
         if !since.covers_all(&forgotten.swept)
-            || !since.covers_all(&forgotten.removed)
+            || !since.covers_all(&forgotten.removed) && spec.data_type != DataType::Text
             || is_early && matches!(spec.data_type, DataType::Set | DataType::Map)
         {
             return Ok(true);
@@ -84,6 +86,9 @@ pub fn changed(
     {
         *slots = winners::slots(read, collection, key)?;
     }
+    keys.retain(|(collection, key, _)| {
+        !(key.as_str().starts_with(VERSION_KEYS) && catalog.has_texts(collection))
+    });
     let listed = keys.into_iter().filter_map(|(collection, key, slots)| {
         let versions = || slots.iter().flat_map(|(_, slot)| &slot.siblings);
         let counted = slots

@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use atoll_core::content::Content;
 use atoll_core::state::{ConflictId, LedgerRow, SlotName};
+use atoll_core::text::VERSION_KEYS;
 use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, DataType, Dot, Entry, Key, Path, Slot, Timestamp, types, wire};
 
@@ -148,6 +149,9 @@ pub fn page(read: &dyn Read, lens: &Lens<'_>, bounds: &PageBounds) -> Result<Pag
     let mut to = slot_key::collection_prefix(collection);
     if let Some(last) = to.last_mut() {
         *last = 1; // names hold no byte below '-', so nothing of another collection lies between
+    }
+    if lens.spec.data_type == DataType::Text {
+        to = slot_key::lower_bound(collection, VERSION_KEYS.as_bytes()).max(from.clone());
     }
 
     let mut paging = Paging {

@@ -25,6 +25,7 @@ mod recovery;
 mod rules;
 mod settings;
 mod status;
+mod text;
 mod wellbeing;
 mod write_concern;
 
@@ -60,6 +61,7 @@ pub use status::{
     ClockState, ClockStatus, CollectionStatus, Connectivity, ConnectivityState, Convergence,
     Health, PeerStatus, Progress, Readiness, Status, TlsStatus,
 };
+pub use text::{RootKind, TextQuery, TextVersion, TextVersions};
 pub use wellbeing::{ConflictRate, DiskStatus, LogStatus, Recent, WritesStopped};
 pub use write_concern::{InvalidTimeout, InvalidWriteConcern, RequestTimeout, WriteConcern};
 

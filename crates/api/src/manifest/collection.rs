@@ -102,23 +102,32 @@ pub enum DataType {
     Map,
     /// Databases of documents with revision trees, for CouchDB's protocol at /couch.
     Revisions,
+    /// Texts that several people edit at once with Yjs, by WebSockets at /live.
+    Text,
 }
 
 impl DataType {
     /// All types.
-    pub const ALL: [DataType; 6] = [
+    pub const ALL: [DataType; 7] = [
         DataType::Register,
         DataType::Document,
         DataType::Counter,
         DataType::Set,
         DataType::Map,
         DataType::Revisions,
+        DataType::Text,
     ];
 
     /// The name as written in manifests.
     #[must_use]
     pub const fn name(self) -> &'static str {
         self.in_core().name()
+    }
+
+    /// The level from which on a version knows it.
+    #[must_use]
+    pub const fn level(self) -> u8 {
+        self.in_core().level().0
     }
 
     /// Whether concurrent writes of the whole type always merge, so that no policy is ever asked.

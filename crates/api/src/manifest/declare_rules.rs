@@ -74,6 +74,11 @@ pub(super) fn declare(
         "writes.at",
         "Revisions are written in every region: remove it",
     );
+    check.refuse_if(
+        data_type == DataType::Text && rules.homes.is_some(),
+        "writes.at",
+        "a Text is written in every region: remove it",
+    );
     check.needs_documents(rules.has_soft_deletes, "deletes");
     check.refuse_if(!numbers_stay_at_home(&rules), "ids.type", "a numbered key would be made away from its home: write type Region with home.by Prefix, or home.by Field, or one home, or type UUID");
     (rules, check.faults)

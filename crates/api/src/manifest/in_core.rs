@@ -22,6 +22,7 @@ impl DataType {
             DataType::Set => atoll_core::DataType::Set,
             DataType::Map => atoll_core::DataType::Map,
             DataType::Revisions => atoll_core::DataType::Revisions,
+            DataType::Text => atoll_core::DataType::Text,
         }
     }
 }
@@ -35,6 +36,7 @@ impl From<atoll_core::DataType> for DataType {
             atoll_core::DataType::Set => DataType::Set,
             atoll_core::DataType::Map => DataType::Map,
             atoll_core::DataType::Revisions => DataType::Revisions,
+            atoll_core::DataType::Text => DataType::Text,
         }
     }
 }

@@ -304,6 +304,12 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         kind: "Collection",
+        path: "spec",
+        rule: "self.type != 'Text' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home'))",
+        message: "a Text merges all edits, in every region: remove conflicts, ids and homes",
+    },
+    Rule {
+        kind: "Collection",
         path: "spec.writes",
         rule: "(has(self.at) && self.at == 'Home') || !(has(self.home) || has(self.whenAway))",
         message: "home and whenAway belong to at Home: write that, or remove them",

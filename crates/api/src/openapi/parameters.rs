@@ -21,6 +21,42 @@ pub(crate) fn all() -> Value {
             "Also show a Document that is soft-deleted.",
         ),
         (
+            "text",
+            "text",
+            text(),
+            "Of a Text: its Y.Text of this name, as plain text.",
+        ),
+        (
+            "map",
+            "map",
+            text(),
+            "Of a Text: its Y.Map of this name, as JSON.",
+        ),
+        (
+            "array",
+            "array",
+            text(),
+            "Of a Text: its Y.Array of this name, as JSON.",
+        ),
+        (
+            "xml",
+            "xml",
+            text(),
+            "Of a Text: its Y.XmlFragment of this name, as XML.",
+        ),
+        (
+            "at",
+            "at",
+            text(),
+            "Of a Text: as it was at this time, in UTC.",
+        ),
+        (
+            "versions",
+            "versions",
+            flag(),
+            "Of a Text: its size, and the times of its versions.",
+        ),
+        (
             "field",
             "field",
             text(),

@@ -20,6 +20,12 @@ pub const REASONS_EVERYWHERE: &[Reason] = &[
 const READ_PARAMETERS: &[&str] = &[
     "siblings",
     "deleted",
+    "text",
+    "map",
+    "array",
+    "xml",
+    "at",
+    "versions",
     "AtollSession",
     "AtollConsistency",
     "AtollTimeout",
@@ -286,7 +292,7 @@ pub const ROUTES: &[Route] = &[
         Method::Post,
         "/v1/collections/{collection}/keys/{key}/ops",
         "operateOnKey",
-        "Applies typed operations to a Counter, a Set or a Map; restores or purges a Document.",
+        "Applies typed operations to a Counter, a Set or a Map; restores or purges a Document; updates or restores a Text.",
         Content::Json("Operations"),
     ),
     Route {

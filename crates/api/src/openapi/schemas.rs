@@ -124,6 +124,10 @@ fn operations() -> Shape {
         ("put", by_name(&any())),
         ("restore", json!({ "const": true })),
         ("purge", json!({ "const": true })),
+        (
+            "update",
+            json!({ "type": "string", "contentEncoding": "base64" }),
+        ),
     ];
     ("Operations", vec![], fields)
 }
@@ -375,7 +379,15 @@ fn collection_list() -> Shape {
 }
 
 pub(super) fn data_type() -> Value {
-    choice(&["Register", "Document", "Counter", "Set", "Map", "Revisions"])
+    choice(&[
+        "Register",
+        "Document",
+        "Counter",
+        "Set",
+        "Map",
+        "Revisions",
+        "Text",
+    ])
 }
 
 fn conflicts() -> Shape {

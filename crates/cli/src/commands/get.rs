@@ -1,6 +1,6 @@
 //! `atoll get`: reads a key.
 
-use atoll_api::http::{KeyItem, RawJson, Sibling, media_type};
+use atoll_api::http::{KeyItem, RawJson, Sibling, TextQuery, media_type};
 use atoll_api::manifest::TimeSpan;
 use atoll_client::{Content, Read, ReadOptions};
 use clap::Args;
@@ -26,12 +26,50 @@ pub(crate) struct GetCommand {
     /// See all that the key's home has acknowledged
     #[arg(long)]
     home: bool,
+    #[command(flatten)]
+    of_text: TextArguments,
     /// Wait until the region covers this session
     #[arg(long, value_name = "TOKEN")]
     session: Option<String>,
     /// How long the server waits for the session
     #[arg(long, value_name = "TIME")]
     timeout: Option<TimeSpan>,
+}
+
+#[derive(Args, Debug)]
+#[group(conflicts_with_all = ["siblings", "deleted", "home"])]
+struct TextArguments {
+    /// Of a Text: its Y.Text of this name, as plain text
+    #[arg(long, value_name = "NAME")]
+    text: Option<String>,
+    /// Of a Text: its Y.Map of this name, as JSON
+    #[arg(long, value_name = "NAME")]
+    map: Option<String>,
+    /// Of a Text: its Y.Array of this name, as JSON
+    #[arg(long, value_name = "NAME")]
+    array: Option<String>,
+    /// Of a Text: its Y.XmlFragment of this name, as XML
+    #[arg(long, value_name = "NAME")]
+    xml: Option<String>,
+    /// Of a Text: as it was at this time, such as 2026-01-02T03:04:05Z
+    #[arg(long, value_name = "TIME")]
+    at: Option<jiff::Timestamp>,
+    /// Of a Text: its size, and the times of its versions
+    #[arg(long)]
+    versions: bool,
+}
+
+impl TextArguments {
+    fn query(&self) -> TextQuery {
+        TextQuery {
+            text: self.text.clone(),
+            map: self.map.clone(),
+            array: self.array.clone(),
+            xml: self.xml.clone(),
+            at: self.at.map(|at| format!("{at:.3}")),
+            versions: self.versions,
+        }
+    }
 }
 
 /// A key with what a later write may want to know of it.
@@ -55,7 +93,12 @@ impl GetCommand {
             timeout: self.timeout.map(TimeSpan::as_duration),
         };
         let client = target.client().await?;
-        let read = if self.deleted {
+        let of_text = self.of_text.query();
+        let read = if of_text != TextQuery::default() {
+            client
+                .get_text(&self.collection, &self.key, &of_text, &options)
+                .await?
+        } else if self.deleted {
             client
                 .get_deleted(&self.collection, &self.key, &options)
                 .await?

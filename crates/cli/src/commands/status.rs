@@ -269,6 +269,15 @@ fn collections_table(overview: &Overview) -> String {
         };
         table.push_str(&format!("\nCouchDB's clients find {name} at /couch/{name} of each region's address for clients{state}"));
     }
+    for CollectionStatus { name, .. } in status
+        .collections
+        .iter()
+        .filter(|one| one.data_type == DataType::Text)
+    {
+        table.push_str(&format!(
+            "\nEditors find {name} at /live/{name} of each region's address for clients"
+        ));
+    }
     table
 }
 

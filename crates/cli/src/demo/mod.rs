@@ -5,7 +5,7 @@
 //! - `votes`: counters raised everywhere at once; `figures`: lag, visibility, conflicts
 //! - `members`: a region that joins and leaves; `deaths`: what is killed and comes back
 //! - `absence`: a region that is away for longer than the log is kept
-//! - `rules`: constraints, homes and a merge function through a cut
+//! - `rules`: constraints, homes and a merge function through a cut; `texts`: a live text through one
 //! - `look`: how the demo looks at a store
 
 mod absence;
@@ -18,6 +18,7 @@ mod members;
 mod rules;
 mod store;
 mod stories;
+mod texts;
 mod votes;
 
 use std::time::{Duration, Instant};
@@ -66,6 +67,7 @@ async fn tell(small: bool) -> Result<(), Failure> {
     members::tell(&mut store, files::SAMPLE, &mut claims).await?;
     store.stop().await?;
     Box::pin(rules::tell(&mut claims)).await?;
+    Box::pin(texts::tell(&mut claims)).await?;
     dying(&mut claims).await?;
     Box::pin(absence::tell(&mut claims)).await?;
     other_topology(

@@ -95,20 +95,11 @@ fn welcome(manifest: &StoreManifest, entry: &DevStore, settings: &Settings) -> S
     if nodes > entry.regions.len() {
         regions = format!("{regions} of {nodes} nodes");
     }
-    let of_revisions = manifest
+    let protocols: String = manifest
         .collections
         .iter()
-        .filter(|collection| collection.data_type == DataType::Revisions);
-    let couch: String = of_revisions
-        .map(|collection| {
-            let addresses = entry
-                .regions
-                .iter()
-                .map(|region| format!("{}/couch/{}", region.server, collection.name));
-            format!(
-                "\nFor CouchDB's clients: {}\n",
-                Vec::from_iter(addresses).join(" ")
-            )
+        .filter_map(|collection| {
+            other_protocol(collection.data_type, collection.name.as_str(), entry)
         })
         .collect();
     let sample = if settings.files.is_empty() {
@@ -118,7 +109,7 @@ fn welcome(manifest: &StoreManifest, entry: &DevStore, settings: &Settings) -> S
         ""
     };
     format!(
-        "Store {} runs here: {regions}{wan}. Its data is {kept}.\n{sample}\n{}\n{couch}\nTry it:\n{}\nCtrl-C ends it.",
+        "Store {} runs here: {regions}{wan}. Its data is {kept}.\n{sample}\n{}\n{protocols}\nTry it:\n{}\nCtrl-C ends it.",
         manifest.name,
         output::table(["REGION", "ADDRESS"], &rows),
         first_steps(manifest, entry),
@@ -164,5 +155,30 @@ fn first_steps(manifest: &StoreManifest, entry: &DevStore) -> String {
              atoll get {name} first --region {other}\n  atoll status"
         );
     }
+    if let Some(collection) = find(DataType::Text) {
+        return format!(
+            "  atoll get {} home --text quill --region {other}\n  atoll status",
+            collection.name
+        );
+    }
     format!("  curl {server}/v1/status\n  atoll status")
+}
+
+/// Where a collection is found that speaks more than HTTP v1.
+fn other_protocol(data_type: DataType, collection: &str, entry: &DevStore) -> Option<String> {
+    let (who, scheme, path) = match data_type {
+        DataType::Revisions => ("CouchDB's clients", "http", "couch"),
+        DataType::Text => ("y-websocket and Hocuspocus", "ws", "live"),
+        _ => return None,
+    };
+    let addresses = entry.regions.iter().map(|region| {
+        format!(
+            "{}/{path}/{collection}",
+            region.server.replacen("http", scheme, 1)
+        )
+    });
+    Some(format!(
+        "\nFor {who}: {}\n",
+        Vec::from_iter(addresses).join(" ")
+    ))
 }

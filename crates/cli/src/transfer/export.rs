@@ -5,12 +5,13 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
-use atoll_api::http::{CollectionStatus, KeyItem, KeyPage, KeyQuery, RawJson};
+use atoll_api::http::{KeyItem, KeyPage, KeyQuery, RawJson};
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, ReadOptions};
 
 use super::checkpoint::{Checkpoint, Exporting};
 use super::leaves::Database;
+use super::texts;
 use crate::failure::Failure;
 use crate::output;
 use crate::progress;
@@ -55,13 +56,18 @@ impl Export {
             bar.set_position(sink.kept + written);
             sink.write(items)
         };
-        let has_revisions = |one: &CollectionStatus| {
-            one.name == self.collection && one.data_type == DataType::Revisions
-        };
-        if client.status().await?.collections.iter().any(has_revisions) {
-            self.databases(client, resume_at, write).await?;
-        } else {
-            self.keys(client, resume_at, write).await?;
+        // A collection that is not known is refused by the node.
+        let collections = client.status().await?.collections;
+        match collections
+            .iter()
+            .find(|one| one.name == self.collection)
+            .map(|one| one.data_type)
+        {
+            Some(DataType::Revisions) => self.databases(client, resume_at, write).await?,
+            data_type => {
+                self.keys(client, data_type == Some(DataType::Text), resume_at, write)
+                    .await?
+            }
         }
         bar.finish_and_clear();
         let (kept, unresolved) = (sink.kept, sink.unresolved);
@@ -78,6 +84,7 @@ impl Export {
     async fn keys(
         &self,
         client: &Client,
+        are_texts: bool,
         resume_at: Option<String>,
         mut write: impl FnMut(&[KeyItem]) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
@@ -86,13 +93,23 @@ impl Export {
             start: resume_at.or_else(|| self.start.clone()),
             end: None,
             limit: Some(self.page_keys),
-            values: true,
+            values: !are_texts,
         };
         loop {
             let KeyPage { items, next } = client
                 .page(&self.collection, &query, &ReadOptions::default())
                 .await?;
-            write(&items)?;
+            if are_texts {
+                for item in items {
+                    write(
+                        texts::read(client, &self.collection, item.key)
+                            .await?
+                            .as_slice(),
+                    )?;
+                }
+            } else {
+                write(&items)?;
+            }
             if next.is_none() {
                 return Ok(());
             }

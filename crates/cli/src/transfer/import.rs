@@ -11,9 +11,9 @@ use futures_util::stream::FuturesOrdered;
 use indicatif::ProgressBar;
 
 use super::checkpoint::{Checkpoint, Reached};
-use super::leaves;
 use super::reading::{Batch, Reading};
 use super::source::Origin;
+use super::{leaves, texts};
 use crate::failure::Failure;
 use crate::wording;
 
@@ -227,6 +227,13 @@ async fn send(
         leaves::write(client, &operations)
             .await
             .map_err(|failure| failure.during(range(&numbers, unit)))?;
+        operations.len()
+    } else if data_type == DataType::Text {
+        for (line, number) in operations.iter().zip(&numbers) {
+            texts::write(client, line)
+                .await
+                .map_err(|failure| failure.during(format!("{unit} {number}")))?;
+        }
         operations.len()
     } else {
         let answer = client

@@ -29,7 +29,7 @@ pub(crate) fn operation(
     };
     match (value, value_base64) {
         (Some(value), None) => set_json(&mut operation, data_type, value, &field_types)?,
-        (None, Some(data)) if data_type == DataType::Register => {
+        (None, Some(data)) if matches!(data_type, DataType::Register | DataType::Text) => {
             operation.put_base64 = Some(data);
             operation.media_type = media_type;
         }
@@ -59,6 +59,11 @@ fn set_json(
         DataType::Revisions => {
             super::leaves::check(&operation.key, &value)?;
             operation.put = Some(value);
+        }
+        DataType::Text => {
+            return Err(wrong(
+                "an update of Yjs, in valueBase64, as `atoll export` writes it",
+            ));
         }
         DataType::Register => operation.put = Some(value),
         DataType::Document => {
@@ -92,7 +97,13 @@ fn by_type(fields: Map<String, Value>, types: &BTreeMap<String, DataType>) -> Va
         let alike = match types.get(&name) {
             Some(DataType::Counter) => &mut increment,
             Some(DataType::Set) => &mut add,
-            Some(DataType::Register | DataType::Document | DataType::Map | DataType::Revisions)
+            Some(
+                DataType::Register
+                | DataType::Document
+                | DataType::Map
+                | DataType::Revisions
+                | DataType::Text,
+            )
             | None => &mut put,
         };
         alike.insert(name, value);

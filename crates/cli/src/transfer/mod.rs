@@ -7,7 +7,8 @@
 //! - `shape`: what a record becomes, MongoDB's by `extended_json`; `line`: the write of it, by the collection's type
 //! - `reading`: records as batches; `import`: batches in flight, in order; `checkpoint`: how far it came
 //!
-//! `export` writes pages to a file that is whole or named `.part`. `leaves` has the lines of type Revisions, both ways.
+//! `export` writes pages to a file that is whole or named `.part`. `leaves` has the lines of type Revisions, both ways;
+//! `texts` those of type Text.
 
 mod checkpoint;
 mod elements;
@@ -22,3 +23,4 @@ mod records;
 mod shape;
 pub(crate) mod source;
 mod table;
+mod texts;

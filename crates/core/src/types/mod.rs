@@ -14,6 +14,7 @@ mod rules;
 mod set;
 #[cfg(test)]
 mod tests;
+mod text;
 
 use std::sync::Arc;
 
@@ -43,6 +44,7 @@ macro_rules! with_rules {
             DataType::Set => { type $T = set::Set; $body }
             DataType::Map => { type $T = map::Map; $body }
             DataType::Revisions => { type $T = revisions::Revisions; $body }
+            DataType::Text => { type $T = text::Text; $body }
         }
     };
 }
@@ -82,7 +84,7 @@ impl Action {
         if *self == Action::Delete {
             return Ok(Parsed::default());
         }
-        Ok(with_rules!(data_type, T => Parsed(Some(Arc::new(T::parse(self)?)))))
+        Ok(with_rules!(data_type, T => Parsed(Some(Arc::new(T::check(self)?)))))
     }
 }
 

@@ -29,6 +29,11 @@ pub(super) trait Rules {
     /// Reads an action that is no delete, and checks all that needs no state.
     fn parse(action: &Action) -> Result<Self::Change, Rejection>;
 
+    /// The same for an action as a client has sent it.
+    fn check(action: &Action) -> Result<Self::Change, Rejection> {
+        Self::parse(action)
+    }
+
     /// The slot writes of a change.
     fn change<S: ReadState>(keyed: &Keyed<'_, S>, change: &Self::Change) -> Writes<S>;
 

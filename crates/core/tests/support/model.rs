@@ -33,7 +33,7 @@ impl Model {
             DataType::Counter => Model::Counter(None),
             DataType::Set => Model::Set(BTreeMap::new()),
             DataType::Map => Model::Map(BTreeMap::new()),
-            DataType::Revisions => unreachable!("revision trees have laws of their own"),
+            DataType::Revisions | DataType::Text => unreachable!("pieces have laws of their own"),
         }
     }
 

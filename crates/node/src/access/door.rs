@@ -53,6 +53,8 @@ pub(crate) struct Guest {
     pub(crate) caller: Option<Caller>,
     /// What was shown, by nodes and administrators.
     pub(crate) pass: Option<Pass>,
+    /// When the certificate ends that anybody showed, in seconds since 1970.
+    pub(crate) not_after: Option<i64>,
 }
 
 /// What lets a connection stay.
@@ -124,6 +126,7 @@ impl Door {
             stream,
             caller,
             pass: None,
+            not_after: None,
         }
     }
 
@@ -154,9 +157,10 @@ impl Door {
             .map(|c| c.clone().into_owned())
             .collect();
         let caller = self.caller(tls, &chain);
+        let not_after = chain.first().and_then(|leaf| not_after(leaf));
         let pass = matches!(self, Door::Nodes(_)).then(|| Pass {
             tls: tls.clone(),
-            not_after: chain.first().and_then(|leaf| not_after(leaf)),
+            not_after,
             chain,
             who: caller.to_string(),
         });
@@ -164,6 +168,7 @@ impl Door {
             stream: Stream::Other(Box::new(stream)),
             caller: Some(caller),
             pass,
+            not_after,
         })
     }
 

@@ -5,27 +5,11 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 
 use super::Result;
 use super::error::Error;
-use crate::http::Http;
-
-pub(super) fn allowed_origin(http: &Http, headers: &HeaderMap) -> Option<HeaderValue> {
-    let origin = headers.get(header::ORIGIN)?;
-    let (page, allowed) = (
-        origin.to_str().ok()?,
-        http.node().0.group.levels().settings().browser_origins,
-    );
-    allowed
-        .iter()
-        .any(|allowed| allowed.allows(page))
-        .then(|| origin.clone())
-}
+use crate::http::other_site::NOT_ALLOWED;
 
 pub(super) fn preflight(is_allowed: bool, asked: &HeaderMap) -> Result<Response> {
     if !is_allowed {
-        return Err(Error::new(
-            403,
-            "forbidden",
-            "this page's origin is not among the store's browserOrigins; add it there",
-        ));
+        return Err(Error::new(403, "forbidden", NOT_ALLOWED));
     }
     let mut response = (
         StatusCode::NO_CONTENT,

@@ -37,7 +37,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::Method;
 
 pub(crate) use self::route::{CHANGES, template};
-use crate::http::{Http, Refused};
+use crate::http::{Http, Refused, other_site};
 
 /// As the router matches it.
 pub(crate) const PATH: &str = "/couch/{*rest}";
@@ -45,7 +45,7 @@ pub(crate) const PATH: &str = "/couch/{*rest}";
 type Result<T, E = error::Error> = std::result::Result<T, E>;
 
 pub(crate) async fn serve(State(http): State<Http>, request: Request) -> Response {
-    let origin = cors::allowed_origin(&http, request.headers());
+    let origin = other_site::allowed_origin(&http, request.headers());
     let answer = match *request.method() {
         Method::OPTIONS => cors::preflight(origin.is_some(), request.headers()),
         _ => route::answer(http, request).await,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use atoll_api::http::WriteConcern;
+use atoll_client::otlp;
 use atoll_core::intent::Intent;
 use atoll_core::{RegionName, VersionVector};
 use atoll_store::{Request, Written};
@@ -23,6 +24,26 @@ pub(crate) struct Write {
     pub(crate) within: Duration,
     /// Another region has sent it here, so it is sent to no third one.
     pub(crate) is_at_home: bool,
+}
+
+impl Write {
+    /// For a protocol that has neither sessions nor write concerns.
+    pub(super) fn of(intents: Vec<Intent>) -> Write {
+        let request = Request {
+            intents,
+            trace: otlp::current(),
+            idempotency: None,
+            generates_key: false,
+            is_away: false,
+        };
+        Write {
+            request,
+            seen: Vec::new(),
+            concern: WriteConcern::Region,
+            within: Duration::from_secs(5),
+            is_at_home: false,
+        }
+    }
 }
 
 /// A committed write.

@@ -68,6 +68,8 @@ pub(crate) enum DataError {
     CursorExpired,
     #[error("the merge functions are busy; try again")]
     FunctionsBusy,
+    #[error("the updates of this text contradict each other, and cannot be merged")]
+    NotMerged,
     #[error("the read ended early")]
     EndedEarly,
     #[error("the state could not be read; see the node's log, and ask another node")]

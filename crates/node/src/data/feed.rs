@@ -11,11 +11,12 @@ use bytes::Bytes;
 
 use atoll_core::revisions::Database;
 use atoll_core::revisions::keys::{self, Kind};
+use atoll_core::text::Notice;
 use atoll_core::{CollectionName, Dot, Entry, Key, Operation, StoreId, Timestamp, types, wire};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::records::retained;
 use atoll_store::revisions::winners;
-use atoll_store::{Arrival, Catalog, StoreError, listing, log, query};
+use atoll_store::{Arrival, Catalog, StoreError, listing, log, query, texts};
 
 use super::ChangeFilter;
 use super::cursor::{Cursor, Listing};
@@ -258,6 +259,7 @@ impl Feed {
         let is_wanted = |operation: &&Operation| {
             entry.changes_data()
                 && (!catalog.has_revisions(&operation.collection) || is_told(operation))
+                && (!catalog.has_texts(&operation.collection) || Notice::of(operation).is_some())
                 && self
                     .collection
                     .as_ref()
@@ -315,6 +317,12 @@ impl Writer<'_> {
             return Ok(
                 winners::slots(self.state, &operation.collection, &operation.key)?.is_empty(),
             );
+        }
+        if self.catalog.has_texts(&operation.collection) {
+            return Ok(Notice::of(operation) == Some(Notice::Delete)
+                && texts::Reader::open(self.state, &operation.collection, &operation.key)?
+                    .text
+                    .is_deleted());
         }
         if !operation.deletes() {
             return Ok(false);

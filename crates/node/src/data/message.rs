@@ -287,6 +287,7 @@ fn encode_error(error: &DataError) -> ErrorPb {
         | DataError::AnswerTooLarge { .. }
         | DataError::TooManyFollowers
         | DataError::CursorExpired
+        | DataError::NotMerged
         | DataError::EndedEarly
         | DataError::Storage(_) => encode_write_error(&WriteError::Failed(error.to_string())),
     }

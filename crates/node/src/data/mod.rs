@@ -5,6 +5,7 @@
 //! | [`read`] | one key, or several, as they are at one instant |
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases |
+//! | [`texts`] | what Yjs shares |
 //! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
 //! | [`merging`] | merge functions and previews |
 //! | [`home`] | has a write decided in another region |
@@ -34,6 +35,7 @@ mod new_conflicts;
 mod read;
 mod revisions;
 mod session;
+mod texts;
 mod write;
 
 use std::sync::{Arc, Mutex};
@@ -56,6 +58,7 @@ pub(crate) use self::merging::Difference;
 pub(crate) use self::new_conflicts::NewConflicts;
 pub(crate) use self::read::{Found, Wanted};
 pub(crate) use self::revisions::Database;
+pub(crate) use self::texts::Text;
 use crate::node::Node;
 use crate::raft::group::Leader;
 use crate::raft::rounds::Rounds;

@@ -1,21 +1,15 @@
 //! The databases of a collection of type Revisions.
 
-use std::time::Duration;
-
 use tokio::sync::watch;
 
-use atoll_api::http::WriteConcern;
-use atoll_client::otlp;
 use atoll_core::revisions::keys::Name;
 use atoll_core::revisions::{Answer, Change};
 use atoll_core::{CollectionName, Key};
+use atoll_store::StoreError;
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::revisions::{self, Reader, Row, Span};
-use atoll_store::{Request, StoreError};
 
 use super::{Data, DataError, Write};
-
-const WITHIN: Duration = Duration::from_secs(5);
 
 /// A database, which need not exist.
 #[derive(Clone)]
@@ -77,21 +71,7 @@ impl Database {
             .into_iter()
             .map(|(key, change)| change.intent(self.collection.clone(), key))
             .collect();
-        let request = Request {
-            intents,
-            trace: otlp::current(),
-            idempotency: None,
-            generates_key: false,
-            is_away: false,
-        };
-        let write = Write {
-            request,
-            seen: Vec::new(),
-            concern: WriteConcern::Region,
-            within: WITHIN,
-            is_at_home: false,
-        };
-        Ok(Box::pin(self.data.write(write))
+        Ok(Box::pin(self.data.write(Write::of(intents)))
             .await
             .result?
             .written

@@ -50,6 +50,9 @@ pub(super) fn matter_of(path: Option<&str>, method: &Method) -> Option<Matter> {
             Matter::Data
         });
     }
+    if path == crate::live::PATH {
+        return Some(Matter::Data);
+    }
     if path.starts_with("/internal/") {
         return Some(Matter::Region);
     }

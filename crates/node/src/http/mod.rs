@@ -2,7 +2,7 @@
 //!
 //! connection ([`server`]) → [`observe`] (admission, metrics, session header) → [`authorize`] → [`router`] → [`forward`]
 //! (here, or at the region's leader) → one file a
-//! subject: [`read`], [`page`], [`read_many`], [`mod@write`], [`batch`], [`changes`], [`conflicts`], [`status`],
+//! subject: [`read`], [`page`], [`read_many`], [`mod@write`], [`text`], [`batch`], [`changes`], [`conflicts`], [`status`],
 //! [`admin`], [`members`], [`probes`]. What they share: [`head`] reads headers, [`body`] bodies, [`path`] and [`query`]
 //! the address; [`problem`] is the one mapping of refusals.
 //!
@@ -31,9 +31,9 @@ mod ledger_row;
 mod media;
 mod members;
 mod observe;
-mod other_site;
+pub(crate) mod other_site;
 mod page;
-mod path;
+pub(crate) mod path;
 mod preview;
 mod probes;
 mod problem;
@@ -52,8 +52,10 @@ mod shown;
 mod slow_clients;
 mod state;
 mod status;
+mod text;
 mod time;
 mod unread;
+mod upgrade;
 mod write;
 
 use std::sync::Arc;
@@ -69,6 +71,7 @@ use crate::node::Node;
 pub(crate) use self::bounds::BODY_TIMEOUT;
 pub(crate) use self::problem::Refused;
 pub(crate) use self::server::{answer_while_starting, serve};
+pub(crate) use self::upgrade::Upgrade;
 
 /// What a handler ends in.
 type Answer = Result<Response, Refused>;

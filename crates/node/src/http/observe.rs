@@ -21,7 +21,7 @@ use atoll_client::otlp::Within;
 use super::activity::UnderWay;
 use super::problem::{Refused, write_problem};
 use super::{Http, other_site, reply, sending, session};
-use crate::couch;
+use crate::{couch, live};
 
 #[derive(Clone)]
 pub(crate) struct Observe(pub(crate) Http);
@@ -101,7 +101,7 @@ where
                 let value = session::going_on(&http, seen.as_ref(), response.extensions().get());
                 response.headers_mut().insert(reply::SESSION, value);
             }
-            if is_http1 && http.node().0.is_leaving() {
+            if is_http1 && http.node().0.is_leaving() && !response.status().is_informational() {
                 // Whoever keeps a connection leaves it now, and not when it is closed under their next request.
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(CONNECTION, close);
@@ -161,6 +161,9 @@ fn route_of(request: &Request) -> &'static str {
     };
     if matched.as_str() == couch::PATH {
         return couch::template(request.uri().path());
+    }
+    if matched.as_str() == live::PATH {
+        return live::template(request.uri().path());
     }
     let declared = ROUTES.iter().find(|route| route.path == matched.as_str());
     declared.map_or(NO_ROUTE, |route| route.path)

@@ -12,17 +12,21 @@
 //! | administration, and what nodes ask of each other | refused |
 
 use axum::extract::{MatchedPath, Request};
-use http::{Method, header};
+use http::{HeaderMap, HeaderValue, Method, header};
 
 use atoll_api::http::Reason;
 use atoll_api::openapi::Matter;
 
+use super::Http;
 use super::authorize::matter_of;
 use super::media::Media;
 use super::problem::Refused;
 
 /// `cross-site`, `same-site`, `same-origin` or `none`; browsers send it to trustworthy addresses.
 const SEC_FETCH_SITE: &str = "sec-fetch-site";
+
+pub(crate) const NOT_ALLOWED: &str =
+    "this page's origin is not among the store's browserOrigins; add it there";
 
 /// Refuses what a page of another site may not ask for.
 pub(super) fn check(request: &Request) -> Result<(), Refused> {
@@ -46,7 +50,20 @@ pub(super) fn check(request: &Request) -> Result<(), Refused> {
     Err(Refused::new(Reason::Forbidden, detail))
 }
 
-fn is_of_other_site(request: &Request) -> bool {
+/// The origin of the page that asks, if it is one of `browserOrigins`.
+pub(crate) fn allowed_origin(http: &Http, headers: &HeaderMap) -> Option<HeaderValue> {
+    let origin = headers.get(header::ORIGIN)?;
+    let (page, allowed) = (
+        origin.to_str().ok()?,
+        http.node().0.group.levels().settings().browser_origins,
+    );
+    allowed
+        .iter()
+        .any(|allowed| allowed.allows(page))
+        .then(|| origin.clone())
+}
+
+pub(crate) fn is_of_other_site(request: &Request) -> bool {
     let headers = request.headers();
     if let Some(site) = headers.get(SEC_FETCH_SITE) {
         return matches!(site.as_bytes(), b"cross-site" | b"same-site");

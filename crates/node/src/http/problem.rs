@@ -182,7 +182,7 @@ impl From<DataError> for Refused {
             DataError::Recovering => Reason::Joining,
             DataError::CursorExpired => Reason::CursorExpired,
             DataError::Unanswered => Reason::OutcomeUnknown,
-            DataError::EndedEarly => Reason::Internal,
+            DataError::EndedEarly | DataError::NotMerged => Reason::Internal,
             DataError::Storage(cause) => {
                 tracing::error!(error = %cause, "the state could not be read");
                 Reason::StorageFailed

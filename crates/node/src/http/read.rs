@@ -12,14 +12,29 @@ use atoll_store::query::Slots;
 
 use super::head::Head;
 use super::problem::Refused;
-use super::{Answer, Http, condition, path, reply, session, shown};
-use crate::data::{Found, Wanted};
+use super::{Answer, Http, condition, path, reply, session, shown, text};
+use crate::data::{Found, Text, Wanted};
 
 pub(crate) async fn get_key(State(http): State<Http>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
-    let wanted: Wanted = super::query::read(&parts.uri)?;
     let (collection, key) = path::key(parts.uri.path())?;
+    if http.node().catalog().has_texts(&collection) {
+        session::reach(&http, &head).await?;
+        let data = http.data().clone();
+        return Box::pin(text::get(
+            &http,
+            head,
+            &parts.uri,
+            Text {
+                data,
+                collection,
+                key,
+            },
+        ))
+        .await;
+    }
+    let wanted: Wanted = super::query::read(&parts.uri)?;
     session::reach(&http, &head).await?;
     session::reach_homes(&http, &head, || {
         vec![(collection.clone(), Some(key.clone()))]

@@ -18,6 +18,7 @@ use super::head::Head;
 use super::problem::Refused;
 use super::{Answer, Http, body, json, query, reply};
 use crate::data::leader::{READ_INDEX_PATH, WRITE_PATH};
+use crate::ephemeral;
 use crate::formation::{self, Introduction};
 use crate::nodes::{Applicant, JOIN_PATH, NotChanged};
 use crate::raft::append_stream;
@@ -32,6 +33,7 @@ pub(crate) fn routes() -> Router<Http> {
         .route(append_stream::PATH, routing::post(appends))
         .route(WRITE_PATH, routing::post(write))
         .route(READ_INDEX_PATH, routing::post(read_index))
+        .route(ephemeral::PATH, routing::post(exchange))
         .route(&format!("{}{{what}}", network::PATH), message())
 }
 
@@ -86,6 +88,16 @@ async fn write(State(http): State<Http>, request: Request) -> Answer {
 async fn read_index(State(http): State<Http>, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     Ok(Response::new(http.data().serve_read_index().await?.into()))
+}
+
+async fn exchange(State(http): State<Http>, request: Request) -> Answer {
+    check_envelope(&http, request.headers())?;
+    let answer = http
+        .node()
+        .0
+        .serve_exchange(whole(request.into_body()).await?);
+    let unreadable = || Refused::new(Reason::InvalidValue, "the messages cannot be read");
+    Ok(Response::new(answer.ok_or_else(unreadable)?.into()))
 }
 
 /// A message for another node, store or life of the region changes nothing here.

@@ -25,6 +25,7 @@ use crate::access::{Caller, Door};
 use crate::couch;
 use crate::data::home_call;
 use crate::link::serve::serve;
+use crate::live;
 use crate::recovery;
 
 /// Where a region asks another one for its entries; no part of what is promised to people.
@@ -35,7 +36,8 @@ pub(crate) fn router(http: Http, door: &Door) -> Router {
     let mut router = Router::new()
         .route(recovery::message::PATH, routing::post(state::give))
         .route(home_call::PATH, routing::post(write::at_home))
-        .route(couch::PATH, routing::any(couch::serve));
+        .route(couch::PATH, routing::any(couch::serve))
+        .route(live::PATH, routing::get(live::serve));
     if door.takes_region_nodes() {
         router = router.merge(region_nodes::routes());
     }

@@ -30,10 +30,11 @@ use super::bounds::{
     STREAMS_MAX,
 };
 use super::observe::INTERNAL;
-use super::{Http, router, unread};
+use super::{Http, Upgrade, router, unread};
 use crate::access::{Caller, Door, Guest, Pass};
 use crate::node::Node;
 use crate::surroundings::Listener;
+use crate::tls::{self, NodeTls};
 
 /// How many clients at once are told that there are too many; others are cut off.
 const TURNED_AWAY_MAX: usize = 64;
@@ -157,6 +158,7 @@ impl Server {
             bounds: self.bounds.clone(),
             stopping: self.stopping.child_token(),
             killed: self.killed.child_token(),
+            renewed: self.door.tls().map(NodeTls::changes),
         };
         if self.door.is_plain() {
             let guest = self.door.guest(stream);
@@ -189,14 +191,25 @@ struct Serving {
     bounds: Bounds,
     stopping: CancellationToken,
     killed: CancellationToken,
+    renewed: Option<watch::Receiver<Arc<Material>>>,
 }
 
 impl Serving {
-    async fn serve(self, guest: Guest) {
+    async fn serve(mut self, guest: Guest) {
+        let (upgrade, killed) = (Upgrade::new(self.stopping.clone()), self.killed.clone());
+        let (renewed, not_after) = (self.renewed.take(), guest.not_after);
+        Box::pin(self.serve_http(guest, upgrade.clone())).await;
+        killed
+            .run_until_cancelled(upgrade.run(tls::outlived(renewed, not_after)))
+            .await;
+    }
+
+    async fn serve_http(self, guest: Guest, upgrade: Upgrade) {
         let Guest {
             stream,
             caller,
             pass,
+            not_after: _,
         } = guest;
         let activity = Arc::new(Activity::new());
         let watched = Watched {
@@ -207,11 +220,12 @@ impl Serving {
             router: self.router,
             activity: Arc::clone(&activity),
             caller,
+            upgrade,
             body_timeout: self.bounds.body_timeout,
         };
         let connection = self
             .builder
-            .serve_connection(TokioIo::new(watched), service)
+            .serve_connection_with_upgrades(TokioIo::new(watched), service)
             .into_owned();
         tokio::pin!(connection);
         let bounds = self.bounds;
@@ -273,6 +287,7 @@ struct Requests {
     router: Router,
     activity: Arc<Activity>,
     caller: Option<Caller>,
+    upgrade: Upgrade,
     body_timeout: Duration,
 }
 
@@ -290,6 +305,9 @@ impl hyper::service::Service<http::Request<Incoming>> for Requests {
             unread::read_to_end(request, Some(&under_way), self.body_timeout)
         };
         request.extensions_mut().insert(under_way);
+        if request.headers().contains_key(http::header::UPGRADE) {
+            request.extensions_mut().insert(self.upgrade.clone());
+        }
         if let Some(caller) = &self.caller {
             request.extensions_mut().insert(caller.clone());
         }

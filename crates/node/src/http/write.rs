@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 
 use atoll_api::http::{Reason, VALUE_BYTES_MAX, media_type};
-use atoll_core::intent::{Action, Intent};
+use atoll_core::intent::{Action, Intent, Parsed};
 use atoll_core::token::TokenKind;
 use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value};
 use atoll_store::Catalog;
@@ -19,8 +19,8 @@ use super::bounds::JSON_DEPTH_MAX;
 use super::head::Head;
 use super::media::Media;
 use super::problem::Refused;
-use super::{Answer, Http, body, condition, json, path, reply, session};
-use crate::data::{self, Receipt};
+use super::{Answer, Http, body, condition, json, path, reply, session, text};
+use crate::data::{self, Receipt, Text};
 use crate::raft::network::MESSAGE_BYTES_MAX;
 
 pub(crate) async fn put_key(State(http): State<Http>, request: Request) -> Answer {
@@ -82,9 +82,30 @@ pub(crate) async fn patch_key(State(http): State<Http>, request: Request) -> Ans
 
 pub(crate) async fn operate_on_key(State(http): State<Http>, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key_of_operations).await?;
+    if http.node().catalog().has_texts(&target.collection) {
+        return Box::pin(operate_on_text(&http, target, body)).await;
+    }
     target.head.media.json_only()?;
     let body = body::read_json(&http, &target.head, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
     commit(&http, target, |_, _| Ok(Action::Ops(body.clone()))).await
+}
+
+async fn operate_on_text(http: &Http, target: Target, body: Body) -> Answer {
+    let text = Text {
+        data: http.data().clone(),
+        collection: target.collection.clone(),
+        key: target.key.clone(),
+    };
+    let change = text::change(http, &target.head, body, text).await?;
+    let intents = |catalog: &Catalog| {
+        let spec = data::lens(catalog, &target.collection)?.spec;
+        Ok::<_, Refused>(vec![target.unchecked(spec, change.clone().action())?])
+    };
+    let intents = http.data().prepare(intents).await?;
+    Ok(submit(http, target.head, intents, |committed| {
+        Ok(receipt(http, &committed, ""))
+    })
+    .await)
 }
 
 pub(crate) async fn delete_key(State(http): State<Http>, request: Request) -> Answer {
@@ -121,10 +142,17 @@ impl Target {
     }
 
     fn intent(&self, spec: &CollectionSpec, action: Action) -> Result<Intent, Refused> {
-        let (if_match, if_none_match) = (&self.head.if_match, &self.head.if_none_match);
-        let parsed = action.check(spec.data_type)?;
+        let parsed = action.check(spec.data_type)?.if_short(action.size());
         Ok(Intent {
-            parsed: parsed.if_short(action.size()),
+            parsed,
+            ..self.unchecked(spec, action)?
+        })
+    }
+
+    fn unchecked(&self, spec: &CollectionSpec, action: Action) -> Result<Intent, Refused> {
+        let (if_match, if_none_match) = (&self.head.if_match, &self.head.if_none_match);
+        Ok(Intent {
+            parsed: Parsed::default(),
             collection: spec.name.clone(),
             key: self.key.clone(),
             action,

@@ -333,6 +333,7 @@ impl Inbound {
         let Some(source) = known.open.as_ref().and_then(|open| open.source) else {
             return;
         };
+        self.node.take_ephemeral(&heartbeat.ephemeral, Some(source));
         self.pulls.announced(from, source, &heartbeat.vector);
         self.proofs.heard(source, &heartbeat.vector, now.elapsed);
         self.node.peers.learn(|knowledge| {

@@ -70,6 +70,7 @@ async fn converse(
     let mut arrivals = node.published.arrivals();
     let mut revision = node.peers.revision();
     let mut flushes = node.peers.flushes.subscribe();
+    let (mut messages, mut position) = (node.ephemeral.news(), node.ephemeral.recent().end());
     loop {
         if node.published.is_replacing() {
             return Err(
@@ -108,6 +109,7 @@ async fn converse(
                     hear(node, &mut source, message)?;
                 }
             }
+            _ = messages.changed() => node.pass_on_ephemeral(&mut source, &mut position),
             _ = flushes.changed() => source.flush(),
             _ = arrivals.changed(), if source.awaits_entries() => {}
             _ = revision.changed(), if source.awaits_knowledge() => {}

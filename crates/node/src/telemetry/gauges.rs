@@ -38,6 +38,10 @@ pub struct Gauges {
     pub indexing: Vec<(String, bool)>,
     /// Answers to `_changes` that are under way.
     pub couch_feeds: u64,
+    /// WebSockets of editors.
+    pub live_connections: u64,
+    /// Texts that they have open.
+    pub live_texts: u64,
     /// Peer → seconds since equality with it was last proved.
     pub converged_ages: Vec<(String, f64)>,
     /// Whether there is a way between all regions; `None` while that is not known.
@@ -415,6 +419,18 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "{feed}",
         "Clients that read or wait for the changes of a database.",
         |gauges, tell| tell(gauges.couch_feeds, &[]),
+    );
+    gauges.counts(
+        "atoll.live.connections",
+        "{connection}",
+        "WebSockets of editors.",
+        |gauges, tell| tell(gauges.live_connections, &[]),
+    );
+    gauges.counts(
+        "atoll.live.texts",
+        "{text}",
+        "Texts that are open.",
+        |gauges, tell| tell(gauges.live_texts, &[]),
     );
     gauges.counts(
         "atoll.conflicts.open",

@@ -31,6 +31,8 @@ pub(super) struct Instruments {
     pub(super) rtt: Histogram<f64>,
     pub(super) commit: Histogram<f64>,
     pub(super) tls_refused: Counter<u64>,
+    pub(super) live_update: Histogram<f64>,
+    pub(super) ephemeral: Counter<u64>,
     pub(super) request_duration: Series<(u16, &'static str, &'static str)>,
 }
 
@@ -125,6 +127,18 @@ impl Instruments {
                 "atoll.tls.refused",
                 "{connection}",
                 "Connections that did not come about, or requests refused, for a certificate.",
+            ),
+            live_update: wait(
+                meter,
+                "atoll.live.update.duration",
+                "From an editor's update to its commit.",
+                &SECONDS,
+            ),
+            ephemeral: counter(
+                meter,
+                "atoll.ephemeral.messages",
+                "{message}",
+                "Messages that are never stored.",
             ),
             request_duration: Series::of(wait(
                 meter,

@@ -296,6 +296,22 @@ impl Metrics {
         }
     }
 
+    /// An editor's update is durable.
+    pub(crate) fn live_update(&self, took: Duration) {
+        if let Some((instruments, _)) = self.shown() {
+            instruments.live_update.record(took.as_secs_f64(), &[]);
+        }
+    }
+
+    /// Messages that are never stored were `sent`, `received`, a `duplicate`, or `dropped`.
+    pub(crate) fn ephemeral(&self, result: &'static str, count: u64) {
+        if let Some((instruments, _)) = self.shown().filter(|_| count > 0) {
+            instruments
+                .ephemeral
+                .add(count, &[KeyValue::new("result", result)]);
+        }
+    }
+
     /// A request was answered.
     pub(crate) fn http(
         &self,

@@ -59,6 +59,8 @@ fn gauges() -> Gauges {
         rules: vec![("users".into(), 2, false)],
         indexing: vec![("notes".into(), false)],
         couch_feeds: 3,
+        live_connections: 4,
+        live_texts: 2,
         links: vec![LinkGauge {
             from: "us".into(),
             to: "eu".into(),

@@ -22,7 +22,7 @@ pub(super) struct Plan {
     /// Commands between two flushes, and kept behind the last: few, so that states are sent.
     commands_kept: u64,
     topology: &'static str,
-    has_revisions: bool,
+    has_newer_types: bool,
 }
 
 impl Plan {
@@ -36,7 +36,7 @@ impl Plan {
             nodes,
             commands_kept: *dice.pick(&[10_000, 10_000, 40]),
             topology: ["AllToAll", "Ring"][dice.index(2)],
-            has_revisions: false,
+            has_newer_types: false,
         }
     }
 
@@ -47,7 +47,7 @@ impl Plan {
             regions,
             formed: regions,
             nodes,
-            has_revisions: true,
+            has_newer_types: true,
             ..Plan::draw(dice)
         }
     }
@@ -60,7 +60,7 @@ impl Plan {
             nodes: 3,
             commands_kept: 10_000,
             topology: "AllToAll",
-            has_revisions: false,
+            has_newer_types: false,
         }
     }
 
@@ -125,9 +125,10 @@ impl Plan {
         });
         if let Some(collections) = config["collections"]
             .as_array_mut()
-            .filter(|_| self.has_revisions)
+            .filter(|_| self.has_newer_types)
         {
             collections.push(json!({ "name": "notes", "type": "Revisions" }));
+            collections.push(json!({ "name": "pads", "type": "Text" }));
         }
         NodeConfig::from_yaml("simulated", &config.to_string()).map_err(Violation::broken)
     }

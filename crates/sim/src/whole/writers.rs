@@ -26,6 +26,8 @@ pub(super) struct Tally {
     pub(super) names: RefCell<BTreeSet<String>>,
     /// The document and the revision of each leaf that was pushed to `notes/all`.
     pub(super) leaves: RefCell<BTreeSet<(String, String)>>,
+    /// What was typed into `pads/all`.
+    pub(super) typed: RefCell<Vec<String>>,
     pub(super) is_paused: Cell<bool>,
     pub(super) under_way: Cell<usize>,
 }
@@ -88,6 +90,7 @@ impl Writer {
             });
             self.push(&format!("note-{}", n % 20), &format!("1-{name}"))
                 .await;
+            self.type_in(format!("<{name}>")).await;
             let mut names = self.tally.names.borrow_mut();
             names.retain(|name| Some(name) != gone.as_ref());
             names.insert(name.clone());
@@ -119,6 +122,40 @@ impl Writer {
                 .leaves
                 .borrow_mut()
                 .insert((id.to_owned(), rev.to_owned()));
+        }
+        self.tally.under_way.update(|count| count - 1);
+    }
+
+    /// Sends one update of Yjs, once: a new client puts a short string into the root `t`.
+    async fn type_in(&mut self, word: String) {
+        let client = self.dice.draw().to_le_bytes().map(|byte| byte | 0x80);
+        let length = [u8::try_from(word.len()).unwrap_or_default()];
+        let update = [
+            &[1, 1],
+            &client[..6],
+            &[1, 0, 4, 1, 1, b't'],
+            &length,
+            word.as_bytes(),
+            &[0],
+        ]
+        .concat();
+        let server = self.dice.pick(&self.servers).clone();
+        let typed = async {
+            let mut connection = Connection::open_in(&self.network, &server, PATIENCE).await?;
+            let headers =
+                HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(media_type::BYTES))]);
+            connection
+                .send_with(
+                    &Method::POST,
+                    "/v1/collections/pads/keys/all/ops",
+                    headers,
+                    update.into(),
+                )
+                .await
+        };
+        self.tally.under_way.update(|count| count + 1);
+        if typed.await.is_ok_and(|answer| answer.status == 200) {
+            self.tally.typed.borrow_mut().push(word);
         }
         self.tally.under_way.update(|count| count - 1);
     }

@@ -11,6 +11,7 @@ use atoll_core::extent::{self, Extent};
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::revisions::Answer;
 use atoll_core::state::ReadState;
+use atoll_core::text::Notice;
 use atoll_core::wire::{self, EntryFrame};
 use atoll_core::{
     DataType, Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge,
@@ -253,6 +254,16 @@ impl Work<'_> {
     ) -> Result<(), StoreError> {
         self.tx.remember_key(&entry)?;
         self.index_revisions(&entry)?;
+        for operation in &entry.operations {
+            if let Some(notice) = Notice::of(operation)
+                && self.catalog.has_texts(&operation.collection)
+            {
+                self.group.texts.push((
+                    (operation.collection.clone(), operation.key.clone()),
+                    notice,
+                ));
+            }
+        }
         if !self.truncates() {
             self.add(entry, sender, frame);
             return Ok(());

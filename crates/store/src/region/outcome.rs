@@ -4,6 +4,7 @@ use atoll_core::intent::Rejection;
 use atoll_core::revisions::Answer;
 use atoll_core::revisions::keys::Name;
 use atoll_core::state::ConflictId;
+use atoll_core::text::Notice;
 use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector};
 
 use super::NotChanged;
@@ -82,6 +83,8 @@ pub struct Group {
     pub resolutions: Vec<Resolution>,
     /// The databases that changed, in collections of type Revisions.
     pub databases: Vec<(CollectionName, Name)>,
+    /// What happened to texts, in order.
+    pub texts: Vec<((CollectionName, Key), Notice)>,
 }
 
 /// A conflict that was resolved, for measuring.

@@ -30,6 +30,7 @@ mod revisions;
 mod rules;
 mod shown;
 mod stable;
+mod texts;
 mod transfer;
 mod trim;
 mod truncate;

@@ -4,9 +4,10 @@
 use std::collections::BTreeSet;
 
 use atoll_core::revisions::keys::Name;
-use atoll_core::types;
 use atoll_core::view::Answer;
+use atoll_core::{Key, types};
 use atoll_store::revisions::{Reader, Span};
+use atoll_store::texts;
 
 use super::super::end::NodeEnd;
 use super::super::writers::Tally;
@@ -22,10 +23,17 @@ pub(in crate::whole) fn check(tally: &Tally, end: &NodeEnd) -> Result<(), Violat
     if let Some((id, rev)) = tally.leaves.borrow().difference(&leaves(end)?).next() {
         return fails(format!("revision {rev} of {id} is lost"));
     }
+    let (text, typed) = (text(end)?, tally.typed.borrow());
+    if typed.is_empty() {
+        return fails("nothing was typed".to_owned());
+    }
+    if let Some(word) = typed.iter().find(|word| !text.contains(*word)) {
+        return fails(format!("{word} was typed, and is lost"));
+    }
     for ((collection, key), slots) in shown
         .slots
         .iter()
-        .filter(|((name, _), _)| name.as_str() != "notes")
+        .filter(|((name, _), _)| !["notes", "pads"].contains(&name.as_str()))
     {
         if slots.iter().any(|(_, slot)| slot.is_deleted()) {
             return fails(format!("the tombstone of {key} is left"));
@@ -87,6 +95,16 @@ pub(in crate::whole) fn check(tally: &Tally, end: &NodeEnd) -> Result<(), Violat
         0 => Ok(()),
         left => fails(format!("{left} entries are left in the log")),
     }
+}
+
+/// Its updates one after the other, in which typed strings stand as they are.
+fn text(end: &NodeEnd) -> Result<String, Violation> {
+    let (collection, key) = (
+        "pads".parse().map_err(Violation::broken)?,
+        Key::new("all".into()).map_err(Violation::broken)?,
+    );
+    let reader = texts::Reader::open(&*end.disk, &collection, &key)?;
+    Ok(String::from_utf8_lossy(&reader.updates(reader.text.parts())?.concat()).into_owned())
 }
 
 /// As a node's index has them.

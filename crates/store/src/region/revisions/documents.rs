@@ -141,10 +141,12 @@ impl Work<'_> {
                 .live()
                 .nth(1)
                 .and(merged.live().map(|leaf| leaf.time).max()),
-            uploads: BTreeSet::from_iter(merged.readable(database).flat_map(|stored| &stored.uploads))
-                .into_iter()
-                .copied()
-                .collect(),
+            uploads: BTreeSet::from_iter(
+                merged.readable(database).flat_map(|stored| &stored.uploads),
+            )
+            .into_iter()
+            .copied()
+            .collect(),
             fields: merged
                 .live()
                 .next()

@@ -6,7 +6,6 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 export const REGIONS = ["eu", "us", "ap"];
@@ -56,6 +55,10 @@ class Store {
     process.on("exit", () => this.stop());
   }
 
+  get regions() {
+    return Object.keys(this.servers).filter((node) => !node.includes("-"));
+  }
+
   couch(region, database = "") {
     return `${this.servers[region]}/couch/notes/${database}`;
   }
@@ -71,36 +74,36 @@ class Store {
   }
 
   links(action) {
-    return Promise.all(REGIONS.flatMap((to) => REGIONS.filter((from) => from !== to).map((from) => this.link(from, to, action))));
+    return Promise.all(this.regions.flatMap((to) => this.regions.filter((from) => from !== to).map((from) => this.link(from, to, action))));
   }
 
   /** Waits until every region has what any had at the call. */
   async settle() {
-    const vectors = () => Promise.all(REGIONS.map(async (region) => (await call("GET", `${this.servers[region]}/v1/status`)).vector));
+    const vectors = () => Promise.all(this.regions.map(async (region) => (await call("GET", `${this.servers[region]}/v1/status`)).vector));
     // This read waits for the region's leader.
-    await Promise.all(REGIONS.map((region) => until(`${region} answers`, () => call("GET", this.couch(region)))));
+    await Promise.all(this.regions.map((region) => until(`${region} answers`, () => call("GET", `${this.servers[region]}/v1/conflicts?limit=1`))));
     const due = (await vectors()).flatMap(Object.entries);
     await until("all regions have all entries", async () => (await vectors()).every((has) => due.every(([origin, seq]) => has[origin] >= seq)));
   }
 
   async ready() {
-    for (const region of REGIONS) {
+    for (const region of Object.keys(this.servers)) {
       await until(`${region} is ready`, () => call("GET", `${this.servers[region]}/readyz`));
     }
     await this.settle();
     return this;
   }
 
-  run(name, ...words) {
+  run(name, words, program = PROGRAM) {
     const log = openSync(join(this.directory, `${name}.log`), "a");
     const env = { ...process.env, XDG_RUNTIME_DIR: this.directory, XDG_STATE_HOME: this.directory, NO_COLOR: "1" };
-    this.processes[name] = spawn(PROGRAM, words, { env, stdio: ["ignore", log, log] });
+    this.processes[name] = spawn(program, words, { env, stdio: ["ignore", log, log] });
     this.processes[name].unref();
   }
 
   /** Of a store of processes. */
-  start(region) {
-    this.run(region, "node", "--config", join(this.directory, `${region}.yaml`));
+  start(node, program) {
+    this.run(node, ["node", "--config", join(this.directory, `${node}.yaml`)], program);
   }
 
   stop() {
@@ -109,37 +112,45 @@ class Store {
   }
 }
 
-/** `atoll dev` with the manifest beside this file. */
-export async function dev() {
+/** `atoll dev` with a manifest, by default that in the working directory. */
+export async function dev(manifest = "store.yaml", ...flags) {
   const store = new Store();
-  const manifest = fileURLToPath(new URL("store.yaml", import.meta.url));
-  store.run("dev", "dev", "-f", manifest, "--port", "0", "--data", join(store.directory, "data"));
+  store.run("dev", ["dev", "-f", manifest, "--port", "0", "--data", join(store.directory, "data"), ...flags]);
   await until("atoll dev prints its addresses", () => {
     const printed = readFileSync(join(store.directory, "dev.log"), "utf8");
-    for (const region of REGIONS) store.servers[region] = printed.match(new RegExp(`^\\W*${region}\\s.*(http://[\\d.:]+)`, "m"))[1];
+    for (const [, region, server] of printed.matchAll(/^(\w+) .*(http:\/\/[\d.:]+)$/gm)) store.servers[region] = server;
+    return printed.includes("Try it");
   });
   return store.ready();
 }
 
-/** A process for each region, so that one can be killed. */
-export async function processes() {
+/**
+ * A process for each node, so that one can be killed. `nodes` are named by their region, further ones of a region `eu-1`,
+ * `eu-2`. `programs` names those that run another program. The rest goes into each node's file.
+ */
+export async function processes({ nodes = REGIONS, topology = "AllToAll", programs = {}, ...settings } = {}) {
   const store = new Store();
-  const listeners = REGIONS.map(() => createServer().listen(0, "127.0.0.1"));
+  const listeners = nodes.map(() => createServer().listen(0, "127.0.0.1"));
   await Promise.all(listeners.map((listener) => once(listener, "listening")));
-  REGIONS.forEach((region, n) => { store.servers[region] = `http://127.0.0.1:${listeners[n].address().port}`; });
+  nodes.forEach((node, n) => { store.servers[node] = `http://127.0.0.1:${listeners[n].address().port}`; });
   await Promise.all(listeners.map((listener) => once(listener.close(), "close")));
-  for (const region of REGIONS) {
-    writeFileSync(join(store.directory, `${region}.yaml`), JSON.stringify({
+  const regionOf = (node) => node.split("-")[0];
+  const nodesOf = (region) => nodes.filter((node) => regionOf(node) === region);
+  for (const node of nodes) {
+    const [region, own] = [regionOf(node), nodesOf(regionOf(node))];
+    writeFileSync(join(store.directory, `${node}.yaml`), JSON.stringify({
       store: { name: "processes", id: "00000000000000aa" },
       region,
-      listen: new URL(store.servers[region]).host,
-      data: join(store.directory, region),
-      peers: REGIONS.filter((peer) => peer !== region).map((peer) => ({ region: peer, endpoint: store.servers[peer] })),
-      topology: { type: "AllToAll", regions: REGIONS },
+      ...(own.length > 1 && { node: { name: node, address: store.servers[node] }, nodes: own.map((name) => ({ name, address: store.servers[name] })) }),
+      listen: new URL(store.servers[node]).host,
+      data: join(store.directory, node),
+      peers: store.regions.filter((peer) => peer !== region).map((peer) => ({ region: peer, endpoints: nodesOf(peer).map((name) => store.servers[name]) })),
+      topology: { type: topology, regions: store.regions, hub: topology === "Star" ? nodes[0] : undefined },
       objectives: { maxClockSkew: "10s" },
-      collections: [{ name: "notes", type: "Revisions" }],
+      collections: programs[node] ? [] : [{ name: "notes", type: "Revisions" }, { name: "pads", type: "Text" }],
+      ...settings,
     }));
-    store.start(region);
+    store.start(node, programs[node]);
   }
   return store.ready();
 }

@@ -1,0 +1,170 @@
+//! Texts: what Yjs shares, as a set of updates that nothing here looks into. See docs/develop/texts.md.
+//!
+//! This file reads a text from its pieces. [`Change`] writes them, [`Fold`] makes few of many, [`Version`] is what stays of
+//! earlier states.
+
+mod change;
+mod fold;
+mod history;
+
+use bytes::Bytes;
+use prost::Message;
+
+pub use self::change::{Change, Notice};
+pub use self::fold::{FOLDED_AT, Fold};
+pub use self::history::{VERSION_KEYS, Version};
+use crate::hlc::Timestamp;
+use crate::ids::{Dot, ReplicaId};
+use crate::path::Path;
+use crate::piece::{self, Piece};
+use crate::slot::Slot;
+use crate::version_vector::VersionVector;
+use crate::wire::pb;
+
+/// What a piece of a text is. The number is the first byte of its path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Kind {
+    /// What one write brought.
+    Update = b'u',
+    /// Updates of one region, merged.
+    Bundle = b'b',
+    /// All that a region had, without what was deleted in it. Its bytes are those of its first [`Version`].
+    Whole = b'w',
+    /// Hides the updates that it has seen.
+    Delete = b'd',
+}
+
+/// A piece of a text.
+#[derive(Debug, Clone)]
+pub struct Part {
+    /// What it is.
+    pub kind: Kind,
+    /// When its newest update was written.
+    pub time: Timestamp,
+    /// Of an update or a bundle. A restore is an update without bytes.
+    pub update: Bytes,
+    path: Path,
+    dot: Dot,
+    /// Covers the updates in it; of a delete, those that it has seen.
+    typed: VersionVector,
+    /// Of a whole: itself, then the history.
+    versions: Vec<Version>,
+}
+
+/// A [`Part`] as it is stored. An update has only its bytes: the rest is its entry's.
+#[derive(Clone, PartialEq, Message)]
+struct PartPb {
+    #[prost(bytes = "bytes", tag = "1")]
+    update: Bytes,
+    #[prost(message, optional, tag = "2")]
+    typed: Option<pb::Vector>,
+    #[prost(fixed64, optional, tag = "3")]
+    time: Option<u64>,
+    #[prost(message, repeated, tag = "4")]
+    versions: Vec<Version>,
+}
+
+/// All that is stored under one key.
+#[derive(Debug, Clone, Default)]
+pub struct Text {
+    /// Oldest first.
+    parts: Vec<Part>,
+    deletes: Vec<Part>,
+}
+
+impl Kind {
+    fn of(path: &Path) -> Option<Kind> {
+        let first = *path.as_bytes().first()?;
+        [Kind::Update, Kind::Bundle, Kind::Whole, Kind::Delete]
+            .into_iter()
+            .find(|kind| *kind as u8 == first)
+    }
+
+    /// Below this lie the pieces of one origin.
+    fn path_of(self, origin: ReplicaId) -> Path {
+        Path::root().child(&[&[self as u8][..], &origin.0.to_be_bytes()].concat())
+    }
+}
+
+impl Part {
+    fn of(
+        kind: Kind,
+        Piece {
+            path,
+            dot,
+            time,
+            value,
+        }: Piece<PartPb>,
+    ) -> Part {
+        let own = || VersionVector::from_iter([(dot.replica, dot.seq)]);
+        Part {
+            kind,
+            time: value.time.map_or(time, Timestamp),
+            update: value.update,
+            path,
+            dot,
+            typed: value
+                .typed
+                .map_or_else(own, |typed| typed.try_into().unwrap_or_default()),
+            versions: value.versions,
+        }
+    }
+
+    /// Where the bytes of a whole are.
+    #[must_use]
+    pub fn version(&self) -> Option<&Version> {
+        self.versions.first()
+    }
+}
+
+impl Text {
+    /// Reads it from all slots of its key.
+    #[must_use]
+    pub fn of(slots: &[(Path, Slot)]) -> Text {
+        let kinds = slots
+            .iter()
+            .filter_map(|(path, slot)| Some((Kind::of(path)?, path, slot)));
+        let (deletes, mut parts): (Vec<_>, Vec<_>) = kinds
+            .flat_map(|(kind, path, slot)| {
+                piece::of_slot(path, slot).map(move |piece| Part::of(kind, piece))
+            })
+            .partition(|part| part.kind == Kind::Delete);
+        parts.sort_by_key(|part| (part.time, part.dot));
+        Text { parts, deletes }
+    }
+
+    /// What has to be merged to read it, oldest first.
+    #[must_use]
+    pub fn parts(&self) -> &[Part] {
+        &self.parts
+    }
+
+    /// Whether it was written, and is not deleted.
+    #[must_use]
+    pub fn is_present(&self) -> bool {
+        !self.parts.is_empty() && !self.is_deleted()
+    }
+
+    /// Whether each of its updates was seen by a delete. One that was not keeps all others alive: it rests on them.
+    #[must_use]
+    pub fn is_deleted(&self) -> bool {
+        !self.deletes.is_empty() && typed(&self.deletes).covers_all(&typed(&self.parts))
+    }
+
+    /// Of its parts, without the history.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        let bytes = |part: &Part| {
+            part.version()
+                .map_or(part.update.len() as u64, |version| version.bytes)
+        };
+        self.parts.iter().map(bytes).sum()
+    }
+}
+
+fn typed<'a>(parts: impl IntoIterator<Item = &'a Part>) -> VersionVector {
+    let mut all = VersionVector::new();
+    parts.into_iter().for_each(|part| all.merge(&part.typed));
+    all
+}

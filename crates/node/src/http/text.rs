@@ -1,0 +1,188 @@
+//! Keys of type Text: `GET` shows one as text, JSON, XML or an update, now or as it was; `POST …/ops` adds an update or
+//! restores it.
+
+use axum::body::Body;
+use axum::response::IntoResponse as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD_PAD_INDIFFERENT;
+use bytes::Bytes;
+use http::header::{CONTENT_SECURITY_POLICY, X_CONTENT_TYPE_OPTIONS};
+use http::{HeaderValue, StatusCode, Uri};
+use serde::Deserialize;
+
+use atoll_api::http::{Reason, RootKind, TextQuery, TextVersion, TextVersions, media_type};
+use atoll_core::Timestamp;
+use atoll_core::intent::Rejection;
+use atoll_core::text::{self, Change};
+use atoll_store::texts::Reader;
+
+use super::bounds::JSON_DEPTH_MAX;
+use super::head::Head;
+use super::media::Media;
+use super::problem::Refused;
+use super::{Answer, Http, body, condition, json, query, reply, time};
+use crate::data::{self, DataError, Text};
+use crate::live::updates::{self, Checked};
+use crate::live::{self, TEXT_BYTES_MAX, folding, shown};
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Operations {
+    update: Option<String>,
+    #[serde(default)]
+    restore: bool,
+}
+
+pub(super) async fn get(http: &Http, head: Head, uri: &Uri, text: Text) -> Answer {
+    let asked: TextQuery = query::read(uri)?;
+    let mut roots = asked.roots().map(|(kind, name)| (kind, name.to_owned()));
+    let root = roots.next();
+    if roots.next().is_some() || asked.versions && (root.is_some() || asked.at.is_some()) {
+        return Err(query::invalid(
+            "ask for one of text, map, array, xml and versions",
+        ));
+    }
+    let at = asked.at.as_deref().map(end_of_millisecond).transpose()?;
+    let (catalog, collection, wants_versions) = (
+        http.node().catalog(),
+        text.collection.clone(),
+        asked.versions,
+    );
+    let read = text.read(move |reader| {
+        if !reader.text.is_present() {
+            return Ok(Err(absent(if reader.text.is_deleted() {
+                text::Text::DELETED
+            } else {
+                "there is nothing under this key"
+            })));
+        }
+        let tag = condition::tag(&data::lens(&catalog, &collection)?, &reader.slots);
+        let mut answer = match head
+            .if_none_match
+            .as_deref()
+            .map(|known| condition::is_known(tag, known))
+        {
+            Some(Err(refused)) => Err(refused),
+            Some(Ok(true)) => Ok(StatusCode::NOT_MODIFIED.into_response()),
+            _ if wants_versions => reply::json(StatusCode::OK, &versions(reader)?),
+            _ => content(reader, at, root)?,
+        };
+        answer
+            .iter_mut()
+            .for_each(|response| reply::tag(response, tag));
+        Ok(answer)
+    });
+    let (answer, vector) = read.await?;
+    let mut response = answer.into_response();
+    reply::saw(http, &mut response, &vector);
+    Ok(response)
+}
+
+/// The change that a request to `ops` asks for. Its body is JSON, or the update itself.
+pub(super) async fn change(
+    http: &Http,
+    head: &Head,
+    body: Body,
+    text: Text,
+) -> Result<Change, Refused> {
+    let body = body::read(http, body, TEXT_BYTES_MAX).await?;
+    let update: Bytes = if matches!(&head.media, Media::Other(media) if **media == *media_type::BYTES)
+    {
+        body.clone()
+    } else {
+        head.media.json_only()?;
+        match json::shape(&body::as_json(head, body.clone(), JSON_DEPTH_MAX)?)? {
+            Operations {
+                update: None,
+                restore: true,
+            } => return Ok(Change::Restore(())),
+            Operations {
+                update: Some(update),
+                restore: false,
+            } => STANDARD_PAD_INDIFFERENT
+                .decode(update)
+                .map_err(|error| query::invalid(format!("update is not base64: {error}")))?
+                .into(),
+            Operations { .. } => {
+                return Err(query::invalid(
+                    r#"a Text takes {"update": "BASE64"} or {"restore": true}"#,
+                ));
+            }
+        }
+    };
+    let node = &http.node().0;
+    let update = Checked::of(update, node.surroundings.work)
+        .await
+        .map_err(Rejection::from)?;
+    let me = node.replica();
+    let ((mut bytes, mut fold), _) = text
+        .read(move |reader| Ok((reader.text.bytes(), reader.text.due(me))))
+        .await?;
+    // What was deleted counts until there is a whole.
+    fold = live::check_size(bytes, &update).map_or(Some(text::Fold::Whole), |()| fold);
+    if fold.is_some() {
+        bytes = folding::fold(&text, fold).await.unwrap_or(bytes);
+    }
+    live::check_size(bytes, &update)?;
+    Ok(Change::Update(update.bytes))
+}
+
+fn content(
+    reader: &Reader<'_>,
+    at: Option<Timestamp>,
+    root: Option<(RootKind, String)>,
+) -> Result<Answer, DataError> {
+    let parts = at.map_or_else(
+        || reader.updates(reader.text.parts()),
+        |at| reader.updates_at(at),
+    )?;
+    if parts.is_empty() && at.is_some() {
+        return Ok(Err(absent(
+            "no version of the text is as old as that; ?versions=true lists them",
+        )));
+    }
+    let update = updates::merge(&parts)?;
+    let (media, bytes) = match root {
+        None => (media_type::BYTES, update),
+        Some((kind, name)) => (kind.media_type(), shown::root(&update, kind, &name)?.into()),
+    };
+    let mut response = reply::with_type(StatusCode::OK, HeaderValue::from_static(media), bytes);
+    // Whoever edits a text chooses its elements, and a browser must run none of them.
+    response.headers_mut().extend([
+        (
+            CONTENT_SECURITY_POLICY,
+            HeaderValue::from_static("sandbox; default-src 'none'"),
+        ),
+        (X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
+    ]);
+    Ok(Ok(response))
+}
+
+fn versions(reader: &Reader<'_>) -> Result<TextVersions, DataError> {
+    let mut versions = Vec::new();
+    for version in reader.text.versions() {
+        if reader.version(&version)?.is_some() {
+            versions.push(TextVersion {
+                time: version.time().to_string(),
+                bytes: version.bytes,
+            });
+        }
+    }
+    Ok(TextVersions {
+        bytes: reader.text.bytes(),
+        pieces: reader.text.parts().len() as u64,
+        versions,
+    })
+}
+
+fn end_of_millisecond(text: &str) -> Result<Timestamp, Refused> {
+    let ms = time::parse_millis(text)
+        .ok_or_else(|| query::invalid("at is a time in UTC, such as 2026-01-02T03:04:05Z"))?;
+    Ok(Timestamp(
+        Timestamp::from_millis(ms).0 | u64::from(u16::MAX),
+    ))
+}
+
+fn absent(why: &str) -> Refused {
+    Refused::new(Reason::NotFound, why)
+}

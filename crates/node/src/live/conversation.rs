@@ -1,0 +1,324 @@
+//! What is said on one connection: about one text by y-websocket, about many by Hocuspocus.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
+
+use atoll_core::text;
+use atoll_core::{CollectionName, Key};
+
+use super::close::{Close, Code};
+use super::lib0::Reader;
+use super::message::{Heard, Said};
+use super::outbox::{Told, Waiting};
+use super::room::{Event, Pending};
+use super::rooms::Seat;
+use super::updates::{self, Checked};
+use super::{cursors, shape};
+use crate::data::{Data, Text};
+
+const TEXTS_MAX: usize = 256;
+/// What one connection may have waiting in rooms: so many messages, each of so many bytes. Then it is not read.
+const WINDOW: u32 = 64;
+const BYTES_A_PERMIT: usize = 16 << 10;
+/// With a session id of Hocuspocus behind the key.
+const NAME_BYTES_MAX: usize = 1100;
+
+pub(super) struct Conversation {
+    data: Data,
+    collection: CollectionName,
+    /// Whether messages name their text.
+    is_hocuspocus: bool,
+    sessions: BTreeMap<u64, Session>,
+    /// The session of each name; none for a text that was refused, until its client begins anew.
+    names: BTreeMap<Arc<str>, Option<u64>>,
+    window: Arc<Semaphore>,
+    pub(super) waiting: Waiting,
+    /// To be sent.
+    pub(super) replies: Vec<Bytes>,
+    /// Why the last text was refused.
+    pub(super) refusal: Option<Close>,
+    pub(super) has_spoken: bool,
+}
+
+struct Session {
+    name: Option<Arc<str>>,
+    text: Text,
+    seat: Seat,
+    /// Acknowledgements that wait until the client's difference is durable. Hocuspocus counts all that it typed offline as
+    /// one change, and would take the first acknowledgement for that.
+    held: Option<usize>,
+}
+
+/// A text's key by its name.
+pub(super) fn key(name: &str) -> Result<Key, Close> {
+    let key = Key::new(name.to_owned().into())
+        .ok()
+        .filter(|_| !name.starts_with(text::VERSION_KEYS));
+    key.ok_or_else(|| Code::Malformed.because("the name of a text has 1 to 1,024 bytes of UTF-8"))
+}
+
+impl Conversation {
+    /// With a key it is one of y-websocket, where the node speaks first.
+    pub(super) async fn begin(
+        data: Data,
+        collection: CollectionName,
+        key: Option<Key>,
+    ) -> Result<Conversation, Close> {
+        data.check_has_texts(&collection).await?;
+        let mut conversation = Conversation {
+            data,
+            collection,
+            is_hocuspocus: key.is_none(),
+            sessions: BTreeMap::new(),
+            names: BTreeMap::new(),
+            window: Arc::new(Semaphore::new(WINDOW as usize)),
+            waiting: Waiting::new(),
+            replies: Vec::new(),
+            refusal: None,
+            has_spoken: false,
+        };
+        if let Some(key) = key {
+            conversation.join(None, key).await?;
+        }
+        Ok(conversation)
+    }
+
+    pub(super) fn has_texts(&self) -> bool {
+        !self.sessions.is_empty()
+    }
+
+    /// Clients give a connection up on which they hear nothing.
+    pub(super) fn say_nothing(&mut self) {
+        let name = self
+            .sessions
+            .values()
+            .next()
+            .map(|session| session.name.as_deref());
+        self.replies
+            .extend(name.map(|name| Said::Cursors(cursors::NONE).write(name)));
+    }
+
+    pub(super) async fn hear(&mut self, message: &Bytes) -> Result<(), Close> {
+        self.has_spoken = true;
+        let mut reader = Reader(message);
+        let name = if self.is_hocuspocus {
+            Some(reader.text()?)
+        } else {
+            None
+        };
+        let heard = Heard::read(&mut reader)?;
+        reader.end()?;
+        let Some(name) = name else {
+            return self.answer(1, message, heard).await;
+        };
+        let answered = match (self.names.get(name).copied(), heard) {
+            (_, Heard::Leave) => {
+                self.names
+                    .remove(name)
+                    .flatten()
+                    .and_then(|id| self.sessions.remove(&id));
+                Ok(())
+            }
+            (Some(Some(id)), heard) => self.answer(id, message, heard).await,
+            (None, heard) | (Some(None), heard @ Heard::Token) => {
+                Box::pin(self.open(name, message, heard)).await
+            }
+            (Some(None), _) => Ok(()),
+        };
+        answered.or_else(|close| self.refuse(name, close))
+    }
+
+    /// Takes what a room says.
+    pub(super) fn tell(&mut self, id: u64, told: Told) -> Result<(), Close> {
+        let Some(Session { name, held, .. }) = self.sessions.get_mut(&id) else {
+            return Ok(());
+        };
+        match (told, name.clone()) {
+            (Told::Update(update), name) => self
+                .replies
+                .push(Said::Update(&update).write(name.as_deref())),
+            (Told::Cursors(states), name) => self
+                .replies
+                .push(Said::Cursors(&states).write(name.as_deref())),
+            (
+                Told::Durable {
+                    is_difference: false,
+                },
+                _,
+            ) if held.is_some() => *held = held.map(|count| count + 1),
+            (Told::Durable { .. }, name) => {
+                self.replies.extend(std::iter::repeat_n(
+                    Said::Durable.write(name.as_deref()),
+                    1 + held.take().unwrap_or(0),
+                ));
+            }
+            (Told::Removed(close), Some(name)) => return self.refuse(&name, *close),
+            (Told::Removed(close), None) => return Err(*close),
+        }
+        Ok(())
+    }
+
+    /// Ends one text of Hocuspocus, or the connection.
+    fn refuse(&mut self, name: &str, close: Close) -> Result<(), Close> {
+        if !close.is_of_one_text() {
+            return Err(close);
+        }
+        self.names
+            .insert(name.into(), None)
+            .flatten()
+            .and_then(|id| self.sessions.remove(&id));
+        self.replies.extend(
+            [Said::Denied(&close.reason), Said::Left(&close.reason)]
+                .map(|said| said.write(Some(name))),
+        );
+        self.refusal = Some(close);
+        Ok(())
+    }
+
+    async fn open(&mut self, name: &str, message: &Bytes, heard: Heard<'_>) -> Result<(), Close> {
+        if self.names.len() >= TEXTS_MAX {
+            return Err(Code::Malformed.because("a connection has 256 texts at most"));
+        }
+        let key = key(name
+            .split_once('\0')
+            .filter(|_| name.len() <= NAME_BYTES_MAX)
+            .map_or(name, |(key, _)| key))?;
+        let id = self.join(Some(name.into()), key).await?;
+        self.answer(id, message, heard).await
+    }
+
+    /// Joins before it reads, so that no update falls between the two.
+    async fn join(&mut self, name: Option<Arc<str>>, key: Key) -> Result<u64, Close> {
+        let text = Text {
+            data: self.data.clone(),
+            collection: self.collection.clone(),
+            key,
+        };
+        self.data.catch_up().await?;
+        let outbox = self.waiting.outbox();
+        let id = outbox.session;
+        let seat = self.data.node().0.rooms.join(&text, outbox).await?;
+        let speaks_first = name.is_none();
+        let read = text.read(move |reader| {
+            let vector = if speaks_first {
+                Some(updates::state_vector(
+                    &reader.updates(reader.text.parts())?,
+                )?)
+            } else {
+                None
+            };
+            Ok((reader.text.is_deleted(), reader.text.bytes(), vector))
+        });
+        let ((is_deleted, bytes, vector), _) = read.await?;
+        if is_deleted {
+            return Err(Code::Deleted.because(text::Text::DELETED));
+        }
+        seat.send(Event::Measured(bytes));
+        seat.send(Event::AskCursors(seat.id, self.permit(0).await?));
+        self.replies
+            .extend(vector.map(|vector| Said::StateVector(&vector).write(None)));
+        self.names.extend(name.clone().map(|name| (name, Some(id))));
+        self.sessions.insert(
+            id,
+            Session {
+                name,
+                text,
+                seat,
+                held: None,
+            },
+        );
+        self.refusal = None;
+        Ok(id)
+    }
+
+    async fn answer(&mut self, id: u64, message: &Bytes, heard: Heard<'_>) -> Result<(), Close> {
+        let (came, permit) = (Instant::now(), self.permit(message.len()).await?);
+        let Some(Session {
+            name,
+            text,
+            seat,
+            held,
+        }) = self.sessions.get_mut(&id)
+        else {
+            return Ok(());
+        };
+        let (name, is_difference) = (name.as_deref(), matches!(heard, Heard::Difference(_)));
+        match heard {
+            Heard::StateVector(vector) => {
+                shape::check_state_vector(vector)?;
+                self.replies.extend(
+                    Box::pin(sync(
+                        text,
+                        name.map(str::to_owned),
+                        message.slice_ref(vector),
+                    ))
+                    .await?,
+                );
+                held.get_or_insert(0);
+            }
+            Heard::Difference(update) | Heard::Update(update) => {
+                let work = self.data.node().0.surroundings.work;
+                let mut update = Checked::of(message.slice_ref(update), work).await?;
+                if is_difference && !update.inserts && !update.is_empty() {
+                    update = Box::pin(unless_known(text, update)).await?;
+                }
+                let is_acknowledged = name.is_some();
+                seat.send(Event::Update(Box::new(Pending {
+                    from: seat.id,
+                    update,
+                    is_difference,
+                    is_acknowledged,
+                    came,
+                    _permit: permit,
+                })));
+            }
+            Heard::Cursors(states) => {
+                seat.send(Event::Cursors(seat.id, cursors::read(states)?, permit));
+            }
+            Heard::AskCursors => seat.send(Event::AskCursors(seat.id, permit)),
+            Heard::Token if name.is_some() => self.replies.push(Said::Admitted.write(name)),
+            Heard::Token | Heard::Leave | Heard::Stateless => {}
+        }
+        Ok(())
+    }
+
+    async fn permit(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Close> {
+        let count = u32::try_from(bytes / BYTES_A_PERMIT)
+            .unwrap_or(WINDOW)
+            .clamp(1, WINDOW);
+        Arc::clone(&self.window)
+            .acquire_many_owned(count)
+            .await
+            .map_err(|error| Code::Failed.because(error.to_string()))
+    }
+}
+
+/// The answers to a client's state vector. Hocuspocus waits to be asked for its difference each time.
+async fn sync(text: &Text, name: Option<String>, vector: Bytes) -> Result<Vec<Bytes>, Close> {
+    let read = text.read(move |reader| {
+        let (updates, name) = (reader.updates(reader.text.parts())?, name.as_deref());
+        let mut replies =
+            vec![Said::Difference(&updates::difference(&updates, &vector)?).write(name)];
+        if name.is_some() {
+            replies.push(Said::StateVector(&updates::state_vector(&updates)?).write(name));
+        }
+        Ok(replies)
+    });
+    Ok(read.await?.0)
+}
+
+/// A difference names all that was ever deleted. Mostly that is known, and opening a text then writes nothing.
+async fn unless_known(text: &Text, update: Checked) -> Result<Checked, Close> {
+    let read = text.read(move |reader| {
+        let is_known = updates::covers(
+            &reader.updates(reader.text.parts())?,
+            std::slice::from_ref(&update.bytes),
+        );
+        Ok(if is_known { Checked::empty() } else { update })
+    });
+    Ok(read.await?.0)
+}

@@ -1,0 +1,103 @@
+//! `GET /live/{collection}` and `/live/{collection}/{key}`: makes a WebSocket of a connection.
+//!
+//! A page cannot see why a handshake failed. So all that has the right form is upgraded, and refused by a close frame.
+
+use std::sync::atomic::Ordering;
+
+use axum::body::Body;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use hyper::upgrade::OnUpgrade;
+use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
+use tokio_util::sync::CancellationToken;
+
+use atoll_api::http::Reason;
+use atoll_core::{CollectionName, Key};
+
+use super::close::{Close, Code};
+use super::conversation::{self, Conversation};
+use super::socket::Socket;
+use crate::data::DataError;
+use crate::http::{Http, Refused, Upgrade, other_site, path};
+use crate::write_error::WriteError;
+
+/// As the router matches it.
+pub(crate) const PATH: &str = "/live/{*rest}";
+
+/// A text's key is absent for Hocuspocus.
+type Address = (CollectionName, Option<Key>);
+
+/// The route's name in metrics.
+pub(crate) fn template(path: &str) -> &'static str {
+    if split(path).1.is_empty() {
+        "/live/{collection}"
+    } else {
+        "/live/{collection}/{key}"
+    }
+}
+
+pub(crate) async fn serve(
+    State(http): State<Http>,
+    mut request: Request,
+) -> Result<Response, Refused> {
+    let (Ok(response), Some(upgrade)) = (
+        create_response_with_body(&request, Body::empty),
+        request.extensions_mut().remove::<Upgrade>(),
+    ) else {
+        let detail = "this address takes WebSockets of y-websocket and Hocuspocus; a proxy has to pass Upgrade and Connection on";
+        return Err(Refused::new(Reason::InvalidHeader, detail));
+    };
+    if http.node().0.is_leaving() {
+        return Err(DataError::from(WriteError::Draining).into());
+    }
+    let address = address(&http, &request);
+    upgrade.go_on(|ending| Box::pin(run(http, hyper::upgrade::on(request), address, ending)));
+    Ok(response)
+}
+
+fn split(path: &str) -> (&str, &str) {
+    let rest = path.strip_prefix("/live/").unwrap_or_default();
+    rest.split_once('/').unwrap_or((rest, ""))
+}
+
+fn address(http: &Http, request: &Request) -> Result<Address, Close> {
+    // Browsers ask nobody before they open a WebSocket for a page.
+    if other_site::is_of_other_site(request)
+        && other_site::allowed_origin(http, request.headers()).is_none()
+    {
+        return Err(Code::Forbidden.because(other_site::NOT_ALLOWED));
+    }
+    let (collection, name) = split(request.uri().path());
+    let key =
+        (!name.is_empty()).then(|| conversation::key(&path::decode(name).unwrap_or_default()));
+    Ok((path::collection_name(collection)?, key.transpose()?))
+}
+
+async fn run(
+    http: Http,
+    upgrading: OnUpgrade,
+    address: Result<Address, Close>,
+    ending: CancellationToken,
+) {
+    let Ok(upgraded) = upgrading.await else {
+        return;
+    };
+    let connections = &http.node().0.rooms.connections;
+    connections.fetch_add(1, Ordering::Relaxed);
+    let mut socket = Socket::new(http.clone(), upgraded).await;
+    let conversing = async {
+        let (collection, key) = address?;
+        let conversation =
+            Box::pin(Conversation::begin(http.data().clone(), collection, key)).await?;
+        socket.converse(conversation).await
+    };
+    let end = match ending.run_until_cancelled(conversing).await {
+        Some(ended) => ended.err().flatten(),
+        None => Some(
+            Code::Restart
+                .because("the node stops, or a certificate has changed or ended; connect again"),
+        ),
+    };
+    connections.fetch_sub(1, Ordering::Relaxed);
+    Box::pin(socket.close(end)).await;
+}

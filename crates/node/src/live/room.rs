@@ -1,0 +1,418 @@
+//! One open text on one node: a task that writes its members' updates, tells them all that is committed, and has it folded.
+//!
+//! It holds no document. One write is under way at a time, and what comes meanwhile is merged into the next one. A fold
+//! runs beside them.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::BoxFuture;
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
+use tokio::time::{Instant, sleep_until};
+
+use atoll_core::text::{self, Change, FOLDED_AT, Fold, Notice};
+
+use super::close::{Close, Code};
+use super::cursors::{self, Cursors, State};
+use super::outbox::{Outbox, Told};
+use super::rooms::Seat;
+use super::shape::Typed;
+use super::updates::{self, Checked, SMALL_BYTES};
+use super::{check_size, folding};
+use crate::data::{DataError, Text};
+
+/// An empty room waits so long for a client that only reconnects.
+const LINGERS: Duration = Duration::from_secs(2);
+/// Cursors that move faster are told at their last place.
+const CURSORS_EVERY: Duration = Duration::from_millis(25);
+/// While people type, so that there are versions.
+const WHOLE_EVERY: Duration = Duration::from_secs(600);
+const TYPED_KEPT: usize = 32;
+
+pub(super) type MemberId = u64;
+
+/// What connections tell a room. A permit is a connection's share of what may wait here.
+pub(super) enum Event {
+    Join(Outbox, oneshot::Sender<Seat>),
+    Leave(MemberId),
+    /// The text was read, and has so many bytes.
+    Measured(u64),
+    Update(Box<Pending>),
+    Cursors(MemberId, Vec<State>, OwnedSemaphorePermit),
+    AskCursors(MemberId, OwnedSemaphorePermit),
+}
+
+/// An update that is not durable yet.
+pub(super) struct Pending {
+    pub(super) from: MemberId,
+    pub(super) update: Checked,
+    /// Whether it answers the node's state vector.
+    pub(super) is_difference: bool,
+    pub(super) is_acknowledged: bool,
+    pub(super) came: Instant,
+    pub(super) _permit: OwnedSemaphorePermit,
+}
+
+pub(super) struct Room {
+    text: Text,
+    events: mpsc::UnboundedSender<Event>,
+    channel: Bytes,
+    members: BTreeMap<MemberId, Outbox>,
+    last_member: MemberId,
+    left_at: Instant,
+    /// About as stored.
+    bytes: u64,
+    /// The first `writing.0` are under way.
+    queue: VecDeque<Box<Pending>>,
+    writing: (usize, Option<BoxFuture<'static, Result<(), DataError>>>),
+    /// The last write that was one update, which its author need not be told.
+    last_written: Option<(MemberId, Bytes)>,
+    typed: VecDeque<Typed>,
+    folding: Option<BoxFuture<'static, Option<u64>>>,
+    writes_since_fold: usize,
+    /// When the first write was made that no whole of this room has.
+    unfolded_since: Option<Instant>,
+    /// Under way after a delete: whether the text is gone.
+    looking: Option<BoxFuture<'static, Result<bool, DataError>>>,
+    cursors: Cursors,
+    cursors_from: Instant,
+}
+
+impl Room {
+    pub(super) fn new(text: Text, events: mpsc::UnboundedSender<Event>) -> Room {
+        let now = Instant::now();
+        Room {
+            channel: format!("live/{}/{}", text.collection, text.key.as_str()).into(),
+            text,
+            events,
+            members: BTreeMap::new(),
+            last_member: 0,
+            left_at: now,
+            bytes: 0,
+            queue: VecDeque::new(),
+            writing: (0, None),
+            last_written: None,
+            typed: VecDeque::new(),
+            folding: None,
+            writes_since_fold: 0,
+            unfolded_since: None,
+            looking: None,
+            cursors: Cursors::default(),
+            cursors_from: now,
+        }
+    }
+
+    pub(super) async fn run(mut self, mut events: mpsc::UnboundedReceiver<Event>) {
+        let node = self.text.data.node().0.clone();
+        let (mut notices, mut messages) =
+            (self.text.subscribe(), node.listen(self.channel.clone()));
+        // An empty message asks the other nodes who is there.
+        node.announce(self.channel.clone(), Bytes::new());
+        loop {
+            let wake = self.wake_at();
+            tokio::select! {
+                Some(event) = events.recv() => self.take(event),
+                notice = notices.next() => match notice {
+                    Some(notice) => self.notice(notice),
+                    None => {
+                        notices = self.text.subscribe();
+                        self.remove_all(&Code::Restart.because("this node has taken many changes at once; connect again"));
+                    }
+                },
+                message = messages.next() => match message {
+                    Some(message) => self.hear(&message),
+                    None => messages = node.listen(self.channel.clone()),
+                },
+                written = end_of(&mut self.writing.1) => self.written(written),
+                bytes = end_of(&mut self.folding) => self.bytes = bytes.unwrap_or(self.bytes),
+                is_deleted = end_of(&mut self.looking) => match is_deleted {
+                    Ok(false) => {}
+                    Ok(true) => self.remove_all(&Code::Deleted.because(text::Text::DELETED)),
+                    Err(error) => self.remove_all(&error.into()),
+                },
+                () = async { sleep_until(wake.unwrap_or_else(Instant::now)).await }, if wake.is_some() => {}
+            }
+            let now = Instant::now();
+            self.write();
+            self.tell_cursors(now);
+            let is_over = self.is_idle() && now >= self.left_at + LINGERS;
+            self.fold(
+                is_over
+                    || self
+                        .unfolded_since
+                        .is_some_and(|since| now >= since + WHOLE_EVERY),
+            );
+            if is_over && self.folding.is_none() && node.rooms.close(&self.text, &events) {
+                return;
+            }
+        }
+    }
+
+    fn is_idle(&self) -> bool {
+        self.members.is_empty() && self.queue.is_empty() && self.folding.is_none()
+    }
+
+    fn wake_at(&self) -> Option<Instant> {
+        self.cursors
+            .has_news()
+            .then_some(self.cursors_from)
+            .or(self.is_idle().then_some(self.left_at + LINGERS))
+    }
+
+    fn take(&mut self, event: Event) {
+        match event {
+            Event::Join(outbox, joined) => {
+                self.last_member += 1;
+                self.members.insert(self.last_member, outbox);
+                let _ = joined.send(Seat::new(self.last_member, self.events.clone()));
+            }
+            Event::Leave(member) => drop(self.leave(member)),
+            Event::Measured(bytes) => self.bytes = bytes,
+            Event::Update(pending) if self.members.contains_key(&pending.from) => {
+                match self.check(&pending.update) {
+                    Ok(()) => self.queue.push_back(pending),
+                    Err(close) => self.remove(pending.from, &close),
+                }
+            }
+            Event::Cursors(member, states, _permit) if self.members.contains_key(&member) => {
+                let now = Instant::now();
+                let gone = Vec::from_iter(
+                    states
+                        .into_iter()
+                        .filter_map(|state| self.cursors.hear(Some(member), state, now)),
+                );
+                self.tell_states(member, cursors::write(&Vec::from_iter(&gone)));
+            }
+            Event::AskCursors(member, _permit) => {
+                let present = cursors::write(&self.cursors.present(Instant::now()));
+                self.tell_states(member, present);
+            }
+            Event::Update(_) | Event::Cursors(..) => {}
+        }
+    }
+
+    fn check(&mut self, update: &Checked) -> Result<(), Close> {
+        let waiting: u64 = self
+            .queue
+            .iter()
+            .map(|pending| pending.update.bytes.len() as u64)
+            .sum();
+        if let Err(rejection) = check_size(self.bytes + waiting, update) {
+            // What was deleted counts until there is a whole.
+            self.start_fold(Some(Fold::Whole));
+            return Err(DataError::from(rejection).into());
+        }
+        let Some(first) = update.first else {
+            return Ok(());
+        };
+        if self
+            .typed
+            .iter()
+            .any(|known| known.place == first.place && *known != first)
+        {
+            return Err(Code::IdTaken.because(
+                "another client has typed under this client id: give each Y.Doc its own",
+            ));
+        }
+        self.typed.truncate(TYPED_KEPT - 1);
+        self.typed.push_front(first);
+        Ok(())
+    }
+
+    /// Begins the next write.
+    fn write(&mut self) {
+        let Some(first) = self.queue.front().filter(|_| self.writing.1.is_none()) else {
+            return;
+        };
+        let mut bytes = 0;
+        let fitting = self.queue.iter().take(FOLDED_AT).take_while(|pending| {
+            bytes += pending.update.bytes.len();
+            bytes <= SMALL_BYTES
+        });
+        let count = fitting.count().max(1);
+        let taken = self
+            .queue
+            .range(..count)
+            .filter(|pending| !pending.update.is_empty());
+        let (taken, text) = (
+            Vec::from_iter(taken.map(|pending| pending.update.bytes.clone())),
+            self.text.clone(),
+        );
+        self.last_written = (count == 1).then(|| (first.from, first.update.bytes.clone()));
+        if !taken.is_empty() {
+            self.writes_since_fold += 1;
+            self.unfolded_since.get_or_insert(first.came);
+        }
+        let write = async move {
+            match &taken[..] {
+                [] => Ok(()),
+                [one] => {
+                    text.write(vec![(text.key.clone(), Change::Update(one.clone()))])
+                        .await
+                }
+                several => {
+                    text.write(vec![(
+                        text.key.clone(),
+                        Change::Update(updates::bundle(several)?),
+                    )])
+                    .await
+                }
+            }
+        };
+        self.writing = (count, Some(Box::pin(write)));
+    }
+
+    fn written(&mut self, result: Result<(), DataError>) {
+        let done = Vec::from_iter(self.queue.drain(..std::mem::take(&mut self.writing.0)));
+        if let Err(close) = result.map_err(Close::from) {
+            // What they sent later rests on it. They send all again when they are back.
+            self.queue
+                .retain(|later| done.iter().all(|failed| failed.from != later.from));
+            return done
+                .iter()
+                .for_each(|failed| self.remove(failed.from, &close));
+        }
+        for pending in done {
+            self.text
+                .data
+                .node()
+                .metrics()
+                .live_update(pending.came.elapsed());
+            if let Some(outbox) = self
+                .members
+                .get(&pending.from)
+                .filter(|_| pending.is_acknowledged)
+            {
+                outbox.tell(Told::Durable {
+                    is_difference: pending.is_difference,
+                });
+            }
+        }
+    }
+
+    fn fold(&mut self, wants_whole: bool) {
+        if wants_whole && self.unfolded_since.is_some() {
+            self.start_fold(Some(Fold::Whole));
+        } else if self.writes_since_fold > FOLDED_AT {
+            self.start_fold(None);
+        }
+    }
+
+    fn start_fold(&mut self, wanted: Option<Fold>) {
+        if self.folding.is_none() {
+            self.writes_since_fold = 0;
+            if wanted.is_some() {
+                self.unfolded_since = self.queue.front().map(|_| Instant::now());
+            }
+            let text = self.text.clone();
+            self.folding = Some(Box::pin(async move { folding::fold(&text, wanted).await }));
+        }
+    }
+
+    fn notice(&mut self, notice: Notice) {
+        match notice {
+            Notice::Update(update) if update.is_empty() => {}
+            Notice::Update(update) => {
+                self.bytes += update.len() as u64;
+                let author = self
+                    .last_written
+                    .take_if(|(_, written)| *written == update)
+                    .map(|(author, _)| author);
+                self.tell_all(author, || Told::Update(update.clone()));
+            }
+            Notice::Delete => {
+                let text = self.text.clone();
+                self.looking = Some(Box::pin(async move {
+                    Ok(text.read(|reader| Ok(reader.text.is_deleted())).await?.0)
+                }));
+            }
+        }
+    }
+
+    /// What another node says of cursors.
+    fn hear(&mut self, message: &[u8]) {
+        if message.is_empty() {
+            return self.cursors.repeat_own();
+        }
+        for state in cursors::read(message).unwrap_or_default() {
+            self.cursors.hear(None, state, Instant::now());
+        }
+    }
+
+    fn tell_cursors(&mut self, now: Instant) {
+        if !self.cursors.has_news() || now < self.cursors_from {
+            return;
+        }
+        self.cursors_from = now + CURSORS_EVERY;
+        let news = self.cursors.news();
+        for (own, _) in news.iter().filter(|(_, is_own)| *is_own) {
+            self.text
+                .data
+                .node()
+                .0
+                .announce(self.channel.clone(), cursors::write(&[own]));
+        }
+        let states = cursors::write(&Vec::from_iter(news.into_iter().map(|(state, _)| state)));
+        self.tell_all(None, || Told::Cursors(states.clone()));
+    }
+
+    fn tell_states(&self, member: MemberId, states: Bytes) {
+        if let Some(outbox) = self
+            .members
+            .get(&member)
+            .filter(|outbox| states != cursors::NONE && !outbox.is_full())
+        {
+            outbox.tell(Told::Cursors(states));
+        }
+    }
+
+    fn tell_all(&mut self, but: Option<MemberId>, told: impl Fn() -> Told) {
+        let mut behind = Vec::new();
+        for (member, outbox) in self
+            .members
+            .iter()
+            .filter(|(member, _)| Some(**member) != but)
+        {
+            if outbox.is_full() {
+                behind.push(*member);
+            } else {
+                outbox.tell(told());
+            }
+        }
+        for member in behind {
+            self.remove(
+                member,
+                &Code::Busy.because("more than 4 MiB wait for this client; connect again"),
+            );
+        }
+    }
+
+    fn leave(&mut self, member: MemberId) -> Option<Outbox> {
+        self.cursors.leave(member);
+        self.left_at = Instant::now();
+        self.members.remove(&member)
+    }
+
+    fn remove(&mut self, member: MemberId, why: &Close) {
+        if let Some(outbox) = self.leave(member) {
+            outbox.tell(Told::Removed(Box::new(why.clone())));
+        }
+    }
+
+    fn remove_all(&mut self, why: &Close) {
+        while let Some(member) = self.members.keys().next().copied() {
+            self.remove(member, why);
+        }
+    }
+}
+
+/// Ends when the work does, which is gone then; never while there is none.
+async fn end_of<T>(work: &mut Option<BoxFuture<'static, T>>) -> T {
+    let Some(under_way) = work else {
+        return std::future::pending().await;
+    };
+    let result = under_way.await;
+    *work = None;
+    result
+}
