@@ -131,7 +131,8 @@ e2e-kind: ## the same stories on kind
 
 RELEASED := 33ac2a2
 mixed: build ## upgrade a store of the last release under load, roll it back, upgrade it again
-	@old=$$(e2e/mixed/build.sh $(RELEASED)) && python3 e2e/mixed/run.py "$$old" "$(CARGO_TARGET_DIR)/debug/atoll"
+	@old=$$(e2e/mixed/build.sh $(RELEASED)) && python3 e2e/mixed/run.py "$$old" "$(CARGO_TARGET_DIR)/debug/atoll" && clients/install live && \
+		OLD_ATOLL="$$old" ATOLL="$(CARGO_TARGET_DIR)/debug/atoll" node --test-reporter=spec --test-name-pattern=earlier clients/live/regions.test.mjs
 
 proxies: build ## a region behind nginx, Apache and Varnish; what is not installed is left out
 	@python3 e2e/proxies/run.py "$(CARGO_TARGET_DIR)/debug/atoll"

@@ -39,6 +39,7 @@ OWNERS = {
     "axum": {"node"},
     "openraft": {"node"},
     "rquickjs": {"functions"},
+    "yrs": {"node"},
     # Its client speaks to the API server and to nobody else.
     "kube": {"api", "operator"},
 }

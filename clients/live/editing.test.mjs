@@ -8,11 +8,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
 
 import { REGIONS, ask, call, dev, until } from "../store.mjs";
-import { Editor, KINDS, dice, folded, keyAt, metric, onOneSocket, open, stored, textAt } from "./editors.mjs";
+import { Editor, KINDS, dice, folded, keyAt, leaveAll, metric, onOneSocket, open, stored, textAt } from "./editors.mjs";
 
 const store = await dev();
 const { eu, us, ap } = store.servers;
-after(() => store.stop());
+after(() => (leaveAll(), store.stop()));
 
 const post = (server, name, doc) => call("POST", `${keyAt(server, name)}/ops`, { update: Buffer.from(Y.encodeStateAsUpdate(doc)).toString("base64") });
 
@@ -68,7 +68,8 @@ test("both kinds in all regions edit one text at random, through its folds", asy
     assert.equal(await textAt(server, "mixed"), expected);
     late.leave();
   }
-  assert.deepEqual((await call("GET", `${eu}/v1/conflicts`)).items, []);
+  assert.ok((await metric(eu, "atoll_live_update_duration_seconds_count")) > 400);
+  assert.deepEqual((await call("GET", `${eu}/v1/conflicts`)).conflicts, []);
 });
 
 test("cursors cause no echoes and no entries, and who comes later in another region sees them", async () => {
@@ -190,7 +191,7 @@ test("export and import lose nothing, also of a text of 3 MB, and editors go on 
   large.leave();
   await store.settle();
   const file = join(store.directory, "pads.jsonl");
-  await store.atoll("eu", "export", "pads", "--file", file);
+  await store.atoll("eu", "export", "pads", file);
   await store.atoll("ap", "import", "copies", file);
   const lines = readFileSync(file, "utf8").trim().split("\n").map((line) => JSON.parse(line));
   assert.ok(lines.length > 10);

@@ -25,6 +25,10 @@ export async function metric(server, name, label = "") {
   return lines.filter((line) => line.startsWith(`${name}{`) && line.includes(label)).reduce((sum, line) => sum + Number(line.split(" ").pop()), 0);
 }
 
+const connected = new Set();
+/** Clients that still try to connect would keep a test from ending. */
+export const leaveAll = () => connected.forEach((one) => one.leave());
+
 /** A document with the text `quill`, which can leave one server and go on at another. */
 export class Editor {
   doc = new Y.Doc();
@@ -39,6 +43,7 @@ export class Editor {
 
   connect(server) {
     const editor = this;
+    connected.add(this);
     class WebSocketPolyfill extends WebSocket {
       constructor(...words) {
         super(...words);
@@ -71,6 +76,7 @@ export class Editor {
   }
 
   leave() {
+    connected.delete(this);
     this.provider.destroy();
     this.provider.awareness.destroy();
   }
@@ -83,7 +89,9 @@ export function onOneSocket(server, names, settings = {}) {
   const websocketProvider = new HocuspocusProviderWebsocket({ url: live(server), WebSocketPolyfill: WebSocket });
   const providers = names.map((name) => new HocuspocusProvider({ websocketProvider, name, ...settings }));
   providers.forEach((provider) => provider.attach());
-  return { providers, leave: () => [...providers, websocketProvider].forEach((one) => one.destroy()) };
+  const all = { providers, leave: () => connected.delete(all) && [...providers, websocketProvider].forEach((one) => one.destroy()) };
+  connected.add(all);
+  return all;
 }
 
 /** A socket without a client. `closed` answers with the code and the reason. */

@@ -16,12 +16,12 @@ test("two editors, 80 ms apart, show the same text and each other's cursor", { s
   const store = await dev("../../manifests/samples/live-text.yaml", "--wan", "80ms");
   const server = createServer((_, answer) => answer.setHeader("content-type", "text/html").end(readFileSync("../../docs/live-text.html")));
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const browser = await chromium.launch({ executablePath: CHROMIUM });
+  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"] });
   t.after(() => (store.stop(), server.close(), browser.close()));
   const page = await browser.newPage({ viewport: { width: 1000, height: 300 } });
   const errors = [];
-  page.on("pageerror", (error) => errors.push(error));
-  await page.route("https://**", (route) => {
+  page.on("pageerror", (error) => (errors.push(error), t.diagnostic(error.message)));
+  await page.route((url) => url.hostname !== "127.0.0.1", (route) => {
     const [, name, version, file] = route.request().url().match(/\/npm\/([^@]+)@([^/]+)\/(.*)/);
     assert.equal(JSON.parse(readFileSync(`node_modules/${name}/package.json`)).version, version);
     return route.fulfill({ path: `node_modules/${name}/${file}`, headers: { "access-control-allow-origin": "*" } });

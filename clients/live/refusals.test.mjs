@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
 
 import { ask, call, dev, until } from "../store.mjs";
-import { Editor, KINDS, bare, encoded, folded, keyAt, live, onOneSocket, open, textAt, updateMessage } from "./editors.mjs";
+import { Editor, KINDS, bare, encoded, folded, keyAt, leaveAll, live, onOneSocket, open, textAt, updateMessage } from "./editors.mjs";
 
 const store = await dev();
 const { eu } = store.servers;
@@ -18,7 +18,7 @@ const silent = await bare(live(eu, "pads/home"));
 const alone = await Promise.all(KINDS.map((kind) => open(kind, eu, `quiet ${kind}`)));
 alone.forEach((editor) => editor.provider.awareness.setLocalState(null));
 after(() => {
-  [bystander, ...alone].forEach((editor) => editor.leave());
+  leaveAll();
   store.stop();
 });
 

@@ -5,11 +5,11 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { REGIONS, ask, call, processes, until } from "../store.mjs";
-import { KINDS, bare, dice, keyAt, live, metric, open, textAt } from "./editors.mjs";
+import { KINDS, bare, dice, keyAt, leaveAll, live, metric, open, textAt } from "./editors.mjs";
 
 async function storeOf(t, settings) {
   const store = await processes(settings);
-  t.after(() => store.stop());
+  t.after(() => (leaveAll(), store.stop()));
   return store;
 }
 
@@ -39,7 +39,6 @@ test("three clients type 5,000 characters each while cut off, and come back thro
   await store.settle();
   for (const [n, region] of REGIONS.entries()) {
     assert.deepEqual([editors[n].text.toString(), await textAt(store.servers[region], "home")], [text, text]);
-    editors[n].leave();
   }
 });
 
@@ -58,6 +57,7 @@ test("20 people type while a leader is killed, and then its whole region", async
   }), 200);
   t.after(() => clearInterval(typing));
   const allGoOn = async () => {
+    await sleep(2000);
     const before = people.map((person) => person.typed.length);
     await until("all are synced again", () => people.every((person, n) => person.durable > before[n]), 120);
   };
@@ -71,7 +71,8 @@ test("20 people type while a leader is killed, and then its whole region", async
     }
   };
   await allGoOn();
-  const leader = (await call("GET", `${store.servers.eu}/v1/status`)).leader;
+  const { leader: address } = await call("GET", `${store.servers.eu}/v1/status`);
+  const leader = nodes.find((node) => store.servers[node] === address);
   await signal(store, leader, "SIGKILL");
   await sleep(1500);
   store.start(leader);
@@ -91,7 +92,6 @@ test("20 people type while a leader is killed, and then its whole region", async
   sockets.forEach((socket, n) => socket.setConfiguration({ url: away[n] }));
   await Promise.all(people.map((person) => person.synced()));
   await check((person) => person.typed.length);
-  people.forEach((person) => person.leave());
 });
 
 test("a delete against typing: at once the text lives whole; in order it stays deleted until it is restored", async (t) => {
@@ -128,7 +128,6 @@ test("a delete against typing: at once the text lives whole; in order it stays d
   assert.equal(await textAt(eu, "home"), "Tea at five");
   offline.provider.connect();
   await until("it goes on", async () => (await textAt(eu, "home")) === "No Tea at five");
-  offline.leave();
 });
 
 test("cursors pass round a dead region of a ring, each region once", async (t) => {
@@ -143,16 +142,17 @@ test("cursors pass round a dead region of a ring, each region once", async (t) =
     return editors.every((editor) => editor.others().length === 5);
   });
   await store.settle();
-  await sleep(1000);
   const counted = () => Promise.all(servers.flatMap((server) => ["sent", "received", "duplicate"].map((result) => metric(server, "atoll_ephemeral_messages_total", result))));
-  const [before, { vector }] = [await counted(), await call("GET", `${servers[0]}/v1/status`)];
-  editors[0].appear("moved");
-  await until("all see it", () => editors.slice(1).every((editor) => editor.others().includes("moved")));
-  await sleep(1000);
-  const more = (await counted()).map((count, n) => count - before[n]);
-  assert.deepEqual(more, [[1, 0, 0], [0, 1, 0], [0, 1, 0], [0, 1, 0]].flat());
+  const { vector } = await call("GET", `${servers[0]}/v1/status`);
+  // Editors also renew their state by themselves, now and then.
+  await until("one move is sent once, and received once in each other region", async () => {
+    const [before, name] = [await counted(), `moved ${Date.now()}`];
+    editors[0].appear(name);
+    await until("all see it", () => editors.slice(1).every((editor) => editor.others().includes(name)), 5);
+    await sleep(1000);
+    assert.deepEqual((await counted()).map((count, n) => count - before[n]), [[1, 0, 0], [0, 1, 0], [0, 1, 0], [0, 1, 0]].flat());
+  });
   assert.deepEqual((await call("GET", `${servers[0]}/v1/status`)).vector, vector);
-  editors.forEach((editor) => editor.leave());
 });
 
 test("sockets take the places of connections, and a node that stops tells them so", async (t) => {

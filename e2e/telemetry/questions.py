@@ -16,6 +16,10 @@ EXEMPT = {
     "atoll_tls_refused_total": "has a zero beside it in panels",
     "atoll_index_pending": "no collection here is of type Revisions",
     **dict.fromkeys(
+        ["atoll_live_update_duration_seconds", "atoll_ephemeral_messages_total"],
+        "no collection here is of type Text; clients/live reads them from a node",
+    ),
+    **dict.fromkeys(
         ["atoll_constraints_broken", "atoll_rules_pending", "atoll_writes_sent_total", "atoll_merge_failures_total"],
         "no collection here has rules; crates/cli/tests/rules reads them from a node",
     ),

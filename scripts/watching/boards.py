@@ -131,6 +131,11 @@ NODES = Board("atoll-node", "Atoll: Node", "One node: requests, its part in the 
         Panel("Pushes and pulls", "Requests a second.", "timeseries", "reqps", [(f'sum by (http_route) (rate(atoll_http_server_request_duration_seconds_count{{{N},http_route=~"/couch/.*/_bulk_.*"}}[{WINDOW}])) or on () vector(0)', "{{http_route}}")], 8),
         Panel("Being indexed", "1: the collection answers 503.", "timeseries", "short", [(f"max by (collection) (atoll_index_pending{{{N}}}) or on () vector(0)", "{{collection}}")], 8),
     ]),
+    Row("Live text", [
+        Panel("Editors", "WebSockets and open texts now.", "timeseries", "short", [(f"sum by (instance) (atoll_live_connections{{{N}}})", "{{instance}} sockets"), (f"sum by (instance) (atoll_live_texts{{{N}}})", "{{instance}} texts")], 8),
+        Panel("Keystroke to disk", "99th percentile.", "timeseries", "s", [(quantile(0.99, "atoll_live_update_duration_seconds", N, "instance") + " or on () vector(0)", "{{instance}}")], 8),
+        Panel("Cursors", "Messages a second.", "timeseries", "cps", [(f"sum by (result) (rate(atoll_ephemeral_messages_total{{{N}}}[{WINDOW}])) or on () vector(0)", "{{result}}")], 8),
+    ]),
     Row("The region's group", [
         Panel("Leads", "Which node does.", "timeseries", "short", [(f"max by (instance) (atoll_raft_leads{{{N}}})", "{{instance}}")], 8),
         Panel("Commit", "Median and 99th percentile.", "timeseries", "s", [(quantile(0.5, "atoll_raft_commit_seconds", N, "instance"), "{{instance}} median"), (quantile(0.99, "atoll_raft_commit_seconds", N, "instance"), "{{instance}} p99")], 8),

@@ -253,6 +253,13 @@ pub(crate) async fn outlived(
     tokio::select! { () = own => {}, () = others => {} }
 }
 
+/// The same for a connection of a client, which is not asked for a newer certificate before its own has ended.
+pub(crate) async fn ended(changes: Option<watch::Receiver<Arc<Material>>>, not_after: Option<i64>) {
+    let left = seconds_left(not_after)
+        .map_or(Duration::MAX, |left| Duration::from_secs_f64(left.max(0.0)));
+    let _ = tokio::time::timeout(left, outlived(changes, None)).await;
+}
+
 /// When to look whether the other side has a new certificate, of one that is valid for so many seconds.
 fn asked_again_after(seconds_left: f64) -> Duration {
     let most = (seconds_left * 0.9).clamp(0.0, LOOK_AGAIN_MAX.as_secs_f64());

@@ -200,7 +200,7 @@ impl Serving {
         let (renewed, not_after) = (self.renewed.take(), guest.not_after);
         Box::pin(self.serve_http(guest, upgrade.clone())).await;
         killed
-            .run_until_cancelled(upgrade.run(tls::outlived(renewed, not_after)))
+            .run_until_cancelled(upgrade.run(tls::ended(renewed, not_after)))
             .await;
     }
 

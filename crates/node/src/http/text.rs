@@ -6,14 +6,13 @@ use axum::response::IntoResponse as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_PAD_INDIFFERENT;
 use bytes::Bytes;
-use http::header::{CONTENT_SECURITY_POLICY, X_CONTENT_TYPE_OPTIONS};
-use http::{HeaderValue, StatusCode, Uri};
+use http::{StatusCode, Uri};
 use serde::Deserialize;
 
 use atoll_api::http::{Reason, RootKind, TextQuery, TextVersion, TextVersions, media_type};
-use atoll_core::Timestamp;
 use atoll_core::intent::Rejection;
 use atoll_core::text::{self, Change};
+use atoll_core::{Timestamp, Value};
 use atoll_store::texts::Reader;
 
 use super::bounds::JSON_DEPTH_MAX;
@@ -142,20 +141,14 @@ fn content(
         )));
     }
     let update = updates::merge(&parts)?;
-    let (media, bytes) = match root {
+    let (media, data) = match root {
         None => (media_type::BYTES, update),
         Some((kind, name)) => (kind.media_type(), shown::root(&update, kind, &name)?.into()),
     };
-    let mut response = reply::with_type(StatusCode::OK, HeaderValue::from_static(media), bytes);
-    // Whoever edits a text chooses its elements, and a browser must run none of them.
-    response.headers_mut().extend([
-        (
-            CONTENT_SECURITY_POLICY,
-            HeaderValue::from_static("sandbox; default-src 'none'"),
-        ),
-        (X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
-    ]);
-    Ok(Ok(response))
+    Ok(Ok(reply::value(Value {
+        media: Some(media.into()),
+        data,
+    })))
 }
 
 fn versions(reader: &Reader<'_>) -> Result<TextVersions, DataError> {

@@ -10,6 +10,7 @@ mod ports;
 mod refusals;
 mod rotation;
 mod site;
+mod sockets;
 
 use atoll_api::http::LinkState;
 use atoll_client::{Content, ReadOptions, WriteOptions};
