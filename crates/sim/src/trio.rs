@@ -65,7 +65,12 @@ impl Trio {
 
     /// A follower that groups a region's commands otherwise ends with the same records.
     pub(crate) fn check_any_grouping(&self, place: usize) -> Result<(), Violation> {
-        let (Seat { region, commands }, mut follower) = (&self.seats[place], empty_region(place)?);
+        let (
+            Seat {
+                region, commands, ..
+            },
+            mut follower,
+        ) = (&self.seats[place], empty_region(place)?);
         let commands = commands
             .iter()
             .map(|command| Command::decode(&command.encode()))

@@ -66,7 +66,7 @@ impl Export {
             Some(DataType::Revisions) => self.databases(client, resume_at, write).await?,
             data_type => {
                 self.keys(client, data_type == Some(DataType::Text), resume_at, write)
-                    .await?
+                    .await?;
             }
         }
         bar.finish_and_clear();
