@@ -290,6 +290,7 @@ spec:
                 - Set
                 - Map
                 - Revisions
+                - Text
                 type: string
                 x-kubernetes-validations:
                 - message: 'the type of a collection never changes: make a new collection,
@@ -383,6 +384,10 @@ spec:
                 || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home')
                 || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references)
                 || has(f.enforce))))
+            - message: 'a Text merges all edits, in every region: remove conflicts,
+                ids and homes'
+              rule: self.type != 'Text' || !(has(self.conflicts) || has(self.ids)
+                || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home'))
           status:
             default:
               observedGeneration: -1
@@ -524,7 +529,7 @@ spec:
             description: A geo-distributed, multi-leader store.
             properties:
               browserOrigins:
-                description: 'Web pages that may call /couch, such as `https://app.example.org`;
+                description: 'Web pages that may call /couch and /live, such as `https://app.example.org`;
                   the port * stands for any. Default: none.'
                 items:
                   maxLength: 300

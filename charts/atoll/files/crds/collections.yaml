@@ -227,6 +227,7 @@ spec:
                 - Set
                 - Map
                 - Revisions
+                - Text
                 type: string
                 x-kubernetes-validations:
                 - message: 'the type of a collection never changes: make a new collection, and copy with atoll export and atoll import'
@@ -305,6 +306,8 @@ spec:
               rule: self.type == 'Document' || ((self.type == 'Revisions' || !has(self.fields)) && (!has(self.deletes) || self.deletes == 'Hard'))
             - message: 'Revisions keep all branches, in every region: remove conflicts, ids, homes and the constraints of fields'
               rule: self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))
+            - message: 'a Text merges all edits, in every region: remove conflicts, ids and homes'
+              rule: self.type != 'Text' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home'))
           status:
             default:
               observedGeneration: -1

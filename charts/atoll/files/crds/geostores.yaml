@@ -56,7 +56,7 @@ spec:
             description: A geo-distributed, multi-leader store.
             properties:
               browserOrigins:
-                description: 'Web pages that may call /couch, such as `https://app.example.org`; the port * stands for any. Default: none.'
+                description: 'Web pages that may call /couch and /live, such as `https://app.example.org`; the port * stands for any. Default: none.'
                 items:
                   maxLength: 300
                   pattern: ^[A-Za-z0-9+.-]+://([A-Za-z0-9._-]+|\[[A-Za-z0-9:.]+\])(:([0-9]{1,5}|[*]))?/?$
