@@ -123,6 +123,8 @@ fn used() -> Metrics {
     metrics.rtt("us:eu", Duration::from_millis(80));
     metrics.committed(Duration::from_millis(2));
     metrics.tls_refused("accepting", "unknown-ca");
+    metrics.live_update(Duration::from_millis(2));
+    metrics.ephemeral("sent", 1);
     metrics.http("/v1/status", "GET", 200, Duration::from_micros(300));
     let _active = metrics.active();
     let text = metrics.render().unwrap();
