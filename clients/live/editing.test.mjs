@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as Y from "yjs";
 
 import { REGIONS, ask, call, dev, until } from "../store.mjs";
-import { Editor, KINDS, dice, folded, keyAt, leaveAll, metric, onOneSocket, open, stored, textAt } from "./editors.mjs";
+import { Editor, KINDS, bare, dice, encoded, folded, keyAt, leaveAll, live, metric, onOneSocket, open, stored, textAt } from "./editors.mjs";
 
 const store = await dev();
 const { eu, us, ap } = store.servers;
@@ -90,6 +90,21 @@ test("cursors cause no echoes and no entries, and who comes later in another reg
   assert.deepEqual((await call("GET", `${eu}/v1/status`)).vector, before);
   assert.equal((await ask("GET", keyAt(eu, "cursors"))).status, 404);
   [...first, late].forEach((editor) => editor.leave());
+});
+
+test("a cursor that another client repeats is not passed on again, and does not leave with that client", async () => {
+  const [owner, repeater] = await Promise.all([0, 1].map(() => bare(live(eu, "pads/repeated"))));
+  const state = encoded(1, encoded(1, 5, 1, "{}"));
+  const cursors = (socket) => socket.heard.filter((message) => message[0] === 1).length;
+  owner.send(state);
+  await until("both have heard it", () => cursors(owner) > 0 && cursors(repeater) > 0);
+  const before = cursors(owner);
+  repeater.send(state);
+  await sleep(200);
+  repeater.close();
+  await sleep(300);
+  owner.close();
+  assert.equal(cursors(owner), before);
 });
 
 test("a client that comes back with nothing new writes nothing", async () => {
