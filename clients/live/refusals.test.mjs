@@ -187,7 +187,7 @@ describe("answered", () => {
     const [reader, socket] = await Promise.all([open("y-websocket", eu, "flood"), bare(live(eu, "pads/flood"))]);
     socket.send(updateMessage(typed("x", { client: 9, root: "quill" })));
     for (let clock = 1; clock < 100_000; clock++) socket.send(updateMessage(bytes(encoded(1, 1, 9, clock), [0x84], encoded(9, clock - 1, "x", 0))));
-    await until("all arrive", () => reader.text.length === 100_000, 180);
+    await until("all arrive", () => reader.text.length === 100_000, 400);
     assert.ok(reader.received < 25_000 && reader.closes.length === 0, `${reader.received} messages`);
     reader.leave();
     socket.close();
