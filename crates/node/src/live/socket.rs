@@ -30,6 +30,8 @@ const BUFFER_BYTES: usize = 4 << 10;
 const FRAGMENT_BYTES: usize = 8 << 10;
 /// Beyond this, a message takes a share of the memory for all request bodies.
 const UNCOUNTED_BYTES: usize = 64 << 10;
+/// With the mask that clients send.
+const PING_HEADER_BYTES: usize = 6;
 const TICK: Duration = Duration::from_secs(4);
 /// Clients give up after 30 s of silence.
 const SPEAKS_AFTER: Duration = Duration::from_secs(16);
@@ -78,8 +80,10 @@ impl Socket {
                 Some((session, told)) = conversation.waiting.next() => conversation.tell(session, told)?,
                 // A client that does not read is not read either.
                 message = self.stream.next(), if conversation.waiting.is_empty() => {
+                    if let Some(Ok(Message::Ping(payload) | Message::Pong(payload))) = &message {
+                        self.stream.get_mut().hear_ping(payload.len());
+                    }
                     let Some(message) = binary(message)? else {
-                        self.stream.get_mut().hear_ping();
                         continue;
                     };
                     let _shares = self.stream.get_mut().finish_message();
@@ -183,10 +187,11 @@ struct Counted {
 }
 
 impl Counted {
-    /// It may come between the fragments of a message, which keeps its shares, and has to go on.
-    fn hear_ping(&mut self) {
+    /// It may come between the fragments of a message, which stays counted, and has to go on.
+    fn hear_ping(&mut self, payload: usize) {
+        self.unfinished = self.unfinished.saturating_sub(PING_HEADER_BYTES + payload);
         if self.shares.is_empty() {
-            self.finish_message();
+            self.heard_at = Instant::now();
         }
     }
 
