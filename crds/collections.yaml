@@ -118,6 +118,12 @@ spec:
                 - Soft
                 nullable: true
                 type: string
+              expiresAfter:
+                description: 'How long a key lives after a write that gives no expiry. Default: it stays.'
+                maxLength: 40
+                nullable: true
+                pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                type: string
               fields:
                 description: 'Documents: fields that keys can be found by, and their constraints. Revisions: fields for _find.'
                 items:

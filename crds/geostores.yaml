@@ -55,6 +55,48 @@ spec:
           spec:
             description: A geo-distributed, multi-leader store.
             properties:
+              backup:
+                description: 'A copy outside the store, from which any recent moment can be restored. Default: none.'
+                nullable: true
+                properties:
+                  every:
+                    description: 'How often a named backup is made. New entries are archived every minute in any case. Default: 24h.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    type: string
+                  keep:
+                    description: 'How far back any moment can be restored; at least a day is kept. Default: 720h.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    type: string
+                  region:
+                    description: 'The region that writes it. Default: the first one that takes no writes, else the last one.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  secretRef:
+                    description: 'A Secret with credentials, named as environment variables are, and `encryptionKey` if wanted. Default: the pod''s identity.'
+                    nullable: true
+                    properties:
+                      name:
+                        description: Its name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  to:
+                    description: 'The archive: `s3://bucket/path`, `gs://bucket/path`, `az://container/path`, or `file:///folder` of the nodes.'
+                    maxLength: 512
+                    pattern: ^((s3|gs|az)://[A-Za-z0-9._-]+(/[^?#]*)?|file:///[^?#]+)$
+                    type: string
+                required:
+                - to
+                type: object
               browserOrigins:
                 description: 'Web pages that may call /couch and /live, such as `https://app.example.org`; the port * stands for any. Default: none.'
                 items:
@@ -978,6 +1020,45 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              restoreFrom:
+                description: The archive that a new store begins with. It has no effect on one that has begun.
+                nullable: true
+                properties:
+                  at:
+                    description: 'The moment. Default: all that the archive has.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$
+                    type: string
+                  backup:
+                    description: A named backup, in place of a moment.
+                    maxLength: 63
+                    nullable: true
+                    pattern: ^[a-z0-9][a-z0-9._-]*$
+                    type: string
+                  secretRef:
+                    description: A Secret as that of `backup`.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Its name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  url:
+                    description: The archive of another store.
+                    maxLength: 512
+                    pattern: ^((s3|gs|az)://[A-Za-z0-9._-]+(/[^?#]*)?|file:///[^?#]+)$
+                    type: string
+                required:
+                - url
+                type: object
+                x-kubernetes-validations:
+                - message: 'restoreFrom has both at and backup: remove one'
+                  rule: '!has(self.at) || !has(self.backup)'
               retention:
                 default: {}
                 description: How much is kept for regions that are silent, and of past conflicts.
@@ -2116,6 +2197,10 @@ spec:
               rule: 'self.regions.all(r, !has(r.location) || !has(r.location.endpoint) || r.location.endpoint.startsWith(''https:'') == ((has(self.tls) && has(self.tls.mode) ? self.tls.mode : ''Mutual'') == ''Mutual''))'
             - message: 'location.endpoint and endpoints begin with https:// where nodes have certificates, and with http:// in tls.mode Plain: correct them'
               rule: 'self.regions.all(r, !has(r.location) || !has(r.location.endpoints) || r.location.endpoints.all(e, e.startsWith(''https:'') == ((has(self.tls) && has(self.tls.mode) ? self.tls.mode : ''Mutual'') == ''Mutual'')))'
+            - message: 'backup.region is not in regions: write the name of a region'
+              rule: '!has(self.backup) || !has(self.backup.region) || self.regions.exists(r, r.name == self.backup.region)'
+            - message: 'backup.to is the archive of the store that is restored: give the new store one of its own'
+              rule: '!has(self.backup) || !has(self.restoreFrom) || self.backup.to != self.restoreFrom.url'
           status:
             default:
               observedGeneration: -1

@@ -173,6 +173,13 @@ spec:
                 - Soft
                 nullable: true
                 type: string
+              expiresAfter:
+                description: 'How long a key lives after a write that gives no expiry.
+                  Default: it stays.'
+                maxLength: 40
+                nullable: true
+                pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                type: string
               fields:
                 description: 'Documents: fields that keys can be found by, and their
                   constraints. Revisions: fields for _find.'
@@ -528,6 +535,55 @@ spec:
           spec:
             description: A geo-distributed, multi-leader store.
             properties:
+              backup:
+                description: 'A copy outside the store, from which any recent moment
+                  can be restored. Default: none.'
+                nullable: true
+                properties:
+                  every:
+                    description: 'How often a named backup is made. New entries are
+                      archived every minute in any case. Default: 24h.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    type: string
+                  keep:
+                    description: 'How far back any moment can be restored; at least
+                      a day is kept. Default: 720h.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    type: string
+                  region:
+                    description: 'The region that writes it. Default: the first one
+                      that takes no writes, else the last one.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  secretRef:
+                    description: 'A Secret with credentials, named as environment
+                      variables are, and `encryptionKey` if wanted. Default: the pod''s
+                      identity.'
+                    nullable: true
+                    properties:
+                      name:
+                        description: Its name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  to:
+                    description: 'The archive: `s3://bucket/path`, `gs://bucket/path`,
+                      `az://container/path`, or `file:///folder` of the nodes.'
+                    maxLength: 512
+                    pattern: ^((s3|gs|az)://[A-Za-z0-9._-]+(/[^?#]*)?|file:///[^?#]+)$
+                    type: string
+                required:
+                - to
+                type: object
               browserOrigins:
                 description: 'Web pages that may call /couch and /live, such as `https://app.example.org`;
                   the port * stands for any. Default: none.'
@@ -1479,6 +1535,46 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              restoreFrom:
+                description: The archive that a new store begins with. It has no effect
+                  on one that has begun.
+                nullable: true
+                properties:
+                  at:
+                    description: 'The moment. Default: all that the archive has.'
+                    maxLength: 40
+                    nullable: true
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$
+                    type: string
+                  backup:
+                    description: A named backup, in place of a moment.
+                    maxLength: 63
+                    nullable: true
+                    pattern: ^[a-z0-9][a-z0-9._-]*$
+                    type: string
+                  secretRef:
+                    description: A Secret as that of `backup`.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Its name.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                  url:
+                    description: The archive of another store.
+                    maxLength: 512
+                    pattern: ^((s3|gs|az)://[A-Za-z0-9._-]+(/[^?#]*)?|file:///[^?#]+)$
+                    type: string
+                required:
+                - url
+                type: object
+                x-kubernetes-validations:
+                - message: 'restoreFrom has both at and backup: remove one'
+                  rule: '!has(self.at) || !has(self.backup)'
               retention:
                 default: {}
                 description: How much is kept for regions that are silent, and of
@@ -2695,6 +2791,13 @@ spec:
               rule: 'self.regions.all(r, !has(r.location) || !has(r.location.endpoints)
                 || r.location.endpoints.all(e, e.startsWith(''https:'') == ((has(self.tls)
                 && has(self.tls.mode) ? self.tls.mode : ''Mutual'') == ''Mutual'')))'
+            - message: 'backup.region is not in regions: write the name of a region'
+              rule: '!has(self.backup) || !has(self.backup.region) || self.regions.exists(r,
+                r.name == self.backup.region)'
+            - message: 'backup.to is the archive of the store that is restored: give
+                the new store one of its own'
+              rule: '!has(self.backup) || !has(self.restoreFrom) || self.backup.to
+                != self.restoreFrom.url'
           status:
             default:
               observedGeneration: -1
@@ -3092,6 +3195,319 @@ spec:
     subresources:
       status: {}
 ---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    app.kubernetes.io/part-of: atoll
+  name: storebackups.atoll.dev
+spec:
+  group: atoll.dev
+  names:
+    categories:
+    - atoll
+    kind: StoreBackup
+    plural: storebackups
+    singular: storebackup
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.storeRef.name
+      name: Store
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Complete")].reason
+      name: State
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Complete")].message
+      name: Message
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: A named backup of a GeoStore, made once in the archive of its
+          spec.backup.
+        properties:
+          spec:
+            description: A backup now, under the object's name. It stays in the archive
+              when the object is deleted.
+            properties:
+              storeRef:
+                description: The store.
+                properties:
+                  name:
+                    description: The GeoStore's name.
+                    maxLength: 40
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - name
+                type: object
+            required:
+            - storeRef
+            type: object
+            x-kubernetes-validations:
+            - message: 'a backup is made once: make another StoreBackup'
+              rule: self == oldSelf
+          status:
+            default:
+              observedGeneration: -1
+            description: How far a backup or a restore is.
+            nullable: true
+            properties:
+              conditions:
+                description: Complete; and Failed once nothing more is tried.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition
+                        transitioned from one status to another. This should be when
+                        the underlying condition changed.  If that is not known, then
+                        using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: message is a human readable message indicating
+                        details about the transition. This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation
+                        that the condition was set based upon. For instance, if .metadata.generation
+                        is currently 12, but the .status.conditions[x].observedGeneration
+                        is 9, the condition is out of date with respect to the current
+                        state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating
+                        the reason for the condition's last transition. Producers
+                        of specific condition types may define expected values and
+                        meanings for this field, and whether the values are considered
+                        a guaranteed API. The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 32768
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      maxLength: 32768
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 32768
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: The generation that all of this is about.
+                format: int64
+                nullable: true
+                type: integer
+            type: object
+        required:
+        - spec
+        title: StoreBackup
+        type: object
+        x-kubernetes-validations:
+        - message: 'the name of a backup has at most 63 characters: shorten it'
+          rule: self.metadata.name.size() <= 63
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  labels:
+    app.kubernetes.io/part-of: atoll
+  name: storerestores.atoll.dev
+spec:
+  group: atoll.dev
+  names:
+    categories:
+    - atoll
+    kind: StoreRestore
+    plural: storerestores
+    singular: storerestore
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.storeRef.name
+      name: Store
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Complete")].reason
+      name: State
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Complete")].message
+      name: Message
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: Writes keys as they were at a moment into a running GeoStore,
+          once.
+        properties:
+          spec:
+            description: Keys of the past, written into the running store.
+            properties:
+              at:
+                description: The moment.
+                maxLength: 40
+                nullable: true
+                pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$
+                type: string
+              backup:
+                description: A named backup, in place of a moment.
+                maxLength: 63
+                nullable: true
+                pattern: ^[a-z0-9][a-z0-9._-]*$
+                type: string
+              collections:
+                description: The collections.
+                items:
+                  maxLength: 63
+                  pattern: ^[a-z0-9][a-z0-9._-]*$
+                  type: string
+                maxItems: 64
+                minItems: 1
+                type: array
+              keepAfter:
+                description: 'Keys that were written after this stay as they are.
+                  Default: when the object was made.'
+                maxLength: 40
+                nullable: true
+                pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$
+                type: string
+              mode:
+                description: Which keys a restore writes.
+                enum:
+                - Missing
+                - AsOf
+                nullable: true
+                type: string
+              plan:
+                description: Whether keys are only counted.
+                nullable: true
+                type: boolean
+              prefix:
+                description: Only keys that begin so.
+                maxLength: 512
+                nullable: true
+                type: string
+              storeRef:
+                description: The store.
+                properties:
+                  name:
+                    description: The GeoStore's name.
+                    maxLength: 40
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - name
+                type: object
+            required:
+            - collections
+            - storeRef
+            type: object
+            x-kubernetes-validations:
+            - message: 'a restore needs its moment: write either at or backup'
+              rule: has(self.at) != has(self.backup)
+            - message: 'a restore is done once: make another StoreRestore'
+              rule: self == oldSelf
+          status:
+            default:
+              observedGeneration: -1
+            description: How far a backup or a restore is.
+            nullable: true
+            properties:
+              conditions:
+                description: Complete; and Failed once nothing more is tried.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: lastTransitionTime is the last time the condition
+                        transitioned from one status to another. This should be when
+                        the underlying condition changed.  If that is not known, then
+                        using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: message is a human readable message indicating
+                        details about the transition. This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: observedGeneration represents the .metadata.generation
+                        that the condition was set based upon. For instance, if .metadata.generation
+                        is currently 12, but the .status.conditions[x].observedGeneration
+                        is 9, the condition is out of date with respect to the current
+                        state of the instance.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: reason contains a programmatic identifier indicating
+                        the reason for the condition's last transition. Producers
+                        of specific condition types may define expected values and
+                        meanings for this field, and whether the values are considered
+                        a guaranteed API. The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 32768
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      maxLength: 32768
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 32768
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 64
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: The generation that all of this is about.
+                format: int64
+                nullable: true
+                type: integer
+            type: object
+        required:
+        - spec
+        title: StoreRestore
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}
+---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -3104,10 +3520,10 @@ metadata:
     app.kubernetes.io/managed-by: kubectl
 rules:
   - apiGroups: [atoll.dev]
-    resources: [geostores, collections]
+    resources: [geostores, collections, storebackups, storerestores]
     verbs: [list, watch]
   - apiGroups: [atoll.dev]
-    resources: [geostores/status, collections/status, replicationlinks/status]
+    resources: [geostores/status, collections/status, replicationlinks/status, storebackups/status, storerestores/status]
     verbs: [patch]
   # Objects that stop the deletion of their store until they are gone.
   - apiGroups: [atoll.dev]

@@ -57,6 +57,12 @@ OVERVIEW = Board("atoll-overview", "Atoll: Store overview", "One row a region: i
         Panel("Certificates", "Time left of the first that ends.", "timeseries", "s", [(f"min by (atoll_region) (atoll_tls_certificate_expiry_seconds{{{R}}})", "{{atoll_region}}")], 8),
         Panel("Versions", "Of the nodes.", "table", "short", [(f"count by (atoll_region, service_version) (target_info{{{R}}})", "")], 8),
     ]),
+    Row("Comparing, archive and expiry", [
+        Panel("Last compared", "Age of the oldest comparison.", "timeseries", "s", [(f"max by (atoll_region) (atoll_compared_age_seconds{{{R}}})", "{{atoll_region}}")], 6),
+        Panel("Differences", "Open, and repaired within a day.", "timeseries", "short", [(f"max by (atoll_region, state) (atoll_differences{{{R}}})", "{{atoll_region}} {{state}}")], 6),
+        Panel("Archive", "Since it last had everything.", "timeseries", "s", [(f"max(atoll_backup_age_seconds{{{S}}})", "age")], 6),
+        Panel("Expired keys", "Swept a second.", "timeseries", "short", [(f"sum by (atoll_region) (rate(atoll_keys_expired_total{{{R}}}[{WINDOW}]))", "{{atoll_region}}")], 6),
+    ]),
 ])
 
 REPLICATION = Board("atoll-replication", "Atoll: Replication", "Which link lags, and why: network, waiting, applying, or nothing coming at all.", STORE, [

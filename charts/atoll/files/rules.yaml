@@ -163,6 +163,26 @@ groups:
         annotations:
           summary: 'A table file of {{ $labels.instance }} is damaged, and nobody can replace its data'
           runbook: 'atoll doctor explain AtollFileDamaged'
+      - alert: AtollRegionsDiffer
+        expr: 'max by (namespace, atoll_store, atoll_region) (atoll_differences{state="open"}) > 0'
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Region {{ $labels.atoll_region }} has found data that differs between nodes, and it is not repaired'
+          runbook: 'atoll doctor explain AtollRegionsDiffer'
+      - alert: AtollDifferenceRepaired
+        expr: 'max by (namespace, atoll_store, atoll_region) (atoll_differences{state="repaired"}) > 0'
+        labels: { severity: warning }
+        annotations:
+          summary: 'A node of region {{ $labels.atoll_region }} had wrong data, which was repaired'
+          runbook: 'atoll doctor explain AtollDifferenceRepaired'
+      - alert: AtollBackupBehind
+        expr: 'max by (namespace, atoll_store) (atoll_backup_age_seconds) > 600 or max by (namespace, atoll_store) (atoll_backup_failing) == 1'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The archive of store {{ $labels.atoll_store }} is behind'
+          runbook: 'atoll doctor explain AtollBackupBehind'
       - alert: AtollWritesStopped
         expr: 'max by (namespace, atoll_store, atoll_region, instance) (atoll_rocksdb_writes_stopped) == 1'
         for: 1m

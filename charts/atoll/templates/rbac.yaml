@@ -2,10 +2,10 @@
 {{- define "atoll.rules" }}
 rules:
   - apiGroups: [atoll.dev]
-    resources: [geostores, collections]
+    resources: [geostores, collections, storebackups, storerestores]
     verbs: [list, watch]
   - apiGroups: [atoll.dev]
-    resources: [geostores/status, collections/status, replicationlinks/status]
+    resources: [geostores/status, collections/status, replicationlinks/status, storebackups/status, storerestores/status]
     verbs: [patch]
   # Objects that stop the deletion of their store until they are gone.
   - apiGroups: [atoll.dev]

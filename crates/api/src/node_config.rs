@@ -57,6 +57,13 @@ pub struct NodeConfig {
     /// lost its data joins also without it, when another region answers and knows it from before.
     #[serde(default)]
     pub join: bool,
+    /// The archive that the store begins with, for one region of it; the others `join`. Of no effect once that region has begun.
+    #[serde(
+        default,
+        skip_serializing_if = "Option::is_none",
+        deserialize_with = "manifest::strictly"
+    )]
+    pub restore_from: Option<manifest::RestoreFromSpec>,
     /// The other regions, and where they are.
     #[serde(default)]
     pub peers: Vec<PeerConfig>,

@@ -275,6 +275,9 @@ fn status() -> Status {
         emptied: vec!["eu-1".into()],
         uptime_seconds: Some(60.5),
         version: "0.1.0".into(),
+        backup: None,
+        compared: None,
+        restoring: None,
     }
 }
 
@@ -411,6 +414,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         media_type: media,
         siblings: Some(vec![sibling()]),
         field_types: [("visits".to_owned(), DataType::Counter)].into(),
+        expires_at: None,
     };
     let (json, base64, media) = value();
     let read_item = ReadItem {
@@ -422,6 +426,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         media_type: media,
         siblings: Some(vec![]),
         etag: text("x"),
+        expires_at: None,
     };
     let settings = CollectionSettings {
         name: "pages".parse().unwrap(),

@@ -91,6 +91,12 @@ pub(crate) enum StoreCommand {
     Preview(commands::preview::PreviewCommand),
     /// Prove that regions are equal, or name what differs
     Verify(commands::verify::VerifyCommand),
+    /// Show what nodes have found to differ, with both copies
+    Differences,
+    /// Make, list and verify backups
+    Backup(commands::backup::BackupCommand),
+    /// Write keys as they were at a moment into the running store
+    Restore(commands::restore::RestoreCommand),
 }
 
 impl Command {

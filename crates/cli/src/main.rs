@@ -8,6 +8,7 @@
 //! - `overview`: all regions as one answer; `findings` and `runbooks`: what is wrong with them, in words
 //! - `input`: all that people hand in, as text; `transfer`: files in and out
 //! - `output`, `listing`, `wording`, `failure`: all that people see; `json`, `yaml`: values as they were written
+//! - `job`: waits for a backup or a restore
 //! - `logging`: what nodes and the operator log
 
 mod arguments;
@@ -22,6 +23,7 @@ mod failure;
 mod findings;
 mod input;
 mod install;
+mod job;
 mod json;
 mod kubectl;
 mod ledger;

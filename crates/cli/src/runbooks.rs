@@ -8,6 +8,7 @@ macro_rules! pages {
 }
 
 const PAGES: &[(&str, &str)] = pages![
+    "BackupBehind",
     "CannotLeave",
     "CertificateExpiring",
     "CertificateUnused",
@@ -15,6 +16,7 @@ const PAGES: &[(&str, &str)] = pages![
     "CollectionsDiffer",
     "ConflictRateJump",
     "ConstraintBroken",
+    "DifferenceRepaired",
     "DiskFilling",
     "DiskFullSoon",
     "EntryQuarantined",
@@ -36,6 +38,7 @@ const PAGES: &[(&str, &str)] = pages![
     "RegionLetGo",
     "RegionSilent",
     "RegionsCutOff",
+    "RegionsDiffer",
     "RequestsFailing",
     "RolledBack",
     "RulesPending",

@@ -81,7 +81,7 @@ async fn a_newer_format_is_refused() {
     let region = &mut store.regions[0];
     let format = region.data.join("FORMAT");
     let ours = fs::read_to_string(&format).unwrap();
-    let newer = ours.replace("format 6", "format 7");
+    let newer = ours.replace("format 7", "format 8");
     assert_ne!(newer, ours);
     fs::write(&format, newer).unwrap();
     let directory = region
@@ -93,7 +93,7 @@ async fn a_newer_format_is_refused() {
     check_refused(
         region,
         |_| {},
-        &[&directory, "data format 7", "formats up to 6"],
+        &[&directory, "data format 8", "formats up to 7"],
     )
     .await;
 

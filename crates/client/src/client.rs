@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use atoll_api::http::{Problem, header};
+use atoll_api::http::{ExpiresAfter, Problem, header};
 use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderValue, USER_AGENT};
 use http::{HeaderMap, Method, Response, StatusCode, Uri};
@@ -104,6 +104,17 @@ impl Client {
     /// [`ClientError::InvalidServer`].
     pub fn new(server: &str) -> Result<Self, ClientError> {
         Client::with_settings(server, Settings::default())
+    }
+
+    /// The same client, whose writes say how long their keys live.
+    #[must_use]
+    pub fn expiring(&self, after: ExpiresAfter) -> Client {
+        let mut client = self.clone();
+        if let Ok(value) = after.to_string().try_into() {
+            Arc::make_mut(&mut client.headers)
+                .insert(atoll_api::http::header::EXPIRES_AFTER, value);
+        }
+        client
     }
 
     /// A client that behaves as told.

@@ -1,8 +1,8 @@
 //! Keys: read, written, listed, and followed.
 
 use atoll_api::http::{
-    BatchAnswer, BatchRequest, ChangeLine, ChangesQuery, KeyPage, KeyQuery, Operations, RawJson,
-    ReadAnswer, ReadRequest, Reason, Receipt, Sibling, Siblings, header, media_type,
+    BatchAnswer, BatchItems, BatchRequest, ChangeLine, ChangesQuery, KeyPage, KeyQuery, Operations,
+    RawJson, ReadAnswer, ReadRequest, Reason, Receipt, Sibling, Siblings, header, media_type,
 };
 use bytes::{Buf, Bytes, BytesMut};
 use http::{HeaderMap, Method, Response, StatusCode};
@@ -218,8 +218,28 @@ impl Client {
         batch: &BatchRequest,
         options: &WriteOptions,
     ) -> Result<BatchAnswer, ClientError> {
+        self.post_batch(to_json(batch), options).await
+    }
+
+    /// The same, where each change may have its own expiry.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn batch_items(
+        &self,
+        batch: &BatchItems,
+        options: &WriteOptions,
+    ) -> Result<BatchAnswer, ClientError> {
+        self.post_batch(to_json(batch), options).await
+    }
+
+    async fn post_batch(
+        &self,
+        batch: Bytes,
+        options: &WriteOptions,
+    ) -> Result<BatchAnswer, ClientError> {
         let request = Request::new(Method::POST, self.address(&["v1", "batch"])?)
-            .body(media_type::JSON, to_json(batch))
+            .body(media_type::JSON, batch)
             .headers(self.headers_of_write(options)?)
             .patience(options.timeout);
         self.json(&self.ask(request).await?)

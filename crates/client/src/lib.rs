@@ -3,7 +3,7 @@
 //! Nothing else in Atoll makes HTTP calls: timeouts, retries and headers live here.
 //!
 //! - [`Client`]: one region, by one or several of its servers, and all that HTTP v1 can be asked; `data`,
-//!   `ledger`, `admin`, `rules`, `couch` and `members` by topic
+//!   `ledger`, `admin`, `backups`, `rules`, `couch` and `members` by topic
 //! - [`Connection`]: one bare connection, for load generators
 //! - [`Session`]: all that a client has seen
 //! - [`NodeClient`]: calls from one node to another
@@ -11,10 +11,12 @@
 //! - [`Dialer`]: plainly or by TLS; [`tls`]: certificates
 //! - [`listen`]: the other end, for nodes and the operator
 //! - [`link`]: the long-lived stream between two regions
+//! - `Web`: calls of servers that are not nodes; a default feature
 //! - `otlp`: telemetry on its way to a collector; a default feature
 
 mod admin;
 mod attempts;
+mod backups;
 mod body;
 mod client;
 mod connection;
@@ -38,6 +40,8 @@ mod rules;
 mod session;
 mod texts;
 pub mod tls;
+#[cfg(feature = "web")]
+mod web;
 
 pub use client::{Client, Settings};
 pub use connection::{Connection, RawAnswer};
@@ -49,6 +53,8 @@ pub use network::{Dial, Dialing, Duplex, Network, Stream};
 pub use node_client::{NodeAnswer, NodeClient};
 pub use options::{ReadOptions, WriteOptions};
 pub use session::Session;
+#[cfg(feature = "web")]
+pub use web::{Web, WebError};
 
 /// The earlier name of [`NodeClient`].
 pub type PeerClient = NodeClient;

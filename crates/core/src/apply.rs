@@ -125,6 +125,10 @@ impl EntryWrite<'_> {
             .unwrap_or(&self.entry.dependencies)
     }
 
+    fn expires(&self, at: &SlotName) -> Option<u64> {
+        self.operation.expires.filter(|_| at.path.is_root())
+    }
+
     /// Whether this write has seen the version `dot`. A later write of the same entry has.
     fn has_seen(&self, dot: Dot) -> bool {
         dot == self.entry.version_dot() || self.context().covers(dot)
@@ -152,6 +156,7 @@ impl EntryWrite<'_> {
                 lineage: self.operation.lineage.clone(),
                 births: births.clone(),
                 keeps: keeps.clone(),
+                expires: self.expires(at),
             },
             conflict: ConflictMark::default(),
         };
@@ -236,7 +241,10 @@ impl EntryWrite<'_> {
             time: self.entry.time,
             content: Content::Object,
             creates: false,
-            provenance: Provenance::default(),
+            provenance: Provenance {
+                expires: self.expires(at),
+                ..Provenance::default()
+            },
             conflict: ConflictMark::default(),
         });
         state.put_slot(at, slot);

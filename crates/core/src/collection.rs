@@ -166,6 +166,8 @@ impl CollectionSpec {
     pub fn level(&self) -> Level {
         let of_rules = if self.rules.is_empty() {
             Level::FIRST
+        } else if self.rules.expires_after_ms.is_some() {
+            Level::SEVENTH
         } else {
             Level::FOURTH
         };
@@ -190,6 +192,8 @@ pub struct Rules {
     pub merge: Option<Arc<str>>,
     /// Whether versions keep their ancestors, also without a function.
     pub keeps_base: bool,
+    /// How long a key lives after a write that does not say; from level 7 on.
+    pub expires_after_ms: Option<u64>,
 }
 
 impl Rules {

@@ -79,6 +79,8 @@ pub struct Operation {
     pub context: Option<VersionVector>,
     /// What its region knew of the Document; from level 2 on.
     pub lineage: Option<Arc<Lineage>>,
+    /// When what it puts at the root [expires](crate::expiry); from level 7 on.
+    pub expires: Option<u64>,
     /// The slots it writes.
     pub writes: Vec<SlotWrite>,
 }
@@ -204,6 +206,7 @@ impl Entry {
         for operations in repeated {
             changed |= self.share_context(operations);
             changed |= self.share_lineage(operations);
+            changed |= self.share_expiry(operations);
             changed |= self.keep_last_versions(operations);
         }
         let is_left = |operation: &Operation| !operation.writes.is_empty();
@@ -232,6 +235,16 @@ impl Entry {
             .any(|&i| self.operations[i].lineage != last);
         for &i in operations {
             self.operations[i].lineage.clone_from(&last);
+        }
+        differ
+    }
+
+    /// The last operation says when the key expires.
+    fn share_expiry(&mut self, operations: &[usize]) -> bool {
+        let last = operations.last().and_then(|&i| self.operations[i].expires);
+        let mut differ = false;
+        for &i in operations {
+            differ |= std::mem::replace(&mut self.operations[i].expires, last) != last;
         }
         differ
     }
@@ -341,6 +354,12 @@ impl SlotWrite {
         }
     }
 
+    /// Whether it only says when a Counter, Set or Map expires.
+    #[must_use]
+    pub fn sets_expiry(&self) -> bool {
+        matches!(self, SlotWrite::Mark { path } if path.is_root())
+    }
+
     /// Whether it leaves nothing where it writes.
     #[must_use]
     pub fn deletes(&self) -> bool {
@@ -407,6 +426,7 @@ mod tests {
             context: None,
             writes: writes.split(' ').map(write).collect(),
             lineage: None,
+            expires: None,
         }
     }
 

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use crate::entry::{Entry, Operation};
+use crate::expiry;
 use crate::extent::Extent;
 use crate::field;
 use crate::intent::{self, Intent, Precondition, Rejection};
@@ -58,8 +59,14 @@ pub fn expand<S: ReadState>(
             .map_or(Ok(()), |precondition| demand(&keyed, precondition))
     })?;
     field::free_guarded(&keyed, &mut writes)?;
+    let expires = expiry::decide(&keyed, intent, &mut writes)?;
     // What was put there in several writes can be taken away in one.
-    if writes.iter().filter(|write| !write.deletes()).count() > intent::PARTS_MAX {
+    if writes
+        .iter()
+        .filter(|write| !write.deletes() && !write.sets_expiry())
+        .count()
+        > intent::PARTS_MAX
+    {
         return Err(Rejection::TooLarge(format!("more than {} fields", intent::PARTS_MAX)).into());
     }
     if writes
@@ -74,6 +81,7 @@ pub fn expand<S: ReadState>(
         key: intent.key.clone(),
         lineage: types::lineage(&keyed, &writes)?.map(Arc::new),
         context,
+        expires,
         writes,
     };
     field::check_values(lens.spec, &operation)?;

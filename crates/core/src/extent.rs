@@ -121,6 +121,7 @@ fn size(operation: &Operation) -> usize {
         key,
         context,
         lineage,
+        expires: _,
         writes,
     } = operation;
     let context = context.as_ref().map_or(0, |seen| seen.iter().count());

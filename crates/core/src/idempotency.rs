@@ -228,6 +228,7 @@ mod tests {
                     delta: 1,
                 }],
                 lineage: None,
+                expires: None,
             }],
             trace: None,
             level: crate::Level::FIRST,

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::content::Value;
+use crate::expiry::Expiry;
 use crate::ids::{CollectionName, Key};
 pub use crate::rejection::{Refusal, Rejection};
 use crate::version_vector::VersionVector;
@@ -29,6 +30,8 @@ pub struct Intent {
     pub precondition: Option<Precondition>,
     /// What the client had seen, if it says so.
     pub context: Option<VersionVector>,
+    /// When the key expires, if the client says so.
+    pub expiry: Option<Expiry>,
     /// What [`Action::check`] read of `action`, or nothing.
     pub parsed: Parsed,
 }

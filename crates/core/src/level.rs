@@ -21,8 +21,10 @@ impl Level {
     pub const FIFTH: Level = Level(5);
     /// Collections of type Text, in the same way.
     pub const SIXTH: Level = Level(6);
+    /// Keys expire, slots have checksums and are repaired, and a store can begin from an archive.
+    pub const SEVENTH: Level = Level(7);
     /// The greatest that this program knows.
-    pub const NEWEST: Level = Level::SIXTH;
+    pub const NEWEST: Level = Level::SEVENTH;
 
     /// The level of that number, if this program knows it.
     #[must_use]

@@ -14,6 +14,7 @@
 //! - [`provenance`]: when a version was written, and to which document it belongs
 //! - [`view`]: which versions a declared policy shows
 //! - [`field`], [`constraint`], [`home`], [`merge`], [`generated`]: the rules that a collection may declare
+//! - [`expiry`]: when a key is gone by itself
 //! - [`types`]: one file a data type: what it takes, writes and answers
 //! - [`piece`]: slots that never conflict; [`revisions`]: CouchDB's databases, made of them
 
@@ -25,6 +26,7 @@ pub mod content;
 pub mod counter;
 pub mod entry;
 pub mod expand;
+pub mod expiry;
 pub mod extent;
 pub mod field;
 pub mod generated;

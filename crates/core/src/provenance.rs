@@ -24,6 +24,8 @@ pub struct Provenance {
     pub births: Births,
     /// What it keeps of the versions before it, while it stands.
     pub keeps: Keeps,
+    /// At the root: when it [expires](crate::expiry), in milliseconds since 1970.
+    pub expires: Option<u64>,
 }
 
 /// What a version keeps of those before it; from level 4 on.

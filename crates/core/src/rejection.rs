@@ -76,11 +76,13 @@ pub enum Refusal {
     RangeUsedUp = 8,
     /// The store has not reached level 4.
     RegionTooOld = 9,
+    /// A record of the key does not fit its checksum.
+    Damaged = 10,
 }
 
 impl Refusal {
     /// All of them.
-    pub const ALL: [Refusal; 9] = [
+    pub const ALL: [Refusal; 10] = [
         Refusal::NotUnique,
         Refusal::MissingReference,
         Refusal::StillReferenced,
@@ -90,6 +92,7 @@ impl Refusal {
         Refusal::SeveralHomes,
         Refusal::RangeUsedUp,
         Refusal::RegionTooOld,
+        Refusal::Damaged,
     ];
 
     /// Refuses a request as a whole.

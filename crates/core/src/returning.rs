@@ -142,6 +142,7 @@ pub fn tombstones<S: ReadState>(state: &S, old: &Entry) -> Result<Vec<Operation>
         if !writes.is_empty() {
             operations.push(Operation {
                 context: None,
+                expires: None,
                 writes,
                 ..operation.clone()
             });

@@ -105,13 +105,18 @@ pub struct Slot {
     pub swept: VersionVector,
     /// Whether it is on its region's due list.
     pub is_due: bool,
+    /// Whether its record did not fit its checksum. It stays so through all writes, until it is repaired.
+    pub is_damaged: bool,
 }
 
 impl Slot {
     /// Whether nothing is stored.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.siblings.is_empty() && self.history.is_empty() && self.counter.is_empty()
+        self.siblings.is_empty()
+            && self.history.is_empty()
+            && self.counter.is_empty()
+            && !self.is_damaged
     }
 
     /// Whether any sibling is a value or an object.
@@ -224,6 +229,7 @@ impl Version {
             conflict,
             provenance: Provenance {
                 keeps: Keeps::Nothing,
+                expires: None,
                 ..provenance
             },
             digest,

@@ -48,6 +48,7 @@ impl SlotName {
             key: self.key.clone(),
             context: None,
             lineage: None,
+            expires: None,
             writes,
         }
     }

@@ -185,8 +185,17 @@ pub(crate) fn root(slots: &[(Path, Slot)]) -> Option<&Slot> {
         .map(|(_, slot)| slot)
 }
 
+/// The slots of a Set or Map without the root, which only says when it expires.
+pub(crate) fn below_root(slots: &[(Path, Slot)]) -> &[(Path, Slot)] {
+    match slots {
+        [(first, _), below @ ..] if first.is_root() => below,
+        _ => slots,
+    }
+}
+
 /// A version as readers get it.
-pub(crate) fn sibling(version: &Version) -> Sibling {
+#[must_use]
+pub fn sibling(version: &Version) -> Sibling {
     let value = match &version.content {
         Content::Value(value) => Some(value.clone()),
         Content::Object => Some(Value::json("{}")),

@@ -222,7 +222,7 @@ pub mod pb {
     pub use super::writes::pb::*;
 
     /// A version vector: two lists of equal length.
-    #[derive(Clone, PartialEq, Message)]
+    #[derive(Clone, PartialEq, Eq, Message)]
     pub struct Vector {
         /// Replica ids, ascending.
         #[prost(fixed64, repeated, tag = "1")]
@@ -362,6 +362,9 @@ pub mod pb {
         /// What its region knew of the Document.
         #[prost(message, optional, boxed, tag = "5")]
         pub lineage: Option<Box<Lineage>>,
+        /// When the key expires.
+        #[prost(uint64, optional, tag = "6")]
+        pub expires: Option<u64>,
     }
 }
 
@@ -584,6 +587,7 @@ impl From<&Operation> for pb::Operation {
             key,
             context,
             lineage,
+            expires,
             writes,
         } = operation;
         pb::Operation {
@@ -591,6 +595,7 @@ impl From<&Operation> for pb::Operation {
             key: key.bytes(),
             context: context.as_ref().map(Into::into),
             lineage: lineage.as_ref().map(Into::into),
+            expires: *expires,
             writes: writes.iter().map(Into::into).collect(),
         }
     }
@@ -604,6 +609,7 @@ impl TryFrom<pb::Operation> for Operation {
             key,
             context,
             lineage,
+            expires,
             writes,
         } = operation;
         Ok(Operation {
@@ -611,6 +617,7 @@ impl TryFrom<pb::Operation> for Operation {
             key: Key::new(key).map_err(malformed)?,
             context: context.map(TryInto::try_into).transpose()?,
             lineage: lineage.map(|lineage| lineage.read()),
+            expires,
             writes: read_all(writes, TryInto::try_into)?,
         })
     }

@@ -97,6 +97,7 @@ fn any_operation() -> impl Strategy<Value = Operation> {
             context,
             writes,
             lineage: None,
+            expires: None,
         }
     })
 }
@@ -246,6 +247,7 @@ fn any_intent() -> impl Strategy<Value = Intent> {
             precondition,
             context,
             parsed: Parsed::default(),
+            expiry: None,
         })
 }
 
@@ -430,6 +432,7 @@ fn impossible_entries_are_named() {
             context: None,
             writes: vec![write],
             lineage: None,
+            expires: None,
         })
     };
     let reset = |total: Vec<u8>| pb::SlotWrite {
@@ -685,6 +688,7 @@ fn golden_entry() -> Entry {
                     assign(at("old"), Content::Tombstone, true, false),
                 ],
                 lineage: None,
+                expires: None,
             },
             Operation {
                 collection: "carts".parse().unwrap(),
@@ -711,6 +715,7 @@ fn golden_entry() -> Entry {
                     },
                 ],
                 lineage: None,
+                expires: None,
             },
         ],
         trace: None,
@@ -784,6 +789,7 @@ fn golden_intents() -> [Intent; 4] {
         precondition,
         context,
         parsed: Parsed::default(),
+        expiry: None,
     };
     [
         intent(

@@ -65,6 +65,10 @@ impl Inner {
             couch_feeds: self.published.waiters.count(),
             live_connections: self.rooms.connections(),
             live_texts: self.rooms.texts(),
+            compared: self.compared_status(),
+            backup: self
+                .backup_status()
+                .and_then(|backup| Some((backup.age_seconds?, backup.problem.is_some()))),
             copied_bytes: self.published.recovery().bytes,
             returned: self.published.recovery().returned,
             converged_ages: equal.map(|(r, since)| (shown(*r), age(since))).collect(),

@@ -50,7 +50,7 @@ impl Inner {
     pub(crate) fn check_knows(&self, spec: &CollectionSpec) -> Result<(), Rejection> {
         let level = spec.data_type.level();
         if level == Level::FIRST && !spec.rules.is_empty() {
-            return self.check_knows_rules(&format!("the rules of {}", spec.name));
+            return self.check_level(spec.level(), &format!("the rules of {}", spec.name));
         }
         if self.published.catalog().level_of_nodes() >= level {
             return Ok(());

@@ -7,6 +7,7 @@
 //! - `link`: pulling from and serving other regions
 //! - `members`: regions that join and leave, and the topology; `collections`: their types, which are the store's
 //! - `retention`: truncates the log; `recovery`: copies the state between regions, and returns what only one had
+//! - `backup`: writes the archive, and restores from it; `comparing`: finds and repairs what differs; `expiry`: sweeps keys
 //! - `rules`: builds indexes and declares homes; `functions`: runs merge functions
 //! - `level`: raises the store's level; `clock`, `clock_check`: the time, and whether it can be trusted
 //! - `status`: what a node says of itself, `wellbeing`: since when; `overview`: what all say, and what is wrong
@@ -19,14 +20,17 @@
 //! - `http`: the routes; `telemetry`: the instruments, `gauge_values`: their values; [`limits`]: what the storage can do at best
 
 mod access;
+mod backup;
 mod clock;
 mod clock_check;
 mod collections;
+mod comparing;
 mod concern;
 pub mod config;
 mod couch;
 mod data;
 mod ephemeral;
+mod expiry;
 mod formation;
 mod functions;
 mod gauge_values;

@@ -19,7 +19,9 @@ use atoll_store::engine::Engine;
 use atoll_store::log::LogReader;
 use atoll_store::{Catalog, Command, Identity, Outcome, Request, Upkeep, Written};
 
+use crate::backup::Backups;
 use crate::clock::Clock;
+use crate::comparing::Comparing;
 use crate::config::{NodeConfig, PeerConfig};
 use crate::ephemeral::Ephemeral;
 use crate::functions::Functions;
@@ -80,6 +82,8 @@ pub(crate) struct Inner {
     pub(crate) begun: OnceLock<()>,
     pub(crate) rollback: RollbackCheck,
     pub(crate) checkpoints: Checkpoints,
+    pub(crate) backups: Backups,
+    pub(crate) comparing: Comparing,
     pub(crate) wellbeing: Wellbeing,
     /// How the store is asked as a whole.
     pub(crate) asking: Asking,
@@ -167,20 +171,7 @@ impl Node {
         vector: &VersionVector,
         timeout: Duration,
     ) -> Result<(), VersionVector> {
-        let covered = |have: &VersionVector| have.covers_all(vector);
-        if covered(&self.vector()) {
-            return Ok(());
-        }
-        let mut progress = self.0.published.progress();
-        let reached = progress.wait_for(|p| covered(&p.vector));
-        if matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_))) {
-            return Ok(());
-        }
-        let have = self.vector();
-        Err(vector
-            .iter()
-            .filter(|&(replica, seq)| have.get(replica) < seq)
-            .collect())
+        self.0.reach(vector, timeout).await
     }
 
     /// Waits until the entry `dot` is durable in as many regions as `concern` wants. Answers with the regions
@@ -219,6 +210,9 @@ impl Node {
     /// # Errors
     /// [`WriteError`]; the collections are as they were then.
     pub async fn configure(&self, collections: Vec<CollectionSpec>) -> Result<(), WriteError> {
+        if self.0.awaits_restore() {
+            return Err(Rejection::Joining.into());
+        }
         collections
             .iter()
             .try_for_each(|spec| self.0.check_knows(spec))?;
@@ -260,6 +254,28 @@ impl Inner {
         self.published.incarnation().replica
     }
 
+    /// As [`Node::reach`].
+    pub(crate) async fn reach(
+        &self,
+        vector: &VersionVector,
+        timeout: Duration,
+    ) -> Result<(), VersionVector> {
+        let covered = |have: &VersionVector| have.covers_all(vector);
+        if covered(&self.published.vector()) {
+            return Ok(());
+        }
+        let mut progress = self.published.progress();
+        let reached = progress.wait_for(|p| covered(&p.vector));
+        if matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_))) {
+            return Ok(());
+        }
+        let have = self.published.vector();
+        Err(vector
+            .iter()
+            .filter(|&(replica, seq)| have.get(replica) < seq)
+            .collect())
+    }
+
     /// Commits a step of upkeep. Answers whether the same again would do more.
     pub(crate) async fn propose_upkeep(&self, upkeep: Upkeep) -> Result<bool, WriteError> {
         let proposal = Proposal::new(Command::Upkeep(upkeep));
@@ -284,6 +300,7 @@ impl Inner {
             Some(MemberState::Draining) => return Err(Rejection::Leaving.into()),
             Some(MemberState::Retired) => return Err(Rejection::Retired.into()),
             Some(MemberState::Joining) => return Err(Rejection::Joining.into()),
+            None if self.awaits_restore() => return Err(Rejection::Joining.into()),
             Some(MemberState::Active) | None => {}
         }
         self.takes_writes()?;

@@ -22,7 +22,7 @@ const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 pub(crate) async fn lead(node: Node, told: Option<Arc<Catalog>>) {
     let mut leadership = node.0.group.leadership();
     let mut led = told.is_some();
-    let found = match told {
+    let mut found = match told {
         Some(found) => found,
         None => {
             node.0.group.applied_what_it_found().await;
@@ -33,7 +33,13 @@ pub(crate) async fn lead(node: Node, told: Option<Arc<Catalog>>) {
         let leads = *leadership.borrow_and_update();
         if leads && !led {
             tracing::info!(node = %node.0.me.name, "this node leads the region");
-            let joins = node.0.joins().await;
+            let joins = node.0.published.recovery().restoring.is_none() && node.0.joins().await;
+            if !joins && node.0.awaits_restore() {
+                if !Box::pin(node.0.seed()).await {
+                    continue;
+                }
+                found = node.catalog();
+            }
             if let Err(why) = node.tell_the_log(joins, &found).await {
                 tracing::warn!(%why, "the collections as configured were not committed");
             }

@@ -179,6 +179,7 @@ mod tests {
             precondition: None,
             context: None,
             parsed: Parsed::default(),
+            expiry: None,
         };
         Pending {
             request: Request {

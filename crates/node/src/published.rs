@@ -19,6 +19,8 @@ use atoll_store::records::retained::Retained;
 use atoll_store::region::Resolution;
 use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
+use crate::comparing::Suspects;
+use crate::comparing::message::Range;
 use crate::rates::ConflictRates;
 use crate::subscribers::Subscribers;
 use crate::telemetry::Metrics;
@@ -105,6 +107,7 @@ pub(crate) struct Published {
     conflict_rates: ConflictRates,
     noticed: broadcast::Sender<Noticed>,
     pub(crate) waiters: Waiters,
+    pub(crate) suspects: Suspects,
     pub(crate) texts: Subscribers<(CollectionName, Key), Notice>,
 }
 
@@ -132,6 +135,7 @@ impl Published {
             conflict_rates: ConflictRates::default(),
             noticed: broadcast::Sender::new(NOTICES_MAX),
             waiters: Waiters::default(),
+            suspects: Suspects::default(),
             texts: Subscribers::default(),
         }
     }
@@ -167,7 +171,13 @@ impl Published {
             resolutions,
             databases,
             texts,
+            damaged,
+            expired,
         } = group;
+        self.metrics.expired(expired);
+        for slot in damaged {
+            self.suspects.add(Range::of(&slot));
+        }
         if !Arc::ptr_eq(&self.catalog(), region.catalog()) {
             *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
                 Arc::clone(region.catalog());

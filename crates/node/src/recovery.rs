@@ -32,7 +32,7 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
     let (mut doubt, mut last) = (Doubt::default(), Ok(()));
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
-        if !inner.group.leads() || !inner.group.is_whole() {
+        if !inner.group.leads() || !inner.group.is_whole() || inner.awaits_restore() {
             continue;
         }
         let done = Box::pin(inner.recover(&mut doubt)).await;
@@ -55,7 +55,8 @@ struct Doubt {
 
 impl Inner {
     pub(crate) fn recovery_status(&self, catalog: &Catalog) -> Option<RecoveryStatus> {
-        let recovery = self.published.recovery();
+        let recovery =
+            Some(self.published.recovery()).filter(|recovery| recovery.restoring.is_none())?;
         let (unrepaired, damage) = (self.damaged_file(), recovery.damage.as_ref());
         let phase = if unrepaired.is_some() {
             RecoveryPhase::Damaged
@@ -204,7 +205,7 @@ impl Inner {
             .collect()
     }
 
-    fn check_nodes_know(&self, level: Level) -> Result<(), String> {
+    pub(crate) fn check_nodes_know(&self, level: Level) -> Result<(), String> {
         self.group.follower_below(level).map_or(Ok(()), |node| {
             Err(format!(
                 "the version of {node} does not know level {level}: upgrade that node"
@@ -213,7 +214,7 @@ impl Inner {
     }
 
     /// Commits a step, unless the disk is full. Answers whether the same again would do more.
-    async fn step(&self, upkeep: Upkeep) -> Result<bool, String> {
+    pub(crate) async fn step(&self, upkeep: Upkeep) -> Result<bool, String> {
         if let Some(full) = self.full_disk() {
             return Err(full);
         }

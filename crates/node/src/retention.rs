@@ -37,9 +37,8 @@ pub(crate) async fn truncate(inner: Arc<Inner>) {
         last = now;
         // A disk that cannot be read stops the node where it applies.
         if let Ok(applied) = query::applied(&*inner.engine) {
-            inner
-                .truncate(ages.note(&applied.stable, changes, now), &applied)
-                .await;
+            let old = inner.without_unarchived(ages.note(&applied.stable, changes, now));
+            inner.truncate(&old, &applied).await;
         }
     }
 }

@@ -55,7 +55,12 @@ impl Inner {
 
     /// Refuses `what` until the store has reached level 4.
     pub(crate) fn check_knows_rules(&self, what: &str) -> Result<(), Rejection> {
-        if self.published.catalog().level >= Level::FOURTH {
+        self.check_level(Level::FOURTH, what)
+    }
+
+    /// Refuses `what` until the store has reached a level.
+    pub(crate) fn check_level(&self, needed: Level, what: &str) -> Result<(), Rejection> {
+        if self.published.catalog().level >= needed {
             return Ok(());
         }
         let level = self.level_status();
@@ -64,7 +69,7 @@ impl Inner {
             names => format!("these run the new version: {}", names.join(", ")),
         };
         Err(Refusal::RegionTooOld.because(format!(
-            "{what} need level 4, and the store stays at level {} until {until}",
+            "{what} need level {needed}, and the store stays at level {} until {until}",
             level.now
         )))
     }

@@ -18,9 +18,12 @@ use atoll_store::log::LogReader;
 use atoll_store::{Region, StoreError};
 
 use crate::access::Door;
+use crate::backup::{self, Backups};
 use crate::clock::Clock;
+use crate::comparing::{self, Comparing};
 use crate::config::NodeConfig;
 use crate::ephemeral::{self, Ephemeral};
+use crate::expiry;
 use crate::formation::{self, Entrances};
 use crate::functions::{self, Functions};
 use crate::http;
@@ -223,6 +226,7 @@ impl Node {
         let (engine, set_aside) =
             Box::pin(open_engine(&config, &surroundings, tls.as_ref())).await?;
         raft::spool::clear(&config.data);
+        backup::scratch::clear(&config.data);
         let for_nodes = match config.node.as_ref().and_then(|node| node.listen) {
             Some(address) => Some(listen(&surroundings, address).await?),
             None => None,
@@ -304,6 +308,8 @@ impl Node {
             begun: OnceLock::new(),
             rollback: RollbackCheck::default(),
             checkpoints: Checkpoints::default(),
+            backups: Backups::default(),
+            comparing: Comparing::default(),
             wellbeing: Wellbeing::default(),
             asking: Asking::default(),
             open_conflicts: AtomicU64::new(0),
@@ -318,7 +324,8 @@ impl Node {
         let node = Node(Arc::clone(&inner));
         node.observe();
         let mut told = None;
-        if group.leads_alone() {
+        // A restore takes long, and the node says meanwhile how far it is.
+        if group.leads_alone() && !inner.awaits_restore() {
             let joins = Box::pin(met_at.turn_away_until(inner.joins())).await;
             let found = told.insert(node.catalog());
             let telling = node.tell_the_log(joins, found).await;
@@ -362,6 +369,10 @@ impl Node {
         let tasks = &inner.tasks;
         tasks.spawn_until_stopped(retention::truncate(Arc::clone(&inner)));
         tasks.spawn_until_stopped(retention::reclaim(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(expiry::drive(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(backup::writing::drive(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(comparing::walk(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(comparing::judging::drive(Arc::clone(&inner)));
         tasks.spawn_until_stopped(rules::drive(Arc::clone(&inner)));
         tasks.spawn_until_stopped(crate::revisions::drive(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::drive(Arc::clone(&inner)));

@@ -78,7 +78,10 @@ pub(crate) fn of(inner: &Inner) -> Status {
         store: inner.config.store.name.clone(),
         region: inner.config.region.clone(),
         replica: me.to_string(),
-        state: regions.state(me).map(crate::members::shown_state),
+        state: regions
+            .state(me)
+            .or(inner.awaits_restore().then_some(MemberState::Joining))
+            .map(crate::members::shown_state),
         join: inner.join_progress(),
         drain: drain(inner, &catalog),
         role: inner.role(),
@@ -134,6 +137,9 @@ pub(crate) fn of(inner: &Inner) -> Status {
         retention: Some(inner.retention()),
         browser_origins: Some(inner.group.levels().settings().browser_origins),
         recovery: inner.recovery_status(&catalog),
+        compared: inner.compared_status(),
+        backup: inner.backup_status(),
+        restoring: inner.restoring_status(),
         version: env!("CARGO_PKG_VERSION").into(),
     }
 }

@@ -97,6 +97,7 @@ pub(crate) fn reason_of_rejection(rejection: &Rejection) -> Reason {
             Refusal::SeveralHomes => Reason::SeveralHomes,
             Refusal::RangeUsedUp => Reason::RangeUsedUp,
             Refusal::RegionTooOld => Reason::RegionTooOld,
+            Refusal::Damaged => Reason::StorageFailed,
         },
     }
 }

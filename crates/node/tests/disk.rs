@@ -50,6 +50,7 @@ async fn write(running: &Running) -> Result<Written, WriteError> {
         precondition: None,
         context: None,
         parsed: Parsed::default(),
+        expiry: None,
     };
     let request = Request {
         intents: vec![intent],

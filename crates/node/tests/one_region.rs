@@ -25,6 +25,7 @@ fn put(key: &str, value: &str) -> Request {
         precondition: None,
         context: None,
         parsed: Parsed::default(),
+        expiry: None,
     };
     Request {
         intents: vec![intent],

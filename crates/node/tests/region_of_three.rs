@@ -223,6 +223,7 @@ async fn change(node: &Node, collection: &str, action: Action) -> Result<Written
         precondition: None,
         context: None,
         parsed: Parsed::default(),
+        expiry: None,
     };
     let request = Request {
         intents: vec![intent],

@@ -70,6 +70,7 @@ impl Store {
             precondition: None,
             context: None,
             parsed: Parsed::default(),
+            expiry: None,
         };
         let request = Request {
             intents: vec![intent],

@@ -340,6 +340,9 @@ fn said(status: Status) -> NodeReport {
         retention: status.retention,
         browser_origins: status.browser_origins,
         recovery: status.recovery,
+        backup: status.backup,
+        restoring: status.restoring,
+        compared: status.compared,
         rollback_window: status.level.map(|level| level.rollback_window),
         collections: collections.collect(),
         indexing: status

@@ -326,6 +326,7 @@ async fn tidy(tools: Arc<Tools>, stop: CancellationToken) {
             () = tokio::time::sleep(TIDY_EVERY) => {}
         }
         tools.pass_over_collections_without_store().await;
+        tools.pass_over_jobs_without_store().await;
         tools.tidy();
     }
 }

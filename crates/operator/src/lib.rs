@@ -7,7 +7,7 @@
 //! moves nodes and regions, and refuses what would lose something. What does not answer is never taken for dead.
 //!
 //! - `names`: labels and names of all that is made
-//! - `declaring`: collections, told to a region
+//! - `declaring`: collections, told to a region; `jobs`: backups and restores, asked of one
 //! - `certificates`: the CA of each store, and what it signs
 //! - `cache`: what is kept of the API server's objects; `happened`: what has changed since the last pass
 //! - `controller`: the loop around it all; `lease`: only one of several operators acts
@@ -27,6 +27,7 @@ mod declaring;
 mod error;
 mod events;
 mod happened;
+mod jobs;
 mod kinds;
 mod lease;
 mod metrics;

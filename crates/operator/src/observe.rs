@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 
 use atoll_api::diagnosis::has_lost_its_majority;
 use atoll_api::http::{
-    ClockState, ConnectivityState, Finding, JoinProgress, LinkStatus, MemberState, MemberStatus,
-    NodeStatus, RecoveryStatus, RetentionStatus, RulesStatus, TlsStatus, TopologyStatus,
+    BackupStatus, ClockState, ComparedStatus, ConnectivityState, Finding, JoinProgress, LinkStatus,
+    MemberState, MemberStatus, NodeStatus, RecoveryStatus, RetentionStatus, RulesStatus, TlsStatus,
+    TopologyStatus,
 };
 use atoll_api::manifest::{
     ByteSize, CollectionDefinition, CollectionName, DataType, NodeTemplate, RegionName, TimeSpan,
@@ -19,6 +20,9 @@ use serde::{Deserialize, Serialize};
 
 /// From this level on, a store lets regions go and takes them back by itself.
 pub(crate) const RECOVERS_FROM_LEVEL: u8 = 3;
+
+/// Versions that know this level write archives.
+pub(crate) const ARCHIVES_FROM_LEVEL: u8 = 7;
 
 /// All that was seen of one store.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -202,6 +206,12 @@ pub struct NodeReport {
     pub retention: Option<RetentionStatus>,
     /// Its last recovery.
     pub recovery: Option<RecoveryStatus>,
+    /// The archive, where it was told of one.
+    pub backup: Option<BackupStatus>,
+    /// How far it is with taking the store's first data from an archive.
+    pub restoring: Option<String>,
+    /// What it has found by comparing; absent in a version that does not.
+    pub compared: Option<ComparedStatus>,
     /// Its clock.
     pub clock: Option<ClockState>,
     /// Its certificates.
@@ -263,8 +273,9 @@ impl RegionSeen {
     /// Whether it answers and takes part in the store.
     #[must_use]
     pub fn is_active(&self) -> bool {
-        self.said()
-            .is_some_and(|said| said.state.is_none_or(|state| state == MemberState::Active))
+        self.said().is_some_and(|said| {
+            said.restoring.is_none() && said.state.is_none_or(|state| state == MemberState::Active)
+        })
     }
 }
 
@@ -302,7 +313,11 @@ impl Observed {
     /// because news of it may not have arrived everywhere.
     #[must_use]
     pub fn member(&self, region: &RegionName) -> Option<&MemberStatus> {
-        let lists = self.answering().map(|(_, said)| &said.members);
+        // One that reads an archive has the members of that archive's store.
+        let lists = self
+            .answering()
+            .filter(|(_, said)| said.restoring.is_none())
+            .map(|(_, said)| &said.members);
         let last = lists.filter_map(|members| {
             members
                 .iter()

@@ -123,6 +123,11 @@ impl Tools {
             let acting = self.act(store, &declared, &observed, &clients, &plan, is_time);
             failures.extend(acting.await);
         }
+        let jobs = Box::pin(self.drive_jobs(&declared, &observed, &clients)).await;
+        let has_jobs = jobs.unwrap_or_else(|failure| {
+            tracing::warn!(%failure, "a backup or a restore is not told how far it is");
+            true
+        });
         let world = World {
             declared: &declared,
             observed: &observed,
@@ -137,6 +142,7 @@ impl Tools {
         self.tell_news(store, &world).await;
         match failures.into_iter().next().or(failed) {
             Some(failure) => Err(failure),
+            None if has_jobs => Ok(SOON.min(self.settings.look_every)),
             None => Ok(self.again(&plan, arranged.as_ref(), &observed)),
         }
     }

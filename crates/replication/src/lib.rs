@@ -27,6 +27,7 @@ pub mod backoff;
 pub mod clock;
 pub mod clock_jump;
 mod codec;
+pub mod comparing;
 pub mod delivery;
 mod draft;
 pub mod ephemeral;

@@ -55,6 +55,7 @@ pub(crate) struct KeyBook {
     deletes: Vec<Delete>,
     /// Lone writes on the condition that the key is absent, that a client was told are done.
     pub(crate) creations: Vec<Dot>,
+    pub(crate) was_swept: bool,
 }
 
 /// A delete of a whole key, as a client asked for it.
@@ -367,6 +368,7 @@ impl KeyBook {
                 slot.takings.push(taking(false));
             }
             SlotWrite::Sweep { path, .. } => {
+                self.was_swept = true;
                 slot.takings.push(taking(false));
                 self.clears.push((path.clone(), taking(false)));
             }

@@ -412,6 +412,11 @@ impl World {
             precondition,
             context: context.filter(|_| self.dice.one_in(2)),
             parsed: Parsed::default(),
+            expiry: self
+                .schedule
+                .expires
+                .then(|| intents::expiry(&mut self.dice))
+                .flatten(),
         }
     }
 }

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use serde_json::json;
 
+use atoll_core::expiry::Expiry;
 use atoll_core::intent::Action;
 use atoll_core::{DataType, Value};
 
@@ -19,6 +20,15 @@ pub(crate) fn change(data_type: DataType, n: u64, dice: &mut Dice) -> Action {
         DataType::Set => set(dice),
         DataType::Map => map(n, dice),
         DataType::Revisions | DataType::Text => unreachable!("they have schedules of their own"),
+    }
+}
+
+/// Mostly one that comes within the schedule.
+pub(crate) fn expiry(dice: &mut Dice) -> Option<Expiry> {
+    match dice.below(8) {
+        0 | 1 => None,
+        2 => Some(Expiry::Never),
+        _ => Some(Expiry::After(*dice.pick(&[1, 20, 100, 400]))),
     }
 }
 

@@ -10,7 +10,7 @@
 //! - [`links`], [`sources`], [`tending`], [`healing`]: how regions talk
 //! - [`book`]: what was seen, which the invariants ask
 //! - [`rules`]: schedules of their own for homes, indexes and constraints; [`revisions`]: for CouchDB's databases;
-//!   [`texts`]: for live text; all on a [`trio`] of regions
+//!   [`texts`]: for live text; [`expiry`]: for keys that expire; all on a [`trio`] of regions
 //! - [`campaign`]: many seeds on all cores
 
 mod book;
@@ -21,6 +21,7 @@ mod clock;
 mod commits;
 mod deaths;
 mod events;
+pub mod expiry;
 mod faults;
 mod healing;
 mod intents;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use atoll_sim::campaign::{Campaign, Failed, Progress, Simulate, run};
 use atoll_sim::whole::{self, Mischief, Scenario, Schedule, process};
-use atoll_sim::{Report, revisions, rules, simulate, texts};
+use atoll_sim::{Report, expiry, revisions, rules, simulate, texts};
 use clap::Parser;
 
 /// Plays seeded schedules of faults against Atoll's core, replication and store, and some against whole nodes,
@@ -30,6 +30,9 @@ struct Arguments {
     /// Play schedules of texts that are typed, folded, deleted and restored, and no others
     #[arg(long, conflicts_with_all = ["whole", "rules", "revisions"])]
     texts: bool,
+    /// Play schedules of keys that expire and are renewed, and no others
+    #[arg(long, conflicts_with_all = ["whole", "rules", "revisions", "texts"])]
+    expiry: bool,
     /// A fault put in by hand, to see it caught
     #[arg(long, hide = true, requires = "whole")]
     mischief: Option<String>,
@@ -83,12 +86,19 @@ const TEXTS: Kind = Kind {
     left: "deleted texts",
 };
 
+const EXPIRY: Kind = Kind {
+    name: "expiry",
+    simulate: expiry::simulate,
+    left: "conflicts",
+};
+
 impl Arguments {
     fn kind(&self) -> Option<Kind> {
         self.rules
             .then_some(RULES)
             .or(self.revisions.then_some(REVISIONS))
             .or(self.texts.then_some(TEXTS))
+            .or(self.expiry.then_some(EXPIRY))
     }
 }
 
@@ -267,7 +277,7 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
                 time: None,
                 ..campaign
             };
-            if [RULES, REVISIONS, TEXTS]
+            if [RULES, REVISIONS, TEXTS, EXPIRY]
                 .iter()
                 .any(|kind| kind.play(as_many) != ExitCode::SUCCESS)
             {

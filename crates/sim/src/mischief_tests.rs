@@ -32,6 +32,11 @@ fn convergence_notices_a_relay_that_loses_writes() {
 }
 
 #[test]
+fn comparing_notices_a_relay_that_loses_writes() {
+    check(Mischief::LoseWrites, "no-false-alarm");
+}
+
+#[test]
 fn convergence_notices_a_lost_sibling() {
     check(Mischief::LoseSibling, "convergence");
 }

@@ -125,6 +125,8 @@ pub(crate) struct Schedule {
     pub(crate) raise_every: u64,
     /// Tends between two `Stable` commands, on average.
     pub(crate) stable_every: u64,
+    /// Whether writes say when their keys expire.
+    pub(crate) expires: bool,
 }
 
 impl FaultKind {
@@ -181,6 +183,7 @@ impl Schedule {
             flush_every: *dice.pick(&[2, 8, 40]),
             raise_every: *dice.pick(&[1, 1, 10, 60, 1 << 30]),
             stable_every: *dice.pick(&[2, 8, 40]),
+            expires: dice.one_in(3),
             regions,
         }
     }

@@ -3,12 +3,14 @@
 use std::time::Duration;
 
 use atoll_core::VersionVector;
+use atoll_core::expiry::Expires;
 use atoll_replication::delivery::LinkId;
 use atoll_replication::message::{Ack, Upstream};
-use atoll_store::Command;
+use atoll_store::records::expiry;
+use atoll_store::{Command, Upkeep};
 
 use crate::events::{End, Event};
-use crate::invariants::{Violation, stability};
+use crate::invariants::{Violation, no_false_alarm, stability};
 use crate::members::is_active;
 use crate::mischief::Mischief;
 use crate::node::Asked;
@@ -39,8 +41,51 @@ impl World {
         if self.dice.one_in(self.schedule.stable_every) {
             self.say_what_is_stable(place)?;
         }
+        self.sweep_expired(place)?;
+        if self.dice.one_in(16) {
+            self.compare(place)?;
+        }
         self.commit(place);
         self.pump_all(place)
+    }
+
+    /// At once, without waiting for renewals: regions converge all the same.
+    fn sweep_expired(&mut self, place: usize) -> Result<(), Violation> {
+        let now = self.timestamp(place);
+        if let Some(node) = self.places[place]
+            .node
+            .as_ref()
+            .filter(|node| self.schedule.expires && !self.is_calm && is_active(node))
+        {
+            let due = expiry::due(
+                &**node.region.engine(),
+                Expires {
+                    at: now.millis(),
+                    origin: node.region.replica(),
+                },
+                b"",
+            )?;
+            if !due.is_empty() {
+                self.ask(
+                    place,
+                    Asked::Command(Command::Upkeep(Upkeep::Expire { now, due })),
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares this region with what another one had a while ago, as nodes do.
+    fn compare(&mut self, place: usize) -> Result<(), Violation> {
+        let Some(node) = self.places[place]
+            .node
+            .as_ref()
+            .filter(|node| is_active(node))
+        else {
+            return Ok(());
+        };
+        let checked = no_false_alarm::check(place, &node.region, &mut self.compared);
+        checked.or_else(|violation| self.found(violation))
     }
 
     /// Copies count from when all links stand.

@@ -63,6 +63,8 @@ pub(crate) struct World {
     pub(crate) declared: Vec<CollectionSpec>,
     /// Ledger rows before this may be gone somewhere.
     pub(crate) trimmed: Timestamp,
+    /// The slots of the region that was compared last.
+    pub(crate) compared: Option<atoll_store::compare::Records>,
     pub(crate) encoder: Encoder,
     /// Makes the values of writes unlike each other.
     pub(crate) changes: u64,
@@ -133,6 +135,7 @@ impl World {
             is_calm: schedule.is_steady,
             declared: schedule.collections.clone(),
             trimmed: Timestamp(0),
+            compared: None,
             encoder: Encoder::new(),
             changes: 0,
             trace,

@@ -17,8 +17,8 @@ use crate::engine::{Family, Read};
 use crate::error::StoreError;
 use crate::part::{END, Part, Size};
 use crate::records::{
-    BadRecord, applied, claims, collections, damaged, due, forgotten, idempotency, level, numbers,
-    retained, topology,
+    BadRecord, applied, claims, collections, damaged, due, expiry, forgotten, idempotency, level,
+    numbers, retained, topology,
 };
 
 const KIND: &str = "state copy";
@@ -47,7 +47,7 @@ pub(crate) enum Keys {
     Arrivals,
 }
 
-const SECTIONS: [Section; 8] = [
+pub(crate) const SECTIONS: [Section; 9] = [
     Section::new(Family::State, b"", END, Keys::Shared),
     Section::new(Family::History, b"", END, Keys::Shared),
     Section::new(Family::Ledger, b"", END, Keys::Shared),
@@ -66,9 +66,12 @@ const SECTIONS: [Section; 8] = [
     Section::new(Family::Meta, due::PREFIX, due::END, Keys::Due),
     Section::new(Family::Arrival, b"", END, Keys::Arrivals),
     Section::new(Family::Meta, numbers::PREFIX, numbers::END, Keys::Shared),
+    Section::new(Family::Meta, expiry::PREFIX, expiry::END, Keys::Shared),
 ];
-/// A source of level 3 may not know the last one.
-const SECTIONS_OF_LEVEL_3: usize = 7;
+/// A source of an earlier level may not know the later ones.
+fn sections_of(level: Level) -> &'static [Section] {
+    &SECTIONS[..7 + usize::from(level >= Level::FOURTH) + usize::from(level >= Level::SEVENTH)]
+}
 
 impl Section {
     const fn new(family: Family, from: &'static [u8], to: &'static [u8], keys: Keys) -> Section {
@@ -90,11 +93,7 @@ impl Position {
 
     /// Where the copy goes on when it has come to `to`; `None` at the end.
     pub(crate) fn after(&self, to: &[u8], level: Level) -> Option<Position> {
-        let sections = if level < Level::FOURTH {
-            &SECTIONS[..SECTIONS_OF_LEVEL_3]
-        } else {
-            &SECTIONS
-        };
+        let sections = sections_of(level);
         let (section, from) = match to < self.in_section().ok()?.to {
             true => (self.section, to),
             false => (

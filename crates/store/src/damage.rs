@@ -50,10 +50,15 @@ pub(crate) fn note(file: &Path) -> Option<()> {
     let directory = file
         .ancestors()
         .find(|above| above.join(format::FILE).exists())?;
+    note_in(directory, file.file_name()?.to_str()?)
+}
+
+/// Notes what is damaged in a directory, unless something is already.
+pub(crate) fn note_in(directory: &Path, what: &str) -> Option<()> {
     if noted(directory).is_some() {
         return Some(());
     }
-    fs::write(directory.join(NOTE), file.file_name()?.as_encoded_bytes()).ok()
+    fs::write(directory.join(NOTE), what).ok()
 }
 
 /// The name of the table file that was found damaged.

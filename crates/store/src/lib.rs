@@ -7,6 +7,7 @@
 //! - [`command`]: what the Raft log carries → [`region`]: what it does to the state
 //! - [`transfer`]: the whole state on its way to another node of the region
 //! - [`copy`]: the state on its way to another region
+//! - [`compare`]: slots as nodes compare them; [`restore`]: the state in an archive
 //! - [`damage`], [`salvage`]: files that are set aside, and the entries that are read out of them
 //! - [`lookup`], [`violations`]: reading indexes; [`placement`]: which region decides a request
 //! - [`revisions`]: reading CouchDB's databases
@@ -14,6 +15,7 @@
 
 mod catalog;
 pub mod command;
+pub mod compare;
 pub mod copy;
 pub mod damage;
 pub mod engine;
@@ -28,6 +30,7 @@ pub mod query;
 pub mod raft_log;
 pub mod records;
 pub mod region;
+pub mod restore;
 pub mod revisions;
 pub mod salvage;
 pub mod texts;

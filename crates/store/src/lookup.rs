@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use atoll_core::scalar::Scalar;
 use atoll_core::view::Lens;
-use atoll_core::{Key, field};
+use atoll_core::{Key, expiry, field};
 
 use crate::engine::{Direction, Family, Read};
 use crate::error::StoreError;
@@ -27,6 +27,8 @@ pub struct Lookup {
     pub limit: usize,
     /// Whole documents are read up to about so many bytes; `None`: only keys are wanted.
     pub bytes_max: Option<usize>,
+    /// Keys that have expired by then are absent.
+    pub now_ms: u64,
 }
 
 /// Keys in order of their values, and then of their own bytes.
@@ -56,10 +58,11 @@ impl Lookup {
                 break;
             }
             let (value, key) = index::decode_row(&row)?;
-            let slots = match self.bytes_max {
+            let mut slots = match self.bytes_max {
                 Some(_) => query::slots(read, &index.collection, &key)?,
                 None => field::way_to(&Transaction::new(read, 0), &index.slot(&key))?,
             };
+            expiry::hide(&mut slots, || self.now_ms);
             if field::shown(lens, &slots, &index.field.path)
                 .is_some_and(|(shown, _)| shown.as_bytes() == value)
             {

@@ -8,7 +8,9 @@ use atoll_core::content::Content;
 use atoll_core::state::{ConflictId, LedgerRow, SlotName};
 use atoll_core::text::VERSION_KEYS;
 use atoll_core::view::{self, Lens};
-use atoll_core::{CollectionName, DataType, Dot, Entry, Key, Path, Slot, Timestamp, types, wire};
+use atoll_core::{
+    CollectionName, DataType, Dot, Entry, Key, Path, Slot, Timestamp, expiry, types, wire,
+};
 
 use crate::catalog::Catalog;
 use crate::engine::{Direction, Family, Read};
@@ -129,6 +131,8 @@ pub struct PageBounds {
     /// Stop once the slots read exceed this many bytes, those of deleted keys included: a page may be empty and have a
     /// next one.
     pub bytes_max: usize,
+    /// Keys that have expired by then are absent.
+    pub now_ms: u64,
 }
 
 /// Keys with their slots, and where the next page starts.
@@ -230,6 +234,7 @@ impl Paging<'_> {
 
     fn finish_key(&mut self) {
         if let Some((key, slots)) = self.current.take()
+            && expiry::of_key(&slots).is_none_or(|at| at > self.bounds.now_ms)
             && types::is_present(self.lens, &slots)
         {
             self.done.push((key, slots));

@@ -29,12 +29,15 @@ use crate::transfer;
 mod backfill;
 mod copying;
 mod entries;
+mod expiring;
 mod fields;
 mod generated;
 mod idempotency;
 mod indexing;
 mod members;
 mod outcome;
+mod repairing;
+mod restoring;
 mod returning;
 mod revisions;
 mod truncate;
@@ -50,6 +53,7 @@ pub struct Region {
     catalog: Arc<Catalog>,
     retained: Arc<Retained>,
     recovery: Arc<Recovery>,
+    is_alone: bool,
 }
 
 /// A group being applied.
@@ -123,6 +127,7 @@ impl Region {
             identity,
             applied,
             catalog: Arc::new(catalog),
+            is_alone: true,
         }))
     }
 
@@ -135,6 +140,12 @@ impl Region {
             *self = region;
         }
         Ok(())
+    }
+
+    /// Says whether other nodes apply the same commands. If they do, a damaged slot fails the group that meets it: this node
+    /// might decide otherwise than they. Alone, it refuses what clients write there, and applies the rest.
+    pub fn set_alone(&mut self, is_alone: bool) {
+        self.is_alone = is_alone;
     }
 
     /// Whose state it is.
@@ -244,6 +255,10 @@ impl Region {
             identity: &self.identity,
             group: Group::default(),
         };
+        work.tx.damage().is_tolerated = self.is_alone;
+        if work.catalog.level >= Level::SEVENTH {
+            work.tx.add_checksums();
+        }
         work.group
             .arrivals
             .reserve(commands.iter().map(|c| c.borrow().entries()).sum());
@@ -269,6 +284,7 @@ impl Region {
             ..
         } = work;
         next.raft = raft;
+        group.damaged.extend(std::mem::take(&mut tx.damage().keys));
         group.conflicts.extend(new_conflicts(&mut tx, &catalog));
         group.resolutions.extend(resolutions(&mut tx, &catalog)?);
         next.ledger_rows = next.ledger_rows.saturating_add_signed(tx.ledger_growth());
@@ -417,6 +433,9 @@ impl Work<'_> {
                 former,
                 replica,
             } => self.begin_anew(*now, *former, *replica)?,
+            Upkeep::Expire { now, due } => return self.expire(*now, due),
+            Upkeep::Repair(repair) => self.repair(repair)?,
+            Upkeep::Restore { attempt, step } => return self.restore(*attempt, step),
             Upkeep::Index => return self.index(|_| false),
             Upkeep::Revisions { now } => return self.keep_revisions(*now),
             Upkeep::Declare { now, is_read_only } => self.declare(*now, *is_read_only),

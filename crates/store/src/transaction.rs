@@ -25,12 +25,14 @@ use bytes::Bytes;
 
 use atoll_core::conflict;
 use atoll_core::content::Class;
+use atoll_core::expiry::Expires;
 use atoll_core::slot::Superseded;
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
 pub(crate) use self::index::Review;
+pub(crate) use self::slots::Damage;
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
 use crate::query;
@@ -97,6 +99,21 @@ impl<'a> Transaction<'a> {
     /// What new ledger rows note as the time at which they were seen here.
     pub(crate) fn set_now(&mut self, now_ms: u64) {
         self.now_ms = now_ms;
+    }
+
+    /// Slots get a checksum from now on.
+    pub(crate) fn add_checksums(&mut self) {
+        self.slots.get_mut().has_checksums = true;
+    }
+
+    pub(crate) fn damage(&mut self) -> &mut Damage {
+        &mut self.slots.get_mut().damage
+    }
+
+    /// When the key of a root slot expires. Of a damaged one that is not known.
+    pub(crate) fn expires(&mut self, root: &SlotName) -> Result<Option<Expires>, StoreError> {
+        let slot = self.slots.get_mut().get(self.base, root)?;
+        Ok(slot.expires().filter(|_| !slot.is_damaged))
     }
 
     /// Starts an entry: what follows can be rolled back.
@@ -330,10 +347,14 @@ impl ReadState for Transaction<'_> {
         let mut found: BTreeMap<&[u8], Slot> = BTreeMap::new();
         let pairs = query::pairs(self.base, &prefix, usize::MAX)?;
         for (key, bytes) in pairs.iter().flatten().filter(|(key, _)| *key != prefix) {
-            found.insert(key, slot::decode(bytes.clone())?);
+            found.insert(key, slot::decode_or_mark(bytes.clone())?);
         }
-        let cached = self.slots.borrow();
-        found.extend(cached.below(&prefix).map(|(key, slot)| (key, slot.clone())));
+        let mut cached = self.slots.borrow_mut();
+        let (cached, damage) = cached.below(&prefix);
+        found.extend(cached.map(|(key, slot)| (key, slot.clone())));
+        found
+            .iter()
+            .try_for_each(|(key, slot)| damage.check(key, slot))?;
         let path_from = prefix.len() - at.path.as_bytes().len();
         let named = found
             .into_iter()

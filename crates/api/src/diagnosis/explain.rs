@@ -40,11 +40,11 @@ impl Found {
     /// Whether `other` ends when this does.
     fn explains(&self, other: &Found) -> bool {
         use Kind::{
-            CannotLeave, CertificateExpiring, CertificateUnused, ClockSkew, CollectionsDiffer,
-            ConflictRateJump, ConstraintBroken, DiskFilling, EntryQuarantined, FileDamaged,
-            JoinWaits, LagAboveObjective, LeaderMissing, LinkDown, LinkPaused, MajorityLost,
-            NodeDown, RegionSilent, RegionsCutOff, RolledBack, TelemetryDropped, UnknownCa,
-            VolumePending, WritesStopped, WrongEndpoint,
+            BackupBehind, CannotLeave, CertificateExpiring, CertificateUnused, ClockSkew,
+            CollectionsDiffer, ConflictRateJump, ConstraintBroken, DiskFilling, EntryQuarantined,
+            FileDamaged, JoinWaits, LagAboveObjective, LeaderMissing, LinkDown, LinkPaused,
+            MajorityLost, NodeDown, RegionSilent, RegionsCutOff, RegionsDiffer, RolledBack,
+            TelemetryDropped, UnknownCa, VolumePending, WritesStopped, WrongEndpoint,
         };
         let is_near = || {
             let regions = self.subject.regions();
@@ -83,7 +83,7 @@ impl Found {
             }
             WritesStopped | NodeDown | CollectionsDiffer | LagAboveObjective
             | CertificateUnused | CertificateExpiring | ConflictRateJump | ConstraintBroken
-            | TelemetryDropped => false,
+            | TelemetryDropped | BackupBehind | RegionsDiffer => false,
         }
     }
 }

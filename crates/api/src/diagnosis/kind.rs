@@ -48,6 +48,8 @@ kinds! {
     ClockSkew,
     /// A table file is damaged, and nobody can replace the data.
     FileDamaged,
+    /// Nodes with the same entries have different data.
+    RegionsDiffer,
     /// A disk is nearly full.
     DiskFilling,
     /// Regions are up and do not hear of others.
@@ -68,6 +70,8 @@ kinds! {
     LinkPaused,
     /// A link lags more than the store is to.
     LagAboveObjective,
+    /// The archive cannot be written, or has not caught up.
+    BackupBehind,
     /// A certificate is nearly over.
     CertificateExpiring,
     /// A node goes on with its old certificate: the new files cannot be used.

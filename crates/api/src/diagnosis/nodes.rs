@@ -1,4 +1,4 @@
-//! Nodes that are gone, full, or about to lose their certificates; telemetry that nobody takes.
+//! Nodes that are gone, damaged, full, or about to lose their certificates; telemetry and backups that nobody takes.
 
 use crate::http::{PendingPod, RecoveryPhase, RegionOverview, Status};
 
@@ -18,6 +18,8 @@ pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     let mut found: Vec<Found> = world.regions().flat_map(down).collect();
     for status in world.nodes() {
         found.extend(damage(status));
+        found.extend(differences(status));
+        found.extend(backup(status));
         found.extend(disk(status));
         found.extend(certificate(status));
         found.extend(unused_certificate(status));
@@ -83,6 +85,42 @@ fn damage(status: &Status) -> Option<Found> {
         found
             .seen([recovery.to_string()])
             .remedy("bring the other nodes and regions back: it then replaces its data by itself"),
+    )
+}
+
+fn differences(status: &Status) -> Option<Found> {
+    let open = status
+        .compared
+        .map(|compared| compared.differences)
+        .filter(|open| *open > 0)?;
+    let found = Found::new(
+        Kind::RegionsDiffer,
+        of(status),
+        format!(
+            "{} has found data that differs between nodes with the same entries",
+            status.node
+        ),
+    );
+    Some(found.seen([format!("slots that are not repaired yet: {open}")]).remedy(format!("see both copies with `atoll differences --region {}`; they are repaired once enough regions answer", status.region)))
+}
+
+fn backup(status: &Status) -> Option<Found> {
+    let backup = status.backup.as_ref()?;
+    let found = Found::new(
+        Kind::BackupBehind,
+        of(status),
+        format!(
+            "the archive at {} is behind; clients notice nothing",
+            backup.settings.to
+        ),
+    );
+    Some(
+        found
+            .lasting(backup.age_seconds)
+            .seen([backup.why_behind()?])
+            .remedy(
+                "put the bucket or its credentials right: the archive then catches up by itself",
+            ),
     )
 }
 

@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::raw_json::{is_false, only_true, present};
-use super::{RawJson, Reason};
+use super::{ExpiresAfter, RawJson, Reason};
+use crate::manifest::Moment;
 
 /// Changes that stand or fall together.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -13,57 +14,125 @@ pub struct BatchRequest {
     pub operations: Vec<BatchOperation>,
 }
 
-/// One change as written: exactly one of `put`, `putBase64`, `patch`, `delete` and `ops`.
+/// Programs name every field of a [`BatchOperation`], so it cannot get another one. This declares it and its successor.
+macro_rules! operation {
+    ($(#[$meta:meta])* $name:ident { $($more:tt)* }) => {
+        $(#[$meta])*
+        #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(rename_all = "camelCase", deny_unknown_fields)]
+        pub struct $name {
+            /// The collection.
+            pub collection: String,
+            /// The key.
+            pub key: String,
+            /// Sets a Register or a whole Document to this JSON.
+            #[serde(
+                default,
+                skip_serializing_if = "Option::is_none",
+                deserialize_with = "present"
+            )]
+            pub put: Option<RawJson>,
+            /// Sets a Register to these bytes, in standard base64.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub put_base64: Option<String>,
+            /// The media type of `putBase64`.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub media_type: Option<String>,
+            /// Changes the named fields of a Document (RFC 7396).
+            #[serde(
+                default,
+                skip_serializing_if = "Option::is_none",
+                deserialize_with = "present"
+            )]
+            pub patch: Option<RawJson>,
+            /// `true` deletes the key.
+            #[serde(
+                default,
+                skip_serializing_if = "is_false",
+                deserialize_with = "only_true"
+            )]
+            pub delete: bool,
+            /// Typed operations, as in the body of `POST …/ops`.
+            #[serde(
+                default,
+                skip_serializing_if = "Option::is_none",
+                deserialize_with = "present"
+            )]
+            pub ops: Option<RawJson>,
+            /// The fingerprint that the key must have; `*` demands presence.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub if_match: Option<String>,
+            /// `*` demands absence.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub if_none_match: Option<String>,
+            /// What the caller had seen of this key, when that is less than the whole batch's context.
+            #[serde(default, skip_serializing_if = "Option::is_none")]
+            pub context: Option<String>,
+            $($more)*
+        }
+
+        impl $name {
+            /// The one change that is given.
+            ///
+            /// # Errors
+            /// When there is none, or more than one, or something that does not go with it.
+            pub fn change(&self) -> Result<Change<'_>, BatchFault> {
+                let put_base64 = self.put_base64.as_deref().map(|data| {
+                    let media_type = self.media_type.as_deref();
+                    Change::PutBase64 { data, media_type }
+                });
+                let given = [
+                    self.put.as_ref().map(Change::Put),
+                    put_base64,
+                    self.patch.as_ref().map(Change::Patch),
+                    self.delete.then_some(Change::Delete),
+                    self.ops.as_ref().map(Change::Ops),
+                ];
+                let mut changes = given.into_iter().flatten();
+                let change = changes.next().ok_or(BatchFault::NoChange)?;
+                match changes.count() {
+                    0 if self.media_type.is_some() && self.put_base64.is_none() => {
+                        Err(BatchFault::MediaTypeUnused)
+                    }
+                    0 if self
+                        .if_none_match
+                        .as_deref()
+                        .is_some_and(|text| text != "*") =>
+                    {
+                        Err(BatchFault::IfNoneMatch)
+                    }
+                    0 => Ok(change),
+                    more => Err(BatchFault::SeveralChanges { count: more + 1 }),
+                }
+            }
+        }
+    };
+}
+
+operation! {
+    /// One change as written: exactly one of `put`, `putBase64`, `patch`, `delete` and `ops`.
+    BatchOperation {}
+}
+
+operation! {
+    /// A [`BatchOperation`] with all that later versions add. Make it from its default.
+    #[non_exhaustive]
+    BatchItem {
+        /// How long the key lives, in place of the request's `Atoll-Expires-After`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub expires_after: Option<ExpiresAfter>,
+        /// The same as a time. After one that has passed, the key is absent.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        pub expires_at: Option<Moment>,
+    }
+}
+
+/// A [`BatchRequest`] of such items.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase", deny_unknown_fields)]
-pub struct BatchOperation {
-    /// The collection.
-    pub collection: String,
-    /// The key.
-    pub key: String,
-    /// Sets a Register or a whole Document to this JSON.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "present"
-    )]
-    pub put: Option<RawJson>,
-    /// Sets a Register to these bytes, in standard base64.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub put_base64: Option<String>,
-    /// The media type of `putBase64`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub media_type: Option<String>,
-    /// Changes the named fields of a Document (RFC 7396).
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "present"
-    )]
-    pub patch: Option<RawJson>,
-    /// `true` deletes the key.
-    #[serde(
-        default,
-        skip_serializing_if = "is_false",
-        deserialize_with = "only_true"
-    )]
-    pub delete: bool,
-    /// Typed operations, as in the body of `POST …/ops`.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "present"
-    )]
-    pub ops: Option<RawJson>,
-    /// The fingerprint that the key must have; `*` demands presence.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub if_match: Option<String>,
-    /// `*` demands absence.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub if_none_match: Option<String>,
-    /// What the caller had seen of this key, when that is less than the whole batch's context.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub context: Option<String>,
+#[serde(deny_unknown_fields)]
+pub struct BatchItems {
+    /// The changes, in order.
+    pub operations: Vec<BatchItem>,
 }
 
 /// What one operation does.
@@ -113,42 +182,6 @@ impl BatchFault {
     #[must_use]
     pub const fn reason(self) -> Reason {
         Reason::InvalidValue
-    }
-}
-
-impl BatchOperation {
-    /// The one change that is given.
-    ///
-    /// # Errors
-    /// When there is none, or more than one, or something that does not go with it.
-    pub fn change(&self) -> Result<Change<'_>, BatchFault> {
-        let put_base64 = self.put_base64.as_deref().map(|data| {
-            let media_type = self.media_type.as_deref();
-            Change::PutBase64 { data, media_type }
-        });
-        let given = [
-            self.put.as_ref().map(Change::Put),
-            put_base64,
-            self.patch.as_ref().map(Change::Patch),
-            self.delete.then_some(Change::Delete),
-            self.ops.as_ref().map(Change::Ops),
-        ];
-        let mut changes = given.into_iter().flatten();
-        let change = changes.next().ok_or(BatchFault::NoChange)?;
-        match changes.count() {
-            0 if self.media_type.is_some() && self.put_base64.is_none() => {
-                Err(BatchFault::MediaTypeUnused)
-            }
-            0 if self
-                .if_none_match
-                .as_deref()
-                .is_some_and(|text| text != "*") =>
-            {
-                Err(BatchFault::IfNoneMatch)
-            }
-            0 => Ok(change),
-            more => Err(BatchFault::SeveralChanges { count: more + 1 }),
-        }
     }
 }
 

@@ -16,6 +16,10 @@ pub mod header {
     pub const HOME: &str = "atoll-home";
     /// On reads: why the merge function failed, so that the policy `otherwise` is shown.
     pub const MERGE_FAILED: &str = "atoll-merge-failed";
+    /// A length of time such as `30m`, or `never`: on writes, how long the key lives.
+    pub const EXPIRES_AFTER: &str = "atoll-expires-after";
+    /// RFC 3339: on answers to reads, when the key expires.
+    pub const EXPIRES_AT: &str = "atoll-expires-at";
     /// On requests that one node of a region hands on to another; clients do not send it.
     pub const FORWARDED: &str = "atoll-forwarded";
     /// 1 to 128 visible ASCII characters: on writes, the caller's name for the request, so that it can be

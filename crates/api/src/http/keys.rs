@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::RawJson;
 use super::raw_json::{is_false, present};
-use crate::manifest::DataType;
+use crate::manifest::{DataType, Moment};
 
 /// Query of `GET …/keys/{key}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,6 +118,9 @@ pub struct KeyItem {
     /// Of a Map: which of its fields are Counters and Sets. The others are Registers.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub field_types: BTreeMap<String, DataType>,
+    /// When it expires; absent when it stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_at: Option<Moment>,
 }
 
 /// Body of `POST /v1/read`.
@@ -174,4 +177,7 @@ pub struct ReadItem {
     /// The fingerprint for a write's `ifMatch`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub etag: Option<String>,
+    /// When it expires; absent when it stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_at: Option<Moment>,
 }

@@ -6,10 +6,13 @@
 //! are opaque.
 
 mod admin;
+mod backups;
 mod batch;
 mod changes;
 mod conflicts;
 mod consistency;
+mod differences;
+mod expiry;
 mod headers;
 mod keys;
 mod level;
@@ -30,10 +33,20 @@ mod wellbeing;
 mod write_concern;
 
 pub use admin::{CollectionList, LinkList, LinkRole, LinkState, LinkStatus};
-pub use batch::{BatchAnswer, BatchFault, BatchOperation, BatchRequest, Change};
+pub use backups::{
+    Backup, BackupList, BackupQuery, BackupRequest, BackupStatus, Job, JobList, JobState,
+    RestoreMode, RestoreRequest, Restored,
+};
+pub use batch::{
+    BatchAnswer, BatchFault, BatchItem, BatchItems, BatchOperation, BatchRequest, Change,
+};
 pub use changes::{ChangeLine, ChangesQuery};
 pub use conflicts::{Conflict, ConflictList, ConflictQuery, ConflictVersion};
 pub use consistency::{Consistency, UnknownConsistency};
+pub use differences::{
+    ComparedStatus, Comparison, ComparisonRequest, Difference, DifferenceList, DifferingCopy,
+};
+pub use expiry::{ExpiresAfter, InvalidExpiry};
 pub use headers::{header, media_type};
 pub use keys::{
     KeyItem, KeyPage, KeyQuery, KeyRef, ReadAnswer, ReadItem, ReadQuery, ReadRequest, Sibling,

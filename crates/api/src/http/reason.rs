@@ -139,6 +139,10 @@ reasons! {
     NotInForce = 503, "The homes are changing";
     /// An index that is needed is not whole yet.
     IndexBuilding = 503, "The index is being built";
+    /// The archive is of another store, does not have that moment, or an object of it is missing, damaged, too new or under another key.
+    BackupUnusable = 409, "The archive cannot be used for this";
+    /// The archive's server does not answer, or refuses.
+    BackupUnreachable = 503, "The archive cannot be reached";
 }
 
 /// A word that this version does not know.
@@ -165,6 +169,7 @@ impl Reason {
             | Reason::HomeAway
             | Reason::NotInForce
             | Reason::IndexBuilding
+            | Reason::BackupUnreachable
             | Reason::Overloaded => true,
             Reason::InvalidKey
             | Reason::InvalidValue
@@ -204,6 +209,7 @@ impl Reason {
             | Reason::SeveralHomes
             | Reason::RangeUsedUp
             | Reason::RegionTooOld
+            | Reason::BackupUnusable
             | Reason::DiskFull => false,
         }
     }

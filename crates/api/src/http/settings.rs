@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::manifest::{ByteSize, LogRetention, Objectives, Origin, StoreManifest, TimeSpan};
+use crate::manifest::{
+    BackupSettings, ByteSize, LogRetention, Objectives, Origin, StoreManifest, TimeSpan,
+};
 
 /// Body and answer of `PUT /v1/admin/settings`. What is left out gets its default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +25,9 @@ pub struct RegionSettings {
     /// Its `browserOrigins`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub browser_origins: Vec<Origin>,
+    /// Its `backup`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupSettings>,
 }
 
 /// What a region keeps, and how fast it gives its state to others.
@@ -47,6 +52,7 @@ impl RegionSettings {
             max_age: None,
             catch_up_rate: None,
             browser_origins: Vec::new(),
+            backup: None,
         }
     }
 
@@ -103,6 +109,16 @@ impl RegionSettings {
                 "browserOrigins has too many: write at most {}",
                 Origin::COUNT_MAX
             ));
+        }
+        if self
+            .backup
+            .as_ref()
+            .is_some_and(|backup| backup.every < BackupSettings::EVERY_MIN || backup.keep.is_zero())
+        {
+            return Err(
+                "backup.every is below 1s, or backup.keep is zero: write more, or leave it out"
+                    .into(),
+            );
         }
         if changes > max_age {
             return Err(format!(

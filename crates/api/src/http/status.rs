@@ -95,8 +95,22 @@ pub struct Status {
     /// Its last recovery, if it had one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recovery: Option<super::RecoveryStatus>,
+    /// How far the node that answers has compared its data; absent before level 7.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compared: Option<super::ComparedStatus>,
+    /// The store's archive, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<super::BackupStatus>,
+    /// While the store begins from an archive: how far that is, or why it has to be tried again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restoring: Option<String>,
     /// The program's version.
     pub version: String,
+}
+
+impl Status {
+    /// What `restoring` begins with after an attempt has failed.
+    pub const NOT_RESTORED: &str = "nothing is restored";
 }
 
 /// The certificates of a node, and whom they kept away.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::collection_rules::{Deletes, FieldSpec, IdsSpec, ResolutionSpec, WritesSpec};
 use super::names::{CollectionName, RegionName, StoreName};
+use super::time_span::TimeSpan;
 
 /// A set of keys with one data type and one conflict policy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +77,9 @@ pub struct CollectionSpec {
     /// Which keys the store chooses for a POST.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ids: Option<IdsSpec>,
+    /// How long a key lives after a write that gives no expiry. Default: it stays.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_after: Option<TimeSpan>,
 }
 
 /// Names a GeoStore of the same namespace.

@@ -57,6 +57,12 @@ words! {
         CertificatesValid,
         /// Volumes are bound, and as large as declared.
         StorageHealthy,
+        /// The archive has all but the last minutes; there only in a store that declares one.
+        BackedUp,
+        /// A backup or a restore is done.
+        Complete,
+        /// A backup or a restore cannot be done, and is tried no more; there only then.
+        Failed,
         /// A collection's homes are agreed, and its indexes are built.
         InForce,
         /// No value breaks one of a collection's constraints.
@@ -169,6 +175,18 @@ words! {
         Indexing,
         /// The ledger has rows of broken constraints.
         ConstraintBroken,
+        /// Nodes with the same entries have different data, and it is not repaired yet.
+        RegionsDiffer,
+        /// The archive has all but the last minutes.
+        UpToDate,
+        /// The archive cannot be written, or has not caught up yet.
+        BackupBehind,
+        /// The store takes its data from an archive.
+        Restoring,
+        /// A backup or a restore is under way.
+        Running,
+        /// It is done.
+        Done,
         /// Nobody can tell now.
         NotKnown,
     }

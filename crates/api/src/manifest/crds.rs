@@ -7,6 +7,7 @@ use kube::CustomResourceExt;
 
 use super::collection::Collection;
 use super::geostore::GeoStore;
+use super::jobs::{StoreBackup, StoreRestore};
 use super::replication_link::ReplicationLink;
 use super::rules::RULES;
 use super::schema;
@@ -14,10 +15,16 @@ use super::schema;
 /// All definitions that a cluster needs, in the order to apply them.
 #[must_use]
 pub fn crds() -> Vec<CustomResourceDefinition> {
-    [GeoStore::crd(), Collection::crd(), ReplicationLink::crd()]
-        .into_iter()
-        .map(finished)
-        .collect()
+    [
+        GeoStore::crd(),
+        Collection::crd(),
+        ReplicationLink::crd(),
+        StoreBackup::crd(),
+        StoreRestore::crd(),
+    ]
+    .into_iter()
+    .map(finished)
+    .collect()
 }
 
 /// With limits, defaults and rules.

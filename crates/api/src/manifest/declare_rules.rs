@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use atoll_core::Path;
 use atoll_core::collection::Rules;
 use atoll_core::field::Field;
 use atoll_core::generated::{IdRange, Ids};
 use atoll_core::home::{self, Homes};
+use atoll_core::{Path, expiry};
 
 use super::collection::DataType;
 use super::collection_rules::{
@@ -17,6 +17,7 @@ use super::decode::DecodeFault;
 use super::definition::CollectionDefinition;
 use super::error::{Fault, list};
 use super::names::{CollectionName, RegionName};
+use super::time_span::TimeSpan;
 
 const FIELDS_MAX: usize = 32;
 const RANGES_MAX: usize = 64;
@@ -53,6 +54,7 @@ pub(super) fn declare(
         fields,
         deletes,
         ids,
+        expires_after,
     } = definition.clone();
     let mut check = Check {
         names,
@@ -66,6 +68,7 @@ pub(super) fn declare(
         homes: check.homes(writes),
         has_soft_deletes: deletes == Some(Deletes::Soft),
         ids: check.ids(ids.unwrap_or_default()),
+        expires_after_ms: expires_after.map(TimeSpan::as_millis),
         keeps_base: conflicts.base == Some(true),
         merge: check.merge(conflicts),
     };
@@ -79,6 +82,16 @@ pub(super) fn declare(
         "writes.at",
         "a Text is written in every region: remove it",
     );
+    check.refuse_if(
+        rules
+            .expires_after_ms
+            .is_some_and(|ms| !(1..=expiry::AFTER_MS_MAX).contains(&ms)),
+        "expiresAfter",
+        "write more than zero and at most 100 years, such as 30m",
+    );
+    if let Some(Err(why)) = expires_after.map(|_| expiry::check_type(data_type.into())) {
+        check.refuse_if(true, "expiresAfter", &why.to_string());
+    }
     check.needs_documents(rules.has_soft_deletes, "deletes");
     check.refuse_if(!numbers_stay_at_home(&rules), "ids.type", "a numbered key would be made away from its home: write type Region with home.by Prefix, or home.by Field, or one home, or type UUID");
     (rules, check.faults)

@@ -1,5 +1,6 @@
 //! Manifests as declared: checked, with defaults filled in. What the rest of Atoll works from.
 
+use super::backup::{BackupSettings, RestoreFromSpec};
 use super::byte_size::ByteSize;
 use super::collection::{DataType, UpdateDelete};
 use super::geostore::{Location, Replicas, Role, TelemetrySpec};
@@ -31,6 +32,10 @@ pub struct StoreManifest {
     pub telemetry: TelemetrySpec,
     /// The pages that may call nodes.
     pub browser_origins: Vec<Origin>,
+    /// Its archive.
+    pub backup: Option<BackupSettings>,
+    /// The archive that it begins with.
+    pub restore_from: Option<RestoreFromSpec>,
     /// The collections in the order written.
     pub collections: Vec<DeclaredCollection>,
     /// What is written and counts for nothing, in words.

@@ -15,9 +15,11 @@ use super::collection_rules::{
 use super::collections::CollectionSettings;
 use super::declared::DeclaredCollection;
 use super::names::CollectionName;
+use super::time_span::TimeSpan;
 
 /// A collection with all that it may declare. The fields are those of [`CollectionSpec`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct CollectionDefinition {
     /// Its name.
@@ -40,6 +42,9 @@ pub struct CollectionDefinition {
     /// Which keys the store chooses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ids: Option<IdsSpec>,
+    /// How long a key lives after a write that gives no expiry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expires_after: Option<TimeSpan>,
 }
 
 impl CollectionSpec {
@@ -55,6 +60,7 @@ impl CollectionSpec {
             fields,
             deletes,
             ids,
+            expires_after,
         } = self.clone();
         CollectionDefinition {
             name,
@@ -64,6 +70,7 @@ impl CollectionSpec {
             fields,
             deletes,
             ids,
+            expires_after,
         }
     }
 }
@@ -84,6 +91,7 @@ impl From<CollectionSettings> for CollectionDefinition {
             fields: None,
             deletes: None,
             ids: None,
+            expires_after: None,
         }
     }
 }
@@ -106,6 +114,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
             ids,
             merge,
             keeps_base,
+            expires_after_ms,
         } = rules;
         let built_in = ConflictsSpec::from(conflicts);
         let mut conflicts = ResolutionSpec {
@@ -131,6 +140,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
             }),
             fields: (!fields.is_empty()).then(|| fields.into_iter().map(field).collect()),
             deletes: has_soft_deletes.then_some(Deletes::Soft),
+            expires_after: expires_after_ms.map(TimeSpan::from_millis),
             ids: match ids {
                 Ids::Uuid => None,
                 Ids::Region => Some(IdsSpec {

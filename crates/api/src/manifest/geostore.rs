@@ -7,6 +7,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::backup::{BackupSpec, RestoreFromSpec};
 use super::byte_size::ByteSize;
 use super::endpoint::Endpoint;
 use super::names::RegionName;
@@ -135,6 +136,12 @@ pub struct GeoStoreSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "k8s", schemars(length(max = 32)))]
     pub browser_origins: Option<Vec<Origin>>,
+    /// A copy outside the store, from which any recent moment can be restored. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupSpec>,
+    /// The archive that a new store begins with. It has no effect on one that has begun.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore_from: Option<RestoreFromSpec>,
 }
 
 /// Which regions pull from which.

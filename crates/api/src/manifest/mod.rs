@@ -8,6 +8,8 @@
 //! text → documents → specs (`decode`: every unknown field, wrong type and bad value at once) →
 //! declarations (`regions`, `topology`, `collections`: what only makes sense together)
 
+mod archive_url;
+mod backup;
 mod byte_size;
 mod collection;
 mod collection_rules;
@@ -24,9 +26,12 @@ mod endpoint;
 mod error;
 mod geostore;
 mod in_core;
+#[cfg(feature = "k8s")]
+mod jobs;
 #[cfg(all(test, feature = "k8s"))]
 #[allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 mod kstatus;
+mod moment;
 mod names;
 mod node;
 mod node_error;
@@ -44,11 +49,13 @@ mod share;
 #[cfg(feature = "k8s")]
 mod status;
 mod template;
-mod text;
+pub(crate) mod text;
 mod time_span;
 mod tls;
 mod topology;
 
+pub use archive_url::{ArchiveService, ArchiveUrl, InvalidArchiveUrl};
+pub use backup::{BackupSettings, BackupSpec, RestoreFromSpec};
 pub use byte_size::{ByteSize, InvalidByteSize};
 #[cfg(feature = "k8s")]
 pub use collection::Collection;
@@ -77,7 +84,10 @@ pub use geostore::{
     ObjectivesSpec, OtlpSpec, RegionSpec, Replicas, RetentionSpec, Role, TelemetrySpec,
     TopologyKind, TopologySpec, UpdateStrategySpec,
 };
-pub use names::{CollectionName, InvalidName, RegionName, StoreName};
+#[cfg(feature = "k8s")]
+pub use jobs::{JobStatus, StoreBackup, StoreBackupSpec, StoreRestore, StoreRestoreSpec};
+pub use moment::{InvalidMoment, Moment};
+pub use names::{BackupName, CollectionName, InvalidName, RegionName, StoreName};
 pub use origin::{InvalidOrigin, Origin};
 pub use parse::{declare_store, parse};
 #[cfg(feature = "k8s")]

@@ -98,6 +98,12 @@ macro_rules! core_name {
     };
 }
 
+name!(
+    /// The name of a backup, or of a restore.
+    BackupName(atoll_core::CollectionName),
+    "backup"
+);
+
 core_name!(RegionName(atoll_core::RegionName));
 core_name!(CollectionName(atoll_core::CollectionName));
 
@@ -116,6 +122,12 @@ text_value!(
 text_value!(
     CollectionName,
     expected = "the name of a collection such as pages",
+    pattern = "^[a-z0-9][a-z0-9._-]*$",
+    length_max = 63
+);
+text_value!(
+    BackupName,
+    expected = "a name such as before-sale",
     pattern = "^[a-z0-9][a-z0-9._-]*$",
     length_max = 63
 );

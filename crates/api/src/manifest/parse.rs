@@ -166,8 +166,8 @@ impl Read {
                     self.collections.push(collection);
                 }
             }
-            // Made by the operator, and no declaration.
-            (API_VERSION, "ReplicationLink") => {}
+            // Made by the operator, or done by it once: no declarations.
+            (API_VERSION, "ReplicationLink" | "StoreBackup" | "StoreRestore") => {}
             (API_VERSION, _) => {
                 self.report.add(
                     &place,

@@ -16,7 +16,7 @@ use super::object::Document;
 use super::origin::Origin;
 use super::template::{NodeTemplate, StorageTemplate};
 use super::time_span::TimeSpan;
-use super::topology;
+use super::{backup, topology};
 
 /// A document of kind GeoStore.
 pub(crate) type StoreDocument = Document<StoreName, GeoStoreSpec>;
@@ -38,6 +38,8 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         retention,
         telemetry,
         browser_origins,
+        backup: _,
+        restore_from,
     } = &document.object.spec;
     let browser_origins = browser_origins.clone().unwrap_or_default();
     if browser_origins.len() > Origin::COUNT_MAX {
@@ -66,16 +68,20 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
     } else {
         None
     };
+    let regions: Vec<_> = regions
+        .iter()
+        .map(|region| declare_region(region, template.as_ref()))
+        .collect();
+    let backup = backup::declare(document, &regions, report);
     Some(StoreManifest {
         name: document.object.metadata.name.clone(),
         namespace: document.object.metadata.namespace.clone(),
         topology: shape?,
         browser_origins,
         failover_after: topology.failover_after.unwrap_or(FAILOVER_AFTER_DEFAULT),
-        regions: regions
-            .iter()
-            .map(|region| declare_region(region, template.as_ref()))
-            .collect(),
+        regions,
+        backup,
+        restore_from: restore_from.clone(),
         objectives: declare_objectives(objectives.as_ref()),
         log_retention: declare_log_retention(retention.as_ref()),
         conflict_retention: declare_conflict_retention(retention.as_ref()),

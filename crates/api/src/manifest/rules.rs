@@ -338,6 +338,48 @@ pub(crate) const RULES: &[Rule] = &[
         rule: "self == oldSelf",
         message: "links are made by the operator: change topology in the GeoStore instead",
     },
+    Rule {
+        kind: "GeoStore",
+        path: "spec",
+        rule: "!has(self.backup) || !has(self.backup.region) || self.regions.exists(r, r.name == self.backup.region)",
+        message: "backup.region is not in regions: write the name of a region",
+    },
+    Rule {
+        kind: "GeoStore",
+        path: "spec",
+        rule: "!has(self.backup) || !has(self.restoreFrom) || self.backup.to != self.restoreFrom.url",
+        message: "backup.to is the archive of the store that is restored: give the new store one of its own",
+    },
+    Rule {
+        kind: "GeoStore",
+        path: "spec.restoreFrom",
+        rule: "!has(self.at) || !has(self.backup)",
+        message: "restoreFrom has both at and backup: remove one",
+    },
+    Rule {
+        kind: "StoreBackup",
+        path: "",
+        rule: "self.metadata.name.size() <= 63",
+        message: "the name of a backup has at most 63 characters: shorten it",
+    },
+    Rule {
+        kind: "StoreBackup",
+        path: "spec",
+        rule: "self == oldSelf",
+        message: "a backup is made once: make another StoreBackup",
+    },
+    Rule {
+        kind: "StoreRestore",
+        path: "spec",
+        rule: "has(self.at) != has(self.backup)",
+        message: "a restore needs its moment: write either at or backup",
+    },
+    Rule {
+        kind: "StoreRestore",
+        path: "spec",
+        rule: "self == oldSelf",
+        message: "a restore is done once: make another StoreRestore",
+    },
 ];
 
 const ENDPOINTS_FIT_MESSAGE: &str = "location.endpoint and endpoints begin with https:// where nodes have certificates, and with http:// in tls.mode Plain: correct them";

@@ -7,7 +7,7 @@ use super::{
     AskAfter, ConflictRetention, IdempotencyConfig, Limits, LogRetentionConfig, MemoryConfig,
     NodeConfig, ObjectivesConfig, OtlpConfig, StoreConfig, TelemetryConfig, TopologyConfig,
 };
-use crate::manifest::{RegionName, StoreManifest, TelemetrySpec};
+use crate::manifest::{RegionName, RestoreFromSpec, Role, StoreManifest, TelemetrySpec};
 
 impl NodeConfig {
     /// The file of a node of `region`, with the manifest's topology and settings.
@@ -22,6 +22,12 @@ impl NodeConfig {
         data: PathBuf,
     ) -> NodeConfig {
         let role = manifest.region(region.as_str()).map(|region| region.role);
+        let first = manifest
+            .regions
+            .iter()
+            .find(|region| region.role == Role::Leader);
+        let is_first = first.is_some_and(|first| first.name == *region);
+        let restore_from = manifest.restore_from.clone().filter(|_| is_first);
         NodeConfig {
             store: StoreConfig {
                 name: manifest.name.to_string(),
@@ -32,7 +38,11 @@ impl NodeConfig {
             node: None,
             nodes: Vec::new(),
             data,
-            join: false,
+            join: manifest.restore_from.is_some() && !is_first,
+            restore_from: restore_from.map(|from| RestoreFromSpec {
+                secret_ref: None,
+                ..from
+            }),
             peers: Vec::new(),
             role: role.unwrap_or_default(),
             tls: None,

@@ -62,6 +62,7 @@ pub(crate) fn all() -> Vec<Shape> {
                 ("maxAge", text()),
                 ("catchUpRate", text()),
                 ("browserOrigins", list(&text())),
+                ("backup", of("BackupSettings")),
             ],
         ),
         (

@@ -88,6 +88,12 @@ pub(crate) fn all() -> Value {
             flag(),
             "One row a line: all open ones, then each new one.",
         ),
+        (
+            "archive",
+            "archive",
+            text(),
+            "Another archive than the store's.",
+        ),
         ("prefix", "prefix", text(), "Only keys that begin so."),
         (
             "start",
@@ -182,6 +188,12 @@ pub(crate) fn all() -> Value {
             "How long to wait for a session, a context or a write concern.",
         ),
         (
+            "AtollExpiresAfter",
+            "Atoll-Expires-After",
+            json!({ "type": "string", "examples": ["30m", "never"] }),
+            "How long the key lives; up to 100 years. Default: as its collection says.",
+        ),
+        (
             "IdempotencyKey",
             "Idempotency-Key",
             json!({ "type": "string", "pattern": "^[!-~]{1,128}$" }),
@@ -252,6 +264,7 @@ pub(crate) fn answer_headers() -> Value {
         "AtollContext": { "schema": text(), "description": "What this answer saw; goes into a later write." },
         "AtollHome": { "schema": text(), "description": "The home region that decided the write." },
         "AtollMergeFailed": { "schema": text(), "description": "Why the merge function failed." },
+        "AtollExpiresAt": { "schema": text(), "description": "When the key expires, in RFC 3339." },
         "ETag": { "schema": text(), "description": "The fingerprint of what was seen; goes into `If-Match`." },
     })
 }
@@ -268,6 +281,7 @@ pub(crate) fn headers_of(route: &Route) -> Value {
         ("Atoll-Context", "AtollContext", reads_key),
         ("Atoll-Home", "AtollHome", writes),
         ("Atoll-Merge-Failed", "AtollMergeFailed", reads_key),
+        ("Atoll-Expires-At", "AtollExpiresAt", reads_key),
         ("ETag", "ETag", reads_key),
     ] {
         if is_carried {

@@ -54,6 +54,7 @@ const WRITE_PARAMETERS: &[&str] = &[
     "AtollContext",
     "AtollWriteConcern",
     "AtollTimeout",
+    "AtollExpiresAfter",
     "IdempotencyKey",
     "IfMatch",
     "IfNoneMatch",
@@ -71,6 +72,25 @@ const READ_REASONS: &[Reason] = &[
     Reason::SessionNotReached,
     Reason::NoLeader,
     Reason::Joining,
+];
+const BACKUP_REASONS: &[Reason] = &[
+    Reason::InvalidValue,
+    Reason::UnsupportedMediaType,
+    Reason::UnknownCollection,
+    Reason::TypeMismatch,
+    Reason::WrongState,
+    Reason::ChangeUnderWay,
+    Reason::NoLeader,
+    Reason::BackupUnusable,
+    Reason::BackupUnreachable,
+];
+const COMPARISON_REASONS: &[Reason] = &[
+    Reason::InvalidValue,
+    Reason::UnsupportedMediaType,
+    Reason::UnknownCollection,
+    Reason::RegionTooOld,
+    Reason::WrongState,
+    Reason::NoLeader,
 ];
 const CHANGES_REASONS: &[Reason] = &[
     Reason::InvalidKey,
@@ -641,7 +661,100 @@ pub const ROUTES: &[Route] = &[
         ..route(
             "/v1/admin/settings",
             "putSettings",
-            "Sets the region's roll-back window.",
+            "Sets the region's roll-back window, retention, origins and archive.",
+        )
+    },
+    Route {
+        method: Method::Get,
+        tag: "admin",
+        parameters: &["archive"],
+
+        answers: &[ok("What the archive holds.", Content::Json("BackupList"))],
+        reasons: BACKUP_REASONS,
+        ..route(
+            "/v1/admin/backups",
+            "listBackups",
+            "Lists an archive's backups and the moments that it has.",
+        )
+    },
+    Route {
+        method: Method::Post,
+        tag: "admin",
+        body: Content::Json("BackupRequest"),
+        answers: &[ok(
+            "The job of that name; ask again until it has ended.",
+            Content::Json("Job"),
+        )],
+        reasons: BACKUP_REASONS,
+        ..route("/v1/admin/backups", "createBackup", "Makes a named backup.")
+    },
+    Route {
+        method: Method::Post,
+        tag: "admin",
+        body: Content::Json("BackupRequest"),
+        answers: &[ok(
+            "The job of that name; ask again until it has ended.",
+            Content::Json("Job"),
+        )],
+        reasons: BACKUP_REASONS,
+        ..route(
+            "/v1/admin/backups/verify",
+            "verifyBackups",
+            "Reads and checks every object of an archive.",
+        )
+    },
+    Route {
+        method: Method::Get,
+        tag: "admin",
+
+        answers: &[ok("The jobs.", Content::Json("JobList"))],
+        reasons: BACKUP_REASONS,
+        ..route(
+            "/v1/admin/restores",
+            "listRestores",
+            "Lists the restores that the leader remembers.",
+        )
+    },
+    Route {
+        method: Method::Post,
+        tag: "admin",
+        body: Content::Json("RestoreRequest"),
+        answers: &[ok(
+            "The job of that name; ask again until it has ended.",
+            Content::Json("Job"),
+        )],
+        reasons: BACKUP_REASONS,
+        ..route(
+            "/v1/admin/restores",
+            "restore",
+            "Writes keys as they were at a moment, or counts them.",
+        )
+    },
+    Route {
+        method: Method::Get,
+        tag: "admin",
+
+        answers: &[ok("The differences.", Content::Json("DifferenceList"))],
+        reasons: COMPARISON_REASONS,
+        ..route(
+            "/v1/admin/differences",
+            "listDifferences",
+            "Lists the slots that differed between nodes, with their copies.",
+        )
+    },
+    Route {
+        method: Method::Post,
+        tag: "admin",
+        body: Content::Json("ComparisonRequest"),
+        answers: &[ok(
+            "What was compared, and where to go on.",
+            Content::Json("Comparison"),
+        )],
+        reasons: COMPARISON_REASONS,
+        ..route(
+            "/v1/admin/comparisons",
+            "compare",
+            "Compares a part of the store on all nodes now, and has what differs repaired.",
         )
     },
     Route {
@@ -690,7 +803,12 @@ mod tests {
         let expected = [
             "addNode",
             "cancelDrain",
+            "compare",
+            "createBackup",
             "drainRegion",
+            "listBackups",
+            "listDifferences",
+            "listRestores",
             "pauseLink",
             "previewPolicy",
             "putCollections",
@@ -698,7 +816,9 @@ mod tests {
             "putTopology",
             "removeNode",
             "removeRegion",
+            "restore",
             "resumeLink",
+            "verifyBackups",
         ];
         assert_eq!(ids, expected);
     }

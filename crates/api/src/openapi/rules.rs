@@ -104,6 +104,7 @@ fn definition() -> Shape {
         ("fields", list(&field)),
         ("deletes", choice(&["Hard", "Soft"])),
         ("ids", ids),
+        ("expiresAfter", text()),
     ];
     (
         "CollectionDefinition",

@@ -52,6 +52,7 @@ pub(crate) fn all() -> Value {
     .chain(super::members::all())
     .chain(super::overview::all())
     .chain(super::rules::all())
+    .chain(super::backups::all())
     {
         all.insert(name.to_owned(), object(required, optional));
     }
@@ -143,6 +144,8 @@ fn batch_operation() -> Shape {
         ("ifMatch", text()),
         ("ifNoneMatch", json!({ "const": "*" })),
         ("context", text()),
+        ("expiresAfter", text()),
+        ("expiresAt", time()),
     ];
     (
         "BatchOperation",
@@ -183,6 +186,7 @@ fn key_item() -> Shape {
     let mut optional = value();
     optional.push(("siblings", list(&of("Sibling"))));
     optional.push(("fieldTypes", by_name(&choice(&["Counter", "Set"]))));
+    optional.push(("expiresAt", time()));
     ("KeyItem", vec![("key", text())], optional)
 }
 
@@ -208,7 +212,11 @@ fn read_request() -> Shape {
 
 fn read_item() -> Shape {
     let mut optional = value();
-    optional.extend([("siblings", list(&of("Sibling"))), ("etag", text())]);
+    optional.extend([
+        ("siblings", list(&of("Sibling"))),
+        ("etag", text()),
+        ("expiresAt", time()),
+    ]);
     (
         "ReadItem",
         vec![("collection", text()), ("key", text()), ("found", flag())],
@@ -302,6 +310,9 @@ fn status() -> Shape {
             ("retention", of("RetentionStatus")),
             ("browserOrigins", list(&text())),
             ("recovery", of("RecoveryStatus")),
+            ("compared", of("ComparedStatus")),
+            ("backup", of("BackupStatus")),
+            ("restoring", text()),
         ],
     )
 }

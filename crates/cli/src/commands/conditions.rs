@@ -1,8 +1,8 @@
 //! Flags that all writes share, and what they print.
 
-use atoll_api::http::{Receipt, WriteConcern};
+use atoll_api::http::{ExpiresAfter, Receipt, WriteConcern};
 use atoll_api::manifest::TimeSpan;
-use atoll_client::WriteOptions;
+use atoll_client::{Client, WriteOptions};
 use clap::Args;
 
 use crate::failure::Failure;
@@ -33,6 +33,25 @@ pub(crate) struct WriteArguments {
     /// How long the server waits for a session, a context or a write concern
     #[arg(long, value_name = "TIME")]
     timeout: Option<TimeSpan>,
+}
+
+/// How long a key lives.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct ExpiryArguments {
+    /// The key is gone after this time, such as 30m; never lets it stay
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
+    expires_after: Option<ExpiresAfter>,
+}
+
+impl ExpiryArguments {
+    /// A client whose writes say it.
+    pub(crate) async fn client(&self, target: &TargetArguments) -> Result<Client, Failure> {
+        let client = target.client().await?;
+        Ok(self
+            .expires_after
+            .map(|after| client.expiring(after))
+            .unwrap_or(client))
+    }
 }
 
 impl WriteArguments {

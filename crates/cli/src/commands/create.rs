@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::conditions::WriteArguments;
+use super::conditions::{ExpiryArguments, WriteArguments};
 use super::put::ValueArguments;
 use crate::failure::Failure;
 use crate::output;
@@ -16,13 +16,16 @@ pub(crate) struct CreateCommand {
     value: ValueArguments,
     #[command(flatten)]
     write: WriteArguments,
+    #[command(flatten)]
+    expiry: ExpiryArguments,
 }
 
 impl CreateCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         let (media_type, bytes) = self.value.read()?;
-        let receipt = target
-            .client()
+        let receipt = self
+            .expiry
+            .client(target)
             .await?
             .create(&self.collection, &media_type, bytes, &self.write.options())
             .await?;

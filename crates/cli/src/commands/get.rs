@@ -191,7 +191,7 @@ pub(crate) fn siblings_table(siblings: &[Sibling]) -> String {
     output::table(["REGION", "TIME", "DOT", "FIELD", "VALUE"], &rows)
 }
 
-fn shown_sibling(sibling: &Sibling) -> String {
+pub(crate) fn shown_sibling(sibling: &Sibling) -> String {
     if sibling.deleted {
         return "(deleted)".to_owned();
     }

@@ -1,5 +1,6 @@
 //! One file for each command, and no more in it than asking and showing.
 
+pub(crate) mod backup;
 pub(crate) mod bench;
 pub(crate) mod changes;
 pub(crate) mod completion;
@@ -10,6 +11,7 @@ pub(crate) mod create;
 pub(crate) mod delete;
 pub(crate) mod demo;
 pub(crate) mod dev;
+pub(crate) mod differences;
 pub(crate) mod doctor;
 pub(crate) mod export;
 pub(crate) mod find;
@@ -27,6 +29,7 @@ pub(crate) mod preview;
 pub(crate) mod proxy;
 pub(crate) mod put;
 pub(crate) mod region;
+pub(crate) mod restore;
 pub(crate) mod status;
 pub(crate) mod topology;
 pub(crate) mod verify;
@@ -78,5 +81,8 @@ pub(crate) async fn run_on(command: StoreCommand, target: &TargetArguments) -> R
         StoreCommand::Links(command) => command.run(target).await,
         StoreCommand::Conflicts(command) => command.run(target).await,
         StoreCommand::Verify(command) => command.run(target).await,
+        StoreCommand::Differences => differences::run(target).await,
+        StoreCommand::Backup(command) => Box::pin(command.run(target)).await,
+        StoreCommand::Restore(command) => command.run(target).await,
     }
 }

@@ -4,7 +4,7 @@ use atoll_api::http::{Add, Increment, Operations, Remove};
 use clap::Args;
 use serde_json::Value;
 
-use super::conditions::{self, WriteArguments};
+use super::conditions::{self, ExpiryArguments, WriteArguments};
 use crate::failure::Failure;
 use crate::input;
 use crate::target::TargetArguments;
@@ -50,6 +50,8 @@ pub(crate) struct OpCommand {
     purge: bool,
     #[command(flatten)]
     write: WriteArguments,
+    #[command(flatten)]
+    expiry: ExpiryArguments,
 }
 
 impl OpCommand {
@@ -57,7 +59,7 @@ impl OpCommand {
         let operations = (!self.restore && !self.purge)
             .then(|| self.operations())
             .transpose()?;
-        let client = target.client().await?;
+        let client = self.expiry.client(target).await?;
         let options = self.write.options();
         let (collection, key) = (&self.collection, &self.key);
         let receipt = match operations {

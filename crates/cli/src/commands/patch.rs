@@ -3,7 +3,7 @@
 use atoll_api::http::RawJson;
 use clap::Args;
 
-use super::conditions::{self, WriteArguments};
+use super::conditions::{self, ExpiryArguments, WriteArguments};
 use crate::failure::Failure;
 use crate::input;
 use crate::target::TargetArguments;
@@ -18,13 +18,15 @@ pub(crate) struct PatchCommand {
     patch: String,
     #[command(flatten)]
     write: WriteArguments,
+    #[command(flatten)]
+    expiry: ExpiryArguments,
 }
 
 impl PatchCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         let patch = RawJson::from_text(input::unmarked(&self.patch))
             .map_err(|error| Failure::usage(format!("the patch is not JSON: {error}")))?;
-        let client = target.client().await?;
+        let client = self.expiry.client(target).await?;
         let options = self.write.options();
         let receipt = client
             .patch(&self.collection, &self.key, &patch, &options)

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use atoll_api::http::media_type;
 use clap::Args;
 
-use super::conditions::{self, WriteArguments};
+use super::conditions::{self, ExpiryArguments, WriteArguments};
 use crate::failure::Failure;
 use crate::input;
 use crate::target::TargetArguments;
@@ -22,6 +22,8 @@ pub(crate) struct PutCommand {
     value: ValueArguments,
     #[command(flatten)]
     write: WriteArguments,
+    #[command(flatten)]
+    expiry: ExpiryArguments,
 }
 
 #[derive(Args, Debug)]
@@ -53,7 +55,7 @@ impl ValueArguments {
 impl PutCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         let (media_type, bytes) = self.value.read()?;
-        let client = target.client().await?;
+        let client = self.expiry.client(target).await?;
         let receipt = client
             .put(
                 &self.collection,

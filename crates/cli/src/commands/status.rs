@@ -79,6 +79,7 @@ fn table(overview: &Overview) -> String {
     parts.extend(errors(overview));
     parts.push(collections_table(overview));
     parts.extend(statuses(overview).next().and_then(rules));
+    parts.extend(archives(overview));
     parts.retain(|part| !part.is_empty());
     parts.join("\n\n")
 }
@@ -279,6 +280,23 @@ fn collections_table(overview: &Overview) -> String {
         ));
     }
     table
+}
+
+/// What the store's archive has, and how far a store is that begins with one.
+fn archives(overview: &Overview) -> impl Iterator<Item = String> {
+    statuses(overview).filter_map(|status| {
+        let restoring = status
+            .restoring
+            .as_ref()
+            .map(|how_far| format!("{}: {how_far}", status.region));
+        restoring.or_else(|| {
+            let backup = status.backup.as_ref()?;
+            Some(format!(
+                "Archive {} · written by {} · the moments from {} to {}",
+                backup.settings.to, status.region, backup.from?, backup.until?
+            ))
+        })
+    })
 }
 
 /// A line for each collection with homes or constraints.

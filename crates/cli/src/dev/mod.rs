@@ -50,7 +50,19 @@ pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
     let data = Data::open(settings.data.as_deref(), &manifest)?;
     let addresses = ports::of_nodes(settings.port, &manifest)?;
     let mut signals = Signals::new()?;
-    let mut store = LocalStore::start(&manifest, &data, &addresses, settings.wan).await?;
+    let starting = Box::pin(LocalStore::start(
+        &manifest,
+        &data,
+        &addresses,
+        settings.wan,
+    ));
+    let mut store = tokio::select! {
+        started = starting => started?,
+        // Reading an archive may take long.
+        () = async { while signals.next().await == Signal::Reload {} }, if manifest.restore_from.is_some() => {
+            return Err(Failure::new("the store was ended before it had begun"));
+        }
+    };
     let mut entry = DevStore::new(&manifest, &addresses, data.root());
     let published = control::publish(&entry)?;
     output::line(&welcome(&manifest, &entry, &settings));

@@ -36,11 +36,13 @@ impl NodePlan<'_> {
         let peers =
             peers.map(|(name, nodes)| PeerConfig::new(name, nodes.iter().map(url).collect()));
         let (store_id, data) = (self.store_id.to_owned(), self.data.to_owned());
+        let shared =
+            NodeConfig::for_region(self.manifest, store_id, self.region, self.listen, data);
         let mut config = NodeConfig {
-            join: self.joins,
+            join: self.joins || shared.join,
             peers: peers.collect(),
             collections: Some(self.manifest.collection_definitions()),
-            ..NodeConfig::for_region(self.manifest, store_id, self.region, self.listen, data)
+            ..shared
         };
         if self.nodes.len() > 1 {
             let node = |place: usize| RegionNodeConfig {

@@ -102,6 +102,9 @@ fn not_possible_online(old: &StoreManifest, new: &StoreManifest) -> Vec<String> 
             "spec.topology.failoverAfter changed, which is not yet possible online".to_owned(),
         );
     }
+    if old.backup != new.backup {
+        refused.push("spec.backup changed, which takes a restart here".to_owned());
+    }
     if old.objectives != new.objectives {
         refused.push("spec.objectives changed, which is not yet possible online".to_owned());
     }

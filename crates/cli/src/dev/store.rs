@@ -3,8 +3,8 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use atoll_api::http::RegionSettings;
-use atoll_api::manifest::{Origin, RegionName, StoreManifest, TimeSpan};
+use atoll_api::http::{MemberState, RegionSettings, Status};
+use atoll_api::manifest::{BackupSettings, Origin, RegionName, StoreManifest, TimeSpan};
 use atoll_node::{Node, NodeConfig, Running};
 use futures_util::future;
 
@@ -82,6 +82,9 @@ impl LocalStore {
             proxies,
             wan,
         };
+        if failure.is_none() && manifest.restore_from.is_some() {
+            failure = store.restored().await.err();
+        }
         match failure {
             None => {
                 store.newest_level().await;
@@ -92,6 +95,31 @@ impl LocalStore {
                 Err(failure)
             }
         }
+    }
+
+    /// Waits until a store that begins with an archive has read it, and a little for the regions that join.
+    async fn restored(&self) -> Result<(), Failure> {
+        let statuses = || {
+            self.nodes
+                .iter()
+                .map(|(_, running)| running.node().status())
+        };
+        while statuses().any(|status| status.restoring.is_some()) {
+            if let Some(why) = statuses()
+                .filter_map(|status| status.restoring)
+                .find(|how_far| how_far.starts_with(Status::NOT_RESTORED))
+            {
+                return Err(Failure::new(why));
+            }
+            tokio::time::sleep(LOOKED_AT_EVERY).await;
+        }
+        let joined = async {
+            while statuses().any(|status| status.state != Some(MemberState::Active)) {
+                tokio::time::sleep(LOOKED_AT_EVERY).await;
+            }
+        };
+        let _ = tokio::time::timeout(LEVEL_WITHIN, joined).await;
+        Ok(())
     }
 
     /// Waits for the newest level, and the collections that need it, so that the first write is like all later ones.
@@ -195,6 +223,11 @@ async fn start(
         .cloned()
         .chain(Origin::loopback())
         .collect();
+    // Credentials come from this process's variables.
+    settings.backup = manifest.backup.clone().map(|backup| BackupSettings {
+        secret: None,
+        ..backup
+    });
     running
         .node()
         .set_settings(&settings)

@@ -2,7 +2,7 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use atoll_api::http::BatchRequest;
+use atoll_api::http::BatchItems;
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, ClientError, WriteOptions};
 use futures_util::StreamExt as _;
@@ -237,7 +237,7 @@ async fn send(
         operations.len()
     } else {
         let answer = client
-            .batch(&BatchRequest { operations }, &WriteOptions::default())
+            .batch_items(&BatchItems { operations }, &WriteOptions::default())
             .await;
         answer
             .map_err(|error| failed(error, &numbers, unit))?

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use atoll_api::http::{BatchOperation, KeyItem, RawJson};
+use atoll_api::http::{BatchItem, KeyItem, RawJson};
 use atoll_client::Client;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -197,9 +197,8 @@ pub(super) fn check(key: &str, value: &RawJson) -> Result<(), String> {
 }
 
 /// Writes checked lines. Leaves that are there already are left out.
-pub(super) async fn write(client: &Client, lines: &[BatchOperation]) -> Result<(), Failure> {
-    let database =
-        |line: &BatchOperation| line.key.split(':').next().unwrap_or_default().to_owned();
+pub(super) async fn write(client: &Client, lines: &[BatchItem]) -> Result<(), Failure> {
+    let database = |line: &BatchItem| line.key.split(':').next().unwrap_or_default().to_owned();
     for lines in lines.chunk_by(|a, b| database(a) == database(b)) {
         let (collection, database) = (&*lines[0].collection, &*database(&lines[0]));
         client.ensure_database(collection, database).await?;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use atoll_api::http::{BatchOperation, KeyItem, RawJson};
+use atoll_api::http::{BatchItem, KeyItem, RawJson};
 use atoll_api::manifest::DataType;
 use serde_json::{Map, Value, json};
 
@@ -13,7 +13,7 @@ pub(crate) fn operation(
     collection: &str,
     data_type: DataType,
     item: KeyItem,
-) -> Result<BatchOperation, String> {
+) -> Result<BatchItem, String> {
     let KeyItem {
         key,
         value,
@@ -21,12 +21,11 @@ pub(crate) fn operation(
         media_type,
         siblings,
         field_types,
+        expires_at,
     } = item;
-    let mut operation = BatchOperation {
-        collection: collection.to_owned(),
-        key,
-        ..BatchOperation::default()
-    };
+    let mut operation = BatchItem::default();
+    (operation.collection, operation.key, operation.expires_at) =
+        (collection.to_owned(), key, expires_at);
     match (value, value_base64) {
         (Some(value), None) => set_json(&mut operation, data_type, value, &field_types)?,
         (None, Some(data)) if matches!(data_type, DataType::Register | DataType::Text) => {
@@ -49,7 +48,7 @@ pub(crate) fn operation(
 }
 
 fn set_json(
-    operation: &mut BatchOperation,
+    operation: &mut BatchItem,
     data_type: DataType,
     value: RawJson,
     field_types: &BTreeMap<String, DataType>,

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use atoll_api::http::{BatchOperation, KeyItem};
+use atoll_api::http::{BatchItem, KeyItem};
 use atoll_api::manifest::DataType;
 use indicatif::ProgressBar;
 
@@ -39,7 +39,7 @@ pub(crate) struct Reading {
 
 /// Writes that go together, and where the file stands after them.
 pub(crate) struct Batch {
-    pub(crate) operations: Vec<BatchOperation>,
+    pub(crate) operations: Vec<BatchItem>,
     /// The line or element of each operation.
     pub(crate) numbers: Vec<u64>,
     pub(crate) reached: Reached,
@@ -172,7 +172,7 @@ impl Reading {
     }
 
     /// The write of the next record that is one.
-    fn operation(&mut self) -> Result<Option<BatchOperation>, Failure> {
+    fn operation(&mut self) -> Result<Option<BatchItem>, Failure> {
         while let Some(record) = self.source.next()? {
             let (unit, number) = (self.unit(), record.number);
             let refused = move |fault| Failure::new(format!("{unit} {number}: {fault}"));
@@ -197,7 +197,7 @@ impl Reading {
         Ok(None)
     }
 
-    fn write(&mut self, item: KeyItem) -> Result<BatchOperation, String> {
+    fn write(&mut self, item: KeyItem) -> Result<BatchItem, String> {
         if let Some(keys) = &mut self.guessed
             && keys.len() < KEYS_COMPARED
             && !keys.insert(item.key.clone())

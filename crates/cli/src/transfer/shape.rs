@@ -11,12 +11,13 @@ use super::format::{Format, Framing};
 use crate::json;
 
 /// Members of a line of ours besides its key.
-const OURS: [&str; 5] = [
+const OURS: [&str; 6] = [
     "value",
     "valueBase64",
     "mediaType",
     "siblings",
     "fieldTypes",
+    "expiresAt",
 ];
 
 /// Members of CouchDB's rows: `value` is a revision, `error` that there is no such document.
@@ -147,7 +148,11 @@ impl Known<'_> {
     /// Whether records are a key and what it holds, and nothing else.
     fn are_pairs(&self, names: &[String], key: &str) -> bool {
         let is_ours = |name: &String| *name == key || OURS.contains(&name.as_str());
-        let is_nothing_else = names.len() > 1 && names.iter().all(is_ours);
+        // Records of others often have an `expiresAt`, too.
+        let holds = |name: &String| name != key && name != "expiresAt";
+        let is_nothing_else = names.iter().any(holds)
+            && names.iter().all(is_ours)
+            && (key == "key" || !has(names, "expiresAt"));
         if self.is_table() {
             // A cell is no object: of Documents and Maps, rows are.
             let holds_objects = matches!(self.data_type, DataType::Document | DataType::Map);

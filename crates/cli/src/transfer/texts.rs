@@ -1,6 +1,6 @@
 //! The lines of a collection of type Text: each has all of a text as one update, in `valueBase64`.
 
-use atoll_api::http::{BatchOperation, KeyItem};
+use atoll_api::http::{BatchItem, KeyItem};
 use atoll_client::{Client, Content, ReadOptions, WriteOptions};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -29,7 +29,7 @@ pub(super) async fn read(
 }
 
 /// Merges a line into its text. Doing so twice changes nothing.
-pub(super) async fn write(client: &Client, line: &BatchOperation) -> Result<(), Failure> {
+pub(super) async fn write(client: &Client, line: &BatchItem) -> Result<(), Failure> {
     let update = STANDARD.decode(line.put_base64.as_deref().unwrap_or_default());
     let update =
         update.map_err(|error| Failure::new(format!("valueBase64 is not base64: {error}")))?;

@@ -2,11 +2,12 @@
 //!
 //! First all regions must have the same entries (`agree`); then every key's answer (`keys`) and the
 //! ledger (`ledger`) are compared. Writes that go on meanwhile make regions differ for a moment, so what
-//! looks different is looked at again once the regions agree.
+//! looks different is looked at again once the regions agree. Last, the nodes compare what they have stored (`nodes`).
 
 mod agree;
 mod keys;
 mod ledger;
+mod nodes;
 
 use std::time::Duration;
 
@@ -34,6 +35,9 @@ pub(crate) struct Verdict {
     pub(crate) collections: Vec<Compared>,
     /// Rows of the ledger, in the first region.
     pub(crate) ledger_rows: u64,
+    /// The stored slots, where the nodes could compare them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stored: Option<nodes::Stored>,
     /// How many keys and rows differ.
     pub(crate) different: u64,
     /// The first of them.
@@ -77,6 +81,7 @@ pub(crate) async fn verify(
         vector: first.vector.clone(),
         collections: Vec::new(),
         ledger_rows: 0,
+        stored: None,
         different: 0,
         differences: Vec::new(),
     };
@@ -102,6 +107,15 @@ pub(crate) async fn verify(
     let (rows, differences) = ledger::compare(places, collection, &statuses, patience).await?;
     verdict.ledger_rows = rows;
     verdict.take(differences);
+    if let Some(place) = places.first()
+        && let Some((stored, differences)) = nodes::compare(&place.client, collection).await?
+    {
+        verdict.stored = Some(stored);
+        // What reads show differently is told already.
+        if verdict.different == 0 {
+            verdict.take(differences);
+        }
+    }
     Ok(verdict)
 }
 
@@ -137,6 +151,13 @@ impl Verdict {
             "\n\nLedger: {}.\n",
             wording::counted(self.ledger_rows, "row", "rows")
         ));
+        if let Some(nodes::Stored { nodes, slots }) = &self.stored {
+            text.push_str(&format!(
+                "Stored: {} on {}.\n",
+                wording::counted(*slots, "slot", "slots"),
+                nodes.join(", ")
+            ));
+        }
         for Difference { place, name, seen } in &self.differences {
             text.push_str(&format!("✗ {place} {name}\n"));
             for (region, seen) in seen {

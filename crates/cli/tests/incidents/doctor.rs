@@ -6,7 +6,8 @@ use std::time::Instant;
 
 use atoll_api::http::Finding;
 
-use super::support::process::{Process, program};
+use super::support::dev::program;
+use super::support::process::Process;
 use super::support::until;
 
 /// `atoll doctor`, over these servers.

@@ -31,7 +31,7 @@ async fn one_server_is_enough_for_every_region_and_one_that_sleeps_holds_up_nobo
     let (store, _) = three().await;
     let one = [store.region("eu").url()];
     let run = |arguments: &'static [&'static str]| {
-        let mut command = std::process::Command::new(super::support::process::program());
+        let mut command = std::process::Command::new(super::support::dev::program());
         command.args(arguments).args(["--server", &one[0]]);
         async move {
             let ran = tokio::task::spawn_blocking(move || command.output());

@@ -5,8 +5,8 @@ use std::process::Command;
 use serde_json::{Value, json};
 
 use super::collections;
+use super::support::dev::program;
 use super::support::nodes::Nodes;
-use super::support::process::program;
 
 /// Caught: a region that was shown as silent because nobody led it, though the node that was asked knew why; and a dead
 /// address that kept its neighbour from being asked.

@@ -10,6 +10,7 @@ mod homes;
 mod ids;
 mod lookups;
 mod merges;
+#[path = "../support/played.rs"]
 mod store;
 #[path = "../support/mod.rs"]
 mod support;

@@ -1,5 +1,6 @@
 //! `atoll dev` with three regions, and the commands that talk to it.
 
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -26,6 +27,14 @@ impl Dev {
     }
 
     pub(crate) fn start_with(directory: TempDir, arguments: &[&str]) -> Dev {
+        Dev::start_in(directory, arguments, &[])
+    }
+
+    pub(crate) fn start_in(
+        directory: TempDir,
+        arguments: &[&str],
+        variables: &[(String, String)],
+    ) -> Dev {
         let manifest = directory.path().join("shop.yaml");
         if !manifest.exists() {
             fs::write(&manifest, MANIFEST).unwrap();
@@ -35,6 +44,7 @@ impl Dev {
             .args(["dev", "--port", "0", "--file"])
             .arg(&manifest)
             .args(arguments)
+            .envs(variables.iter().cloned())
             .arg("--data")
             .arg(directory.path().join("data"))
             .stdout(log.try_clone().unwrap())
@@ -129,10 +139,16 @@ impl Drop for Dev {
 }
 
 pub(crate) fn atoll(directory: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_atoll"));
+    let mut command = Command::new(program());
     command
         .env("ATOLL_DEV_FILE", directory.join("dev.json"))
         .env_remove("ATOLL_SERVER")
         .stdin(Stdio::null());
     command
+}
+
+/// The program that is tested; ATOLL_PROGRAM names another build of it, for figures.
+pub(crate) fn program() -> OsString {
+    let named = std::env::var_os("ATOLL_PROGRAM");
+    named.unwrap_or_else(|| env!("CARGO_BIN_EXE_atoll").into())
 }

@@ -72,6 +72,16 @@ impl Nodes {
         count: usize,
         collections: Value,
     ) -> Vec<Nodes> {
+        Nodes::start_regions_in(names, count, collections, &[]).await
+    }
+
+    /// The same, with these environment variables.
+    pub(crate) async fn start_regions_in(
+        names: &[&str],
+        count: usize,
+        collections: Value,
+        variables: &[(String, String)],
+    ) -> Vec<Nodes> {
         let regions = names.iter().map(|name| Nodes::lay_down(name, count));
         let mut regions: Vec<Nodes> = regions.collect();
         let peers: Vec<Value> = regions
@@ -86,7 +96,10 @@ impl Nodes {
                 config["peers"] = json!(others);
                 config["topology"] = json!({"type": "AllToAll", "regions": names});
             });
-            region.nodes.iter_mut().for_each(Process::start);
+            for node in &mut region.nodes {
+                node.variables = variables.to_vec();
+                node.start();
+            }
         }
         for node in regions.iter_mut().flat_map(|region| &mut region.nodes) {
             node.ready().await;

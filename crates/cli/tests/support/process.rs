@@ -1,6 +1,5 @@
 //! One `atoll node` process: started, awaited, killed, and started again on the same port and data.
 
-use std::ffi::OsString;
 use std::fs::{self, File, OpenOptions};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -10,6 +9,7 @@ use std::time::Duration;
 use atoll_client::{Client, Settings};
 use serde_json::Value;
 
+use super::dev::program;
 use super::ports::Port;
 use super::until;
 
@@ -19,6 +19,8 @@ const LOG_LINES_SHOWN: usize = 40;
 pub(crate) struct Process {
     pub(crate) name: String,
     pub(crate) data: PathBuf,
+    /// Of its environment, besides the test's own.
+    pub(crate) variables: Vec<(String, String)>,
     config: PathBuf,
     log: PathBuf,
     port: Port,
@@ -33,6 +35,7 @@ impl Process {
         Process {
             name: name.to_owned(),
             data: directory.join(format!("{name}-data")),
+            variables: Vec::new(),
             config: file("yaml"),
             log: file("log"),
             port,
@@ -78,7 +81,7 @@ impl Process {
 
     pub(crate) fn start(&mut self) {
         assert!(self.child.is_none(), "{} runs already", self.name);
-        self.child = Some(spawn(&self.config, &self.log));
+        self.child = Some(spawn(&self.config, &self.log, &self.variables));
     }
 
     /// Starts it unless it runs, as a supervisor does.
@@ -136,6 +139,12 @@ impl Process {
         assert!(sent.unwrap().success());
     }
 
+    /// A file of its process in /proc.
+    pub(crate) fn proc(&self, file: &str) -> String {
+        let pid = self.child.as_ref().expect("a started node").id();
+        fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default()
+    }
+
     /// Loses its disk.
     pub(crate) fn lose_disk(&self) {
         assert!(self.child.is_none(), "{} runs", self.name);
@@ -161,7 +170,7 @@ impl Process {
         let log = self.config.with_extension("changed.log");
         let _ = fs::remove_file(&log);
         fs::write(&file, config.to_string()).unwrap();
-        let mut child = Stopped(spawn(&file, &log));
+        let mut child = Stopped(spawn(&file, &log, &self.variables));
         let status = until("the node ends by itself", async || {
             child.0.try_wait().unwrap()
         })
@@ -189,13 +198,7 @@ impl Drop for Stopped {
     }
 }
 
-/// The program that is tested; ATOLL_PROGRAM names another build of it, for figures.
-pub(crate) fn program() -> OsString {
-    let named = std::env::var_os("ATOLL_PROGRAM");
-    named.unwrap_or_else(|| env!("CARGO_BIN_EXE_atoll").into())
-}
-
-fn spawn(config: &Path, log: &Path) -> Child {
+fn spawn(config: &Path, log: &Path, variables: &[(String, String)]) -> Child {
     let log = OpenOptions::new().create(true).append(true).open(log);
     let log: File = log.unwrap();
     Command::new(program())
@@ -203,6 +206,7 @@ fn spawn(config: &Path, log: &Path) -> Child {
         .arg("--config")
         .arg(config)
         .env("NO_COLOR", "1")
+        .envs(variables.iter().cloned())
         .stdin(Stdio::null())
         .stdout(log.try_clone().unwrap())
         .stderr(log)

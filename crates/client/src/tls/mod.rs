@@ -13,7 +13,7 @@ mod credentials;
 mod fault;
 mod fingerprint;
 mod stream;
-#[cfg(feature = "otlp")]
+#[cfg(any(feature = "otlp", feature = "web"))]
 mod system;
 mod validity;
 mod verify;
@@ -27,7 +27,7 @@ pub use self::fault::{TlsFault, TlsFaultKind};
 pub use self::fingerprint::fingerprint;
 pub(crate) use self::stream::Ended;
 pub use self::stream::TlsStream;
-#[cfg(feature = "otlp")]
+#[cfg(any(feature = "otlp", feature = "web"))]
 pub(crate) use self::system::system_cas;
 pub use self::validity::not_after;
 pub use self::verify::{Expected, name_of};

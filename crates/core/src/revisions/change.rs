@@ -116,6 +116,7 @@ impl Change {
             key,
             action,
             precondition: None,
+            expiry: None,
             context: None,
             parsed: Parsed::default(),
         }

@@ -62,6 +62,7 @@ impl Change {
             key,
             action,
             precondition: None,
+            expiry: None,
             context: None,
             parsed: Parsed::default(),
         }

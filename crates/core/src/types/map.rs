@@ -22,7 +22,7 @@ use crate::path::Path;
 use crate::rejection::Rejection;
 use crate::slot::{Slot, Version};
 use crate::state::ReadState;
-use crate::view::{Answer, Lens, choose};
+use crate::view::{Answer, Lens, below_root, choose};
 use crate::writer::{Failure, Keyed, Writes};
 
 pub(super) struct Map;
@@ -50,7 +50,7 @@ impl Rules for Map {
     }
 
     fn is_present(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {
-        slots
+        below_root(slots)
             .iter()
             .any(|(_, slot)| slot.counter.is_live() || choose(lens, slot).winner.is_some())
     }

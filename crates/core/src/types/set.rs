@@ -18,7 +18,7 @@ use crate::path::Path;
 use crate::rejection::Rejection;
 use crate::slot::Slot;
 use crate::state::ReadState;
-use crate::view::{Answer, Lens};
+use crate::view::{Answer, Lens, below_root};
 use crate::writer::{Keyed, Writes};
 
 pub(super) struct Set;
@@ -41,11 +41,15 @@ impl Rules for Set {
     }
 
     fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {
-        slots.iter().any(|(_, slot)| slot.has_live_sibling())
+        below_root(slots)
+            .iter()
+            .any(|(_, slot)| slot.has_live_sibling())
     }
 
     fn answer(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Answer {
-        let marks = slots.iter().map(|(path, slot)| (path.as_bytes(), slot));
+        let marks = below_root(slots)
+            .iter()
+            .map(|(path, slot)| (path.as_bytes(), slot));
         Answer::One(Value::json(element::list(marks, lens.level)))
     }
 }

@@ -1,6 +1,7 @@
 //! The bytes of intents, in commands. Field numbers are never reused.
 
 use super::{BadFrame, malformed};
+use crate::expiry::Expiry;
 use crate::ids::Key;
 use crate::intent::{Action, Intent, Parsed, Precondition};
 
@@ -35,10 +36,27 @@ pub(super) mod pb {
         /// What the client had seen.
         #[prost(message, optional, tag = "10")]
         pub context: Option<Vector>,
+        /// When the key expires.
+        #[prost(oneof = "intent::Expiry", tags = "11, 12, 13")]
+        pub expiry: Option<intent::Expiry>,
     }
 
     /// Actions of intents.
     pub mod intent {
+        /// When the key expires.
+        #[derive(Clone, Copy, PartialEq, prost::Oneof)]
+        pub enum Expiry {
+            /// It stays.
+            #[prost(bool, tag = "11")]
+            Never(bool),
+            /// Milliseconds after the write.
+            #[prost(uint64, tag = "12")]
+            After(u64),
+            /// Milliseconds since 1970.
+            #[prost(uint64, tag = "13")]
+            At(u64),
+        }
+
         /// What to do.
         #[derive(Clone, PartialEq, prost::Oneof)]
         pub enum Action {
@@ -66,6 +84,7 @@ impl From<&Intent> for pb::Intent {
             action,
             precondition,
             context,
+            expiry,
             parsed: _,
         } = intent;
         let action = match action {
@@ -86,6 +105,11 @@ impl From<&Intent> for pb::Intent {
             if_absent: *precondition == Some(Precondition::Absent),
             if_present: *precondition == Some(Precondition::Present),
             context: context.as_ref().map(Into::into),
+            expiry: expiry.map(|expiry| match expiry {
+                Expiry::Never => pb::intent::Expiry::Never(true),
+                Expiry::After(ms) => pb::intent::Expiry::After(ms),
+                Expiry::At(ms) => pb::intent::Expiry::At(ms),
+            }),
         }
     }
 }
@@ -101,6 +125,7 @@ impl TryFrom<pb::Intent> for Intent {
             if_absent,
             if_present,
             context,
+            expiry,
         } = intent;
         let precondition = match (if_match.as_slice(), if_absent, if_present) {
             ([], false, false) => None,
@@ -126,6 +151,11 @@ impl TryFrom<pb::Intent> for Intent {
             action,
             precondition,
             context: context.map(TryInto::try_into).transpose()?,
+            expiry: expiry.map(|expiry| match expiry {
+                pb::intent::Expiry::Never(_) => Expiry::Never,
+                pb::intent::Expiry::After(ms) => Expiry::After(ms),
+                pb::intent::Expiry::At(ms) => Expiry::At(ms),
+            }),
             parsed: Parsed::default(),
         })
     }

@@ -14,6 +14,7 @@ fn intent(action: Action, precondition: Option<Precondition>) -> Intent {
         precondition,
         context: None,
         parsed: Parsed::default(),
+        expiry: None,
     }
 }
 

@@ -468,6 +468,7 @@ impl World {
             precondition: None,
             context: context.clone(),
             parsed: Parsed::default(),
+            expiry: None,
         };
         let mut intents: Vec<Intent> = changes.iter().map(intent).collect();
         if let Some(last) = intents.last_mut() {

@@ -70,6 +70,7 @@ fn same_slot(((name, a), (other_name, b)): ((&SlotName, &Slot), (&SlotName, &Slo
     let Slot {
         swept: _,
         is_due: _,
+        is_damaged: _,
         siblings,
         history,
         counter,

@@ -12,7 +12,9 @@ use bytes::Bytes;
 use atoll_core::revisions::Database;
 use atoll_core::revisions::keys::{self, Kind};
 use atoll_core::text::Notice;
-use atoll_core::{CollectionName, Dot, Entry, Key, Operation, StoreId, Timestamp, types, wire};
+use atoll_core::{
+    CollectionName, Dot, Entry, Key, Operation, SlotWrite, StoreId, Timestamp, types, wire,
+};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::records::retained;
 use atoll_store::revisions::winners;
@@ -257,7 +259,7 @@ impl Feed {
 
     fn wanted<'a>(&self, entry: &'a Entry, catalog: &Catalog) -> Vec<&'a Operation> {
         let is_wanted = |operation: &&Operation| {
-            entry.changes_data()
+            (entry.changes_data() || operation.is_expiry())
                 && (!catalog.has_revisions(&operation.collection) || is_told(operation))
                 && (!catalog.has_texts(&operation.collection) || Notice::of(operation).is_some())
                 && self
@@ -324,10 +326,11 @@ impl Writer<'_> {
                     .text
                     .is_deleted());
         }
-        if !operation.deletes() {
+        let writes = || operation.writes.iter().filter(|write| !write.sets_expiry());
+        if !writes().all(SlotWrite::deletes) {
             return Ok(false);
         }
-        if operation.writes.iter().any(|write| write.path().is_root()) {
+        if writes().any(|write| write.path().is_root()) {
             return Ok(true);
         }
         let Some(lens) = self.catalog.lens(&operation.collection) else {

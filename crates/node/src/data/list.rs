@@ -19,10 +19,11 @@ impl Data {
     pub(crate) async fn list<T: Send + 'static>(
         &self,
         collection: CollectionName,
-        bounds: PageBounds,
+        mut bounds: PageBounds,
         with_values: bool,
         show: impl FnOnce(&Lens<'_>, Keys, Option<Key>) -> T + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
+        bounds.now_ms = self.node().0.expiry_time();
         self.page(
             collection,
             bounds.limit,
@@ -38,7 +39,7 @@ impl Data {
         &self,
         collection: CollectionName,
         field: &str,
-        lookup: Lookup,
+        mut lookup: Lookup,
         show: impl FnOnce(&Lens<'_>, Keys, Option<Vec<u8>>) -> T + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
         let (catalog, path) = (self.node().catalog(), Path::from_pointer(field));
@@ -68,6 +69,7 @@ impl Data {
             ))
             .into());
         };
+        lookup.now_ms = self.node().0.expiry_time();
         let (limit, with_values) = (lookup.limit, lookup.bytes_max.is_some());
         let read = move |read: &dyn Read, lens: &Lens<'_>| {
             if !lookup::is_whole(read, &index)? {

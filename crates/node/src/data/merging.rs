@@ -24,7 +24,7 @@ pub(crate) struct Difference<T> {
 
 impl Data {
     /// Answers with the first failure of the function. The slots that it fails on stay as they are.
-    pub(super) async fn merge(
+    pub(crate) async fn merge(
         &self,
         lens: &Lens<'_>,
         slots: &mut Slots,
@@ -95,6 +95,7 @@ impl Data {
                 start,
                 limit: PREVIEW_KEYS,
                 bytes_max: PREVIEW_BYTES,
+                now_ms: data.node().0.expiry_time(),
                 ..PageBounds::default()
             };
             let ((mut keys, next), _) = data.snapshot(|read| query::page(read, &lens, &bounds))?;

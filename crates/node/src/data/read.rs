@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, DataType, Key, VersionVector};
+use atoll_core::{CollectionName, DataType, Key, VersionVector, expiry};
 use atoll_store::engine::Read;
 use atoll_store::query::{self, Slots};
+use atoll_store::records::slot_key;
 use atoll_store::revisions::winners;
 use atoll_store::{Catalog, StoreError};
 
 use super::{Data, DataError, lens};
+use crate::comparing::message::Range;
 
 /// Slots that are read on the threads that serve requests: going to another one takes as long as reading some of them.
 const READ_AT_ONCE_BYTES: usize = 64 << 10;
@@ -56,7 +58,10 @@ impl Data {
         }
         Box::pin(self.run(move |data| {
             let lens = lens(&catalog, &collection)?;
-            let (slots, vector) = data.snapshot(|read| slots_of(read, &lens, &key))?;
+            let (mut slots, vector) = data
+                .snapshot(|read| slots_of(read, &lens, &key))
+                .inspect_err(|error| data.suspect(error, &collection, &key))?;
+            data.hide_expired(&mut slots);
             Ok(show(&Found {
                 lens: &lens,
                 slots: &slots,
@@ -87,6 +92,7 @@ impl Data {
                 Ok,
             )
             .await?;
+        self.hide_expired(&mut slots);
         if let Some((_, root)) = slots.first_mut().filter(|_| wanted.deleted) {
             root.reveal();
         }
@@ -110,6 +116,21 @@ impl Data {
         }
     }
 
+    pub(super) fn hide_expired(&self, slots: &mut Slots) {
+        expiry::hide(slots, || self.node().0.expiry_time());
+    }
+
+    /// Has a key repaired soon that could not be read.
+    fn suspect(&self, error: &DataError, collection: &CollectionName, key: &Key) {
+        if matches!(error, DataError::Storage(StoreError::Record(_))) {
+            self.node()
+                .0
+                .published
+                .suspects
+                .add(Range::below(slot_key::key_prefix(collection, key)));
+        }
+    }
+
     /// `None` when there is much to read.
     fn read_at_once<T>(
         &self,
@@ -117,9 +138,11 @@ impl Data {
         key: &Key,
         show: &impl Fn(&Found<'_>) -> T,
     ) -> Result<Option<T>, DataError> {
-        let (slots, vector) =
-            self.short_read(|read| slots_within(read, lens, key, READ_AT_ONCE_BYTES))?;
-        let answer = slots.map(|slots| {
+        let (slots, vector) = self
+            .short_read(|read| slots_within(read, lens, key, READ_AT_ONCE_BYTES))
+            .inspect_err(|error| self.suspect(error, &lens.spec.name, key))?;
+        let answer = slots.map(|mut slots| {
+            self.hide_expired(&mut slots);
             show(&Found {
                 lens,
                 slots: &slots,
@@ -170,14 +193,16 @@ impl Data {
         bytes_max: usize,
         show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
     ) -> Result<(Vec<T>, VersionVector), DataError> {
-        let count = keys.len();
+        let (count, data) = (keys.len(), self.clone());
         let read_all = move |read: &dyn Read| {
             let (mut items, mut bytes) = (Vec::with_capacity(keys.len()), 0);
             for (collection, key) in &keys {
                 let Some(lens) = catalog.lens(collection) else {
                     continue;
                 };
-                let (item, size) = show(&lens, key, &slots_of(read, &lens, key)?);
+                let mut slots = slots_of(read, &lens, key)?;
+                data.hide_expired(&mut slots);
+                let (item, size) = show(&lens, key, &slots);
                 bytes += size;
                 if bytes > bytes_max {
                     return Ok(None);

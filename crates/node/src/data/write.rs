@@ -12,8 +12,8 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use atoll_client::otlp::Within;
-use atoll_core::CollectionName;
 use atoll_core::intent::{Intent, Precondition};
+use atoll_core::{CollectionName, Level};
 use atoll_store::Catalog;
 
 use super::commit::{Receipt, Write, WriteOutcome};
@@ -95,6 +95,19 @@ impl Data {
         make: impl Fn(&Catalog) -> Result<Vec<Intent>, E>,
     ) -> Result<Vec<Intent>, E> {
         let known = self.node().catalog();
+        let make = |catalog: &Catalog| {
+            let intents = make(catalog)?;
+            // A node of an older version would drop the expiry.
+            if catalog.level < Level::SEVENTH
+                && intents.iter().any(|intent| intent.expiry.is_some())
+            {
+                self.node()
+                    .0
+                    .check_level(Level::SEVENTH, "keys that expire")
+                    .map_err(DataError::from)?;
+            }
+            Ok(intents)
+        };
         let made = make(&known);
         let has_tag =
             |intent: &Intent| matches!(intent.precondition, Some(Precondition::Matches(_)));

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use axum::extract::{Request, State};
 use http::StatusCode;
+use serde::de::DeserializeOwned;
 
 use atoll_api::http::{DefinitionList, REQUEST_BYTES_MAX, Reason, RegionSettings};
 use atoll_api::manifest::{
@@ -35,12 +36,7 @@ fn set_paused(http: &Http, request: &Request, paused: bool) -> Answer {
 }
 
 pub(crate) async fn put_collections(State(http): State<Http>, request: Request) -> Answer {
-    let (parts, body) = request.into_parts();
-    let head = Head::read(http.node().identity().store, &parts.headers)?;
-    query::none(&parts.uri)?;
-    head.media.json_only()?;
-    let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
-    let DefinitionList { collections } = json::shape(&body)?;
+    let DefinitionList { collections } = body_of(&http, request).await?;
     let declared = declare_collections(&collections, &regions(&http)).map_err(|errors| {
         let problems: Vec<String> = errors.iter().map(ToString::to_string).collect();
         invalid(problems.join("; "))
@@ -61,15 +57,23 @@ pub(crate) async fn put_collections(State(http): State<Http>, request: Request) 
 }
 
 pub(crate) async fn put_settings(State(http): State<Http>, request: Request) -> Answer {
+    let settings: RegionSettings = body_of(&http, request).await?;
+    settings.check().map_err(invalid)?;
+    http.node().set_settings(&settings)?;
+    reply::json(StatusCode::OK, &settings)
+}
+
+/// What a request of an administrator asks for.
+pub(super) async fn body_of<T: DeserializeOwned>(
+    http: &Http,
+    request: Request,
+) -> Result<T, Refused> {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;
     head.media.json_only()?;
-    let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
-    let settings: RegionSettings = json::shape(&body)?;
-    settings.check().map_err(invalid)?;
-    http.node().set_settings(&settings)?;
-    reply::json(StatusCode::OK, &settings)
+    let body = body::read_json(http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    json::shape(&body)
 }
 
 /// The regions that a policy may name: members, also those that have left versions behind, and declared ones that

@@ -8,10 +8,10 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 
 use atoll_api::http::{
-    BatchOperation, BatchRequest, Change, REQUEST_BYTES_MAX, RawJson, Reason, VALUE_BYTES_MAX,
-    media_type,
+    BatchItem, BatchItems, Change, REQUEST_BYTES_MAX, RawJson, Reason, VALUE_BYTES_MAX, media_type,
 };
 use atoll_core::Value;
+use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent};
 use atoll_core::token::{self, TokenKind};
 use atoll_store::Catalog;
@@ -33,7 +33,7 @@ pub(crate) async fn batch(State(http): State<Http>, request: Request) -> Answer 
     check_head(&head)?;
     let depth_max = JSON_DEPTH_MAX + DEPTH_OF_VALUES;
     let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, depth_max).await?;
-    let BatchRequest { operations } = json::shape(&body)?;
+    let BatchItems { operations } = json::shape(&body)?;
     check_count(operations.len())?;
     let intents = |catalog: &Catalog| {
         let made = operations.iter().enumerate().map(|(index, operation)| {
@@ -100,7 +100,7 @@ fn intent(
     http: &Http,
     head: &Head,
     catalog: &Catalog,
-    operation: &BatchOperation,
+    operation: &BatchItem,
     request_bytes: usize,
 ) -> Result<Intent, Refused> {
     let collection = path::collection_name(&operation.collection)?;
@@ -122,6 +122,10 @@ fn intent(
         }
         None => head.context.clone(),
     };
+    let expiry = expiry_of(http, operation)?.or(head.expiry);
+    if expiry.is_some() {
+        expiry::check_type(spec.data_type)?;
+    }
     Ok(Intent {
         parsed,
         collection,
@@ -129,7 +133,24 @@ fn intent(
         action,
         precondition,
         context,
+        expiry,
     })
+}
+
+fn expiry_of(http: &Http, operation: &BatchItem) -> Result<Option<Expiry>, Refused> {
+    let invalid = |detail| Err(Refused::new(Reason::InvalidValue, detail));
+    match (operation.expires_after, operation.expires_at) {
+        (None, None) => Ok(None),
+        _ if operation.delete => invalid("a delete takes no expiry"),
+        (Some(_), Some(_)) => invalid("give expiresAfter or expiresAt, not both"),
+        (Some(after), None) => Ok(Some(after.into())),
+        (None, Some(at))
+            if at.as_millis() > http.node().0.clock.wall_ms() + expiry::AFTER_MS_MAX =>
+        {
+            invalid("expiresAt is more than 100 years ahead")
+        }
+        (None, Some(at)) => Ok(Some(Expiry::At(at.as_millis()))),
+    }
 }
 
 /// What is a header elsewhere is a field here.

@@ -75,5 +75,6 @@ fn lookup(query: &FindQuery) -> Result<Lookup, Refused> {
             query::limit(query.limit)?
         },
         bytes_max: query.values.then_some(ANSWER_BYTES_MAX / 2),
+        ..Lookup::default()
     })
 }

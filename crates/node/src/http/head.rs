@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use http::{HeaderMap, HeaderName, HeaderValue};
 
-use atoll_api::http::{Consistency, Reason, RequestTimeout, WriteConcern, header};
+use atoll_api::http::{Consistency, ExpiresAfter, Reason, RequestTimeout, WriteConcern, header};
 use atoll_client::otlp;
+use atoll_core::expiry::Expiry;
 use atoll_core::intent::Intent;
 use atoll_core::token::{self, TokenKind};
 use atoll_core::{IdempotencyKey, StoreId, VersionVector};
@@ -35,6 +36,8 @@ pub(crate) struct Head {
     pub(crate) if_none_match: Option<String>,
     /// `Idempotency-Key`: the caller's name for the request.
     pub(crate) idempotency: Option<IdempotencyKey>,
+    /// `Atoll-Expires-After`.
+    pub(crate) expiry: Option<Expiry>,
     /// `Content-Type`.
     pub(crate) media: Media,
     /// `Atoll-Forwarded`: another node replays the request.
@@ -88,6 +91,10 @@ impl Head {
             header::IDEMPOTENCY_KEY => {
                 let key = text(name, value)?.parse().map_err(invalid)?;
                 once(name, &mut self.idempotency, key)
+            }
+            header::EXPIRES_AFTER => {
+                let after: ExpiresAfter = text(name, value)?.parse().map_err(invalid)?;
+                once(name, &mut self.expiry, after.into())
             }
             header::IF_MATCH => once(name, &mut self.if_match, text(name, value)?.to_owned()),
             header::IF_NONE_MATCH => {

@@ -3,7 +3,7 @@
 //! connection ([`server`]) → [`observe`] (admission, metrics, session header) → [`authorize`] → [`router`] → [`forward`]
 //! (here, or at the region's leader) → one file a
 //! subject: [`read`], [`page`], [`read_many`], [`mod@write`], [`text`], [`batch`], [`changes`], [`conflicts`], [`status`],
-//! [`admin`], [`members`], [`probes`]. What they share: [`head`] reads headers, [`body`] bodies, [`path`] and [`query`]
+//! [`admin`], [`backups`], [`differences`], [`members`], [`probes`]. What they share: [`head`] reads headers, [`body`] bodies, [`path`] and [`query`]
 //! the address; [`problem`] is the one mapping of refusals.
 //!
 //! Between clients and nodes stand proxies, caches and browsers: [`unread`], [`other_site`] and [`sending`] are for them.
@@ -16,6 +16,7 @@
 mod activity;
 mod admin;
 mod authorize;
+mod backups;
 mod batch;
 pub(crate) mod body;
 mod bounds;
@@ -23,6 +24,7 @@ mod changes;
 mod condition;
 mod conflicts;
 mod depth;
+mod differences;
 mod find;
 mod forward;
 mod head;

@@ -6,10 +6,10 @@ use axum::extract::{Request, State};
 use http::StatusCode;
 
 use atoll_api::http::{KeyItem, KeyPage, KeyQuery};
-use atoll_api::manifest;
+use atoll_api::manifest::{self, Moment};
 use atoll_core::types::FieldKind;
 use atoll_core::view::{Answer as View, Lens};
-use atoll_core::{Key, types};
+use atoll_core::{Key, expiry, types};
 use atoll_store::query::{PageBounds, Slots};
 
 use super::bounds::ANSWER_BYTES_MAX;
@@ -47,6 +47,7 @@ fn page_bounds(query: &KeyQuery) -> Result<PageBounds, Refused> {
         end: bytes(&query.end),
         limit: super::query::limit(query.limit)?,
         bytes_max: ANSWER_BYTES_MAX / 2, // base64 and names take their share
+        ..PageBounds::default()
     })
 }
 
@@ -75,6 +76,7 @@ pub(super) fn item(lens: &Lens<'_>, key: &Key, slots: &Slots, with_values: bool)
         item.media_type = shown.media_type;
         item.siblings = siblings;
 
+        item.expires_at = expiry::of_key(slots).map(Moment::from_millis);
         item.field_types = field_types(lens, slots);
     }
     item

@@ -6,8 +6,9 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 
 use atoll_api::http::{Reason, Siblings, header};
-use atoll_core::types;
+use atoll_api::manifest::Moment;
 use atoll_core::view::{self, Answer as View, Lens};
+use atoll_core::{expiry, types};
 use atoll_store::query::Slots;
 
 use super::head::Head;
@@ -66,6 +67,11 @@ fn answer(http: &Http, head: &Head, found: &Found<'_>, siblings_wanted: bool) ->
             *response.status_mut() = StatusCode::NOT_MODIFIED;
         }
         reply::tag(&mut response, tag);
+        if let Some(at) =
+            expiry::of_key(slots).and_then(|at| Moment::from_millis(at).to_string().try_into().ok())
+        {
+            response.headers_mut().insert(header::EXPIRES_AT, at);
+        }
     }
     // The text is the function's own, and a header takes only visible ASCII.
     if let Some(why) = failure.and_then(|why| {

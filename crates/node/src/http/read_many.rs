@@ -6,8 +6,9 @@ use http::StatusCode;
 use atoll_api::http::{
     KeyRef, LIMIT_MAX, REQUEST_BYTES_MAX, ReadAnswer, ReadItem, ReadRequest, Reason,
 };
+use atoll_api::manifest::Moment;
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, Key, types};
+use atoll_core::{CollectionName, Key, expiry, types};
 use atoll_store::query::Slots;
 
 use super::bounds::{ANSWER_BYTES_MAX, JSON_DEPTH_MAX};
@@ -69,6 +70,7 @@ fn sized_item(lens: &Lens<'_>, key: &Key, slots: &Slots) -> (ReadItem, usize) {
         item.value_base64 = shown.value_base64;
         item.media_type = shown.media_type;
         item.siblings = siblings;
+        item.expires_at = expiry::of_key(slots).map(Moment::from_millis);
         item.etag = Some(condition::tag_text(condition::tag(lens, slots)));
     }
     let size = size_of(&item);

@@ -18,8 +18,8 @@ use super::forward::Forward;
 use super::observe::Observe;
 use super::problem::Refused;
 use super::{
-    Answer, Http, admin, authorize, batch, changes, conflicts, members, page, path, preview,
-    probes, read, read_many, region_nodes, state, status, write,
+    Answer, Http, admin, authorize, backups, batch, changes, conflicts, differences, members, page,
+    path, preview, probes, read, read_many, region_nodes, state, status, write,
 };
 use crate::access::{Caller, Door};
 use crate::couch;
@@ -96,6 +96,13 @@ fn handler(route: &Route) -> Option<MethodRouter<Http>> {
         "putTopology" => routing::put(members::put_topology),
         "putCollections" => routing::put(admin::put_collections),
         "putSettings" => routing::put(admin::put_settings),
+        "listBackups" => routing::get(backups::list),
+        "createBackup" => routing::post(backups::create),
+        "verifyBackups" => routing::post(backups::verify),
+        "listRestores" => routing::get(backups::list_restores),
+        "restore" => routing::post(backups::restore),
+        "listDifferences" => routing::get(differences::list),
+        "compare" => routing::post(differences::compare),
         "openapi" => routing::get(probes::openapi),
         "health" => routing::get(probes::health),
         "ready" => routing::get(probes::ready),

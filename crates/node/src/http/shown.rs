@@ -62,7 +62,11 @@ pub(crate) fn siblings(
         .collect()
 }
 
-fn sibling_of(regions: &Regions, sibling: &view::Sibling, base: Option<&Value>) -> Sibling {
+pub(super) fn sibling_of(
+    regions: &Regions,
+    sibling: &view::Sibling,
+    base: Option<&Value>,
+) -> Sibling {
     let view::Sibling {
         field,
         value,

@@ -12,7 +12,7 @@ use http::{HeaderValue, StatusCode};
 use atoll_api::http::{Reason, VALUE_BYTES_MAX, media_type};
 use atoll_core::intent::{Action, Intent, Parsed};
 use atoll_core::token::TokenKind;
-use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value};
+use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value, expiry};
 use atoll_store::Catalog;
 
 use super::bounds::JSON_DEPTH_MAX;
@@ -162,6 +162,11 @@ impl Target {
                 if_none_match.as_deref(),
             )?,
             context: self.head.context.clone(),
+            expiry: self
+                .head
+                .expiry
+                .map(|said| expiry::check_type(spec.data_type).map(|()| said))
+                .transpose()?,
         })
     }
 }

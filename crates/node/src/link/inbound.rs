@@ -100,7 +100,7 @@ impl Inbound {
         let mut progress = self.node.published.progress();
         let mut led = false;
         loop {
-            let leads = *self.leads.borrow_and_update();
+            let leads = *self.leads.borrow_and_update() && !self.node.is_restoring();
             if self.follow_incarnation() || leads != led {
                 led = leads;
                 self.take_over(leads);

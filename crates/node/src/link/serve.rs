@@ -49,6 +49,9 @@ async fn converse(
     let mut decoder = Decoder::<Upstream>::new();
     let mut encoder = Encoder::new();
     let incarnation = node.published.incarnation();
+    if node.is_restoring() {
+        return Err("this region is being restored from an archive".into());
+    }
     let mut source = loop {
         if let Some(message) = decoder.next().map_err(|e| e.to_string())? {
             let Upstream::Hello(hello) = message else {

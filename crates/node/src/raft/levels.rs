@@ -51,6 +51,9 @@ struct Settings {
     /// With spaces between them.
     #[prost(bytes = "bytes", tag = "6")]
     browser_origins: Bytes,
+    /// As JSON.
+    #[prost(bytes = "bytes", tag = "7")]
+    backup: Bytes,
 }
 
 /// What a node says of itself.
@@ -129,6 +132,7 @@ impl NodeLevels {
             .split_whitespace()
             .flat_map(str::parse)
             .collect();
+        settings.backup = serde_json::from_slice(&set.backup).ok();
         settings
     }
 
@@ -151,6 +155,12 @@ impl NodeLevels {
                 )
                 .join(" ")
                 .into(),
+                backup: settings
+                    .backup
+                    .as_ref()
+                    .and_then(|backup| serde_json::to_vec(backup).ok())
+                    .unwrap_or_default()
+                    .into(),
             });
         })
     }
@@ -282,6 +292,7 @@ mod tests {
                 max_age_ms: None,
                 catch_up_rate: None,
                 browser_origins: Bytes::new(),
+                backup: Bytes::new(),
                 set_at_ms: 6,
                 window_ms: 7,
             }),

@@ -15,6 +15,7 @@ use openraft::{EntryPayload, Snapshot, StoredMembership};
 
 use atoll_client::otlp::UnixNanos;
 use atoll_store::engine::Engine;
+use atoll_store::records::BadRecord;
 use atoll_store::{Command, Group, Outcome, Region, StoreError};
 
 use super::codec::{self, Place};
@@ -92,7 +93,12 @@ impl StateMachine {
         let began = UnixNanos::now();
         let bytes = group.iter().map(|(entry, _)| log_store::size(entry)).sum();
         self.published.begin_change();
+        self.region
+            .set_alone(self.place.membership.membership().nodes().count() < 2);
         let applied = self.apply_commands(&commands, bytes, raft);
+        if matches!(applied, Err(StoreError::Record(BadRecord::Checksum))) {
+            self.region.engine().note_damage();
+        }
         let applied = applied.map_err(|e| codec::invalid(&e))?;
         let outcomes = self.published.publish(&self.region, applied);
         let ended = UnixNanos::now();

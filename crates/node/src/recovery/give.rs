@@ -82,6 +82,12 @@ impl Inner {
         }
         match wants.ok_or(NotGiven::Unreadable)? {
             Wants::Chunk(question) => self.give_chunk(target, question).await,
+            Wants::Compare(question) => self.answer(question).await,
+            Wants::Look(range) if self.group.leads() => {
+                self.published.suspects.add(range);
+                Ok(copy::seal(&()))
+            }
+            Wants::Look(_) => Err(NotGiven::NotLeading),
             Wants::Head(()) => self.give_head(target, &region).await,
             Wants::Report(()) => {
                 self.check_speaks_for_the_store()?;
@@ -194,7 +200,7 @@ impl Inner {
     }
 
     /// Reads away from the threads that serve requests.
-    pub(super) async fn read_aside<T: Send + 'static>(
+    pub(crate) async fn read_aside<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Engine) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, String> {

@@ -12,6 +12,7 @@ use atoll_core::RegionName;
 use atoll_core::wire::pb;
 use atoll_store::copy::{self, Question};
 
+use crate::comparing::message as comparing;
 use crate::node::Inner;
 use crate::raft::network::MESSAGE_BYTES_MAX;
 
@@ -28,12 +29,12 @@ pub(crate) struct Request {
     pub(super) region: String,
     #[prost(fixed64, tag = "3")]
     pub(super) replica: u64,
-    #[prost(oneof = "Wants", tags = "4, 5, 6")]
+    #[prost(oneof = "Wants", tags = "4, 5, 6, 7, 8")]
     pub(super) wants: Option<Wants>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(super) enum Wants {
+pub(crate) enum Wants {
     /// A [`ReportPb`].
     #[prost(message, tag = "4")]
     Report(()),
@@ -42,6 +43,12 @@ pub(super) enum Wants {
     Head(()),
     #[prost(message, tag = "6")]
     Chunk(Question),
+    /// Any node answers it.
+    #[prost(message, tag = "7")]
+    Compare(comparing::Question),
+    /// The leader is to judge these slots.
+    #[prost(message, tag = "8")]
+    Look(comparing::Range),
 }
 
 /// As [`atoll_replication::recovery::Report`].
@@ -56,19 +63,19 @@ pub(super) struct ReportPb {
 }
 
 /// Another region. The node that answered last is asked first.
-pub(super) struct Peer {
-    pub(super) region: RegionName,
+pub(crate) struct Peer {
+    pub(crate) region: RegionName,
     client: NodeClient,
     addresses: Vec<String>,
 }
 
 impl Peer {
-    pub(super) fn new(node: &Inner, region: RegionName) -> Peer {
+    pub(crate) fn new(node: &Inner, region: RegionName) -> Peer {
         let addresses = node.addresses_of(&region);
         Peer::at(node.dialer_to(&region), region, addresses)
     }
 
-    pub(super) fn at(dialer: Dialer, region: RegionName, addresses: Vec<String>) -> Peer {
+    pub(crate) fn at(dialer: Dialer, region: RegionName, addresses: Vec<String>) -> Peer {
         Peer {
             client: NodeClient::new(dialer, CONNECTS_WITHIN),
             addresses,
@@ -77,7 +84,7 @@ impl Peer {
     }
 
     /// Asks its nodes in turn, and a leader that one of them names.
-    pub(super) async fn ask<M: Message + Default>(
+    pub(crate) async fn ask<M: Message + Default>(
         &mut self,
         node: &Inner,
         wants: Wants,

@@ -3,6 +3,7 @@
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 
+use atoll_api::http::ComparedStatus;
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::Meter;
 
@@ -42,6 +43,10 @@ pub struct Gauges {
     pub live_connections: u64,
     /// Texts that they have open.
     pub live_texts: u64,
+    /// How far the node has compared its data.
+    pub compared: Option<ComparedStatus>,
+    /// At the node that writes the archive: its age in seconds, and whether the last attempt has failed.
+    pub backup: Option<(f64, bool)>,
     /// Peer → seconds since equality with it was last proved.
     pub converged_ages: Vec<(String, f64)>,
     /// Whether there is a way between all regions; `None` while that is not known.
@@ -431,6 +436,45 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "{text}",
         "Texts that are open.",
         |gauges, tell| tell(gauges.live_texts, &[]),
+    );
+    gauges.seconds(
+        "atoll.compared.age",
+        "Since every slot of this node was last compared with another node's.",
+        |gauges, tell| {
+            if let Some(compared) = gauges.compared {
+                tell(compared.oldest_seconds, &[]);
+            }
+        },
+    );
+    gauges.counts(
+        "atoll.differences",
+        "{slot}",
+        "Slots that differ between nodes, and those repaired within a day.",
+        |gauges, tell| {
+            if let Some(compared) = gauges.compared {
+                tell(compared.differences, &[KeyValue::new("state", "open")]);
+                tell(compared.repaired, &[KeyValue::new("state", "repaired")]);
+            }
+        },
+    );
+    gauges.seconds(
+        "atoll.backup.age",
+        "Since the archive last had everything; only at the node that writes it.",
+        |gauges, tell| {
+            if let Some((seconds, _)) = gauges.backup {
+                tell(seconds, &[]);
+            }
+        },
+    );
+    gauges.counts(
+        "atoll.backup.failing",
+        "{archive}",
+        "1 while the archive cannot be written.",
+        |gauges, tell| {
+            if let Some((_, is_failing)) = gauges.backup {
+                tell(is_failing.into(), &[]);
+            }
+        },
     );
     gauges.counts(
         "atoll.conflicts.open",

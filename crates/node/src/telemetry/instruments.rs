@@ -24,6 +24,7 @@ pub(super) struct Instruments {
     pub(super) conflicts: Counter<u64>,
     pub(super) writes_sent: Counter<u64>,
     pub(super) merge_failures: Counter<u64>,
+    pub(super) expired: Counter<u64>,
     pub(super) resolution: Histogram<f64>,
     pub(super) entries: Counter<u64>,
     pub(super) visibility: Series<String>,
@@ -85,6 +86,12 @@ impl Instruments {
                 "atoll.merge.failures",
                 "{read}",
                 "Reads on which a merge function failed.",
+            ),
+            expired: counter(
+                meter,
+                "atoll.keys.expired",
+                "{key}",
+                "Keys that this region has swept because they had expired.",
             ),
             resolution: wait(
                 meter,

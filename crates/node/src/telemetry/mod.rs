@@ -240,6 +240,15 @@ impl Metrics {
         }
     }
 
+    /// This region has swept so many keys that had expired.
+    pub fn expired(&self, keys: u64) {
+        if keys > 0
+            && let Some((instruments, _)) = self.shown()
+        {
+            instruments.expired.add(keys, &[]);
+        }
+    }
+
     /// A conflict was resolved so long after it was detected.
     pub fn resolved(&self, collection: &str, kind: &'static str, after: Duration) {
         let Some((instruments, names)) = self.shown() else {

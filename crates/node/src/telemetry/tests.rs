@@ -97,6 +97,12 @@ fn gauges() -> Gauges {
         },
         open_conflicts: 4,
         machine: machine(),
+        backup: Some((42.0, false)),
+        compared: Some(atoll_api::http::ComparedStatus {
+            oldest_seconds: 90.0,
+            differences: 0,
+            repaired: 1,
+        }),
     }
 }
 
@@ -110,6 +116,7 @@ fn used() -> Metrics {
     }));
     metrics.write_sent("us", "written");
     metrics.merge_failed("notes");
+    metrics.expired(3);
     metrics.conflict(&NewConflict {
         id: atoll_core::state::ConflictId(1),
         collection: "pages".parse().unwrap(),

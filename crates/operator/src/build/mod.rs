@@ -104,6 +104,11 @@ impl Parts<'_> {
         Some(&secret.name)
     }
 
+    /// The Secret with the credentials and the key of the store's archive.
+    fn backup_secret(&self) -> Option<&str> {
+        self.declared.manifest.backup.as_ref()?.secret.as_deref()
+    }
+
     /// An object of this region.
     fn object(&self, kind: Kind, name: String, labels: &[(&str, &str)], rest: Value) -> Built {
         let mut all = self.names.labels();

@@ -4,10 +4,11 @@
 //! In: anybody where clients are answered; where Raft speaks, the region's own nodes, and with certificates also the store's
 //! other nodes and the operator, who come there, too.
 //!
-//! Out: names are looked up, nodes are reached, of whatever store, and so are other clusters and the collector, where they are.
+//! Out: names are looked up, nodes are reached, of whatever store, and so are other clusters, the collector and buckets.
 
 use std::collections::BTreeSet;
 
+use atoll_api::manifest::ArchiveService;
 use serde_json::{Value, json};
 
 use super::{Built, Kind, Parts};
@@ -15,6 +16,9 @@ use crate::names::{self, NODE_PORT, PORT, STORE};
 
 /// Where names are looked up: the usual port, and that of DNS pods which stand behind it on some platforms.
 const DNS: [u16; 2] = [53, 5353];
+
+/// Where buckets are, and the services that tell a pod its identity.
+const WEB: [u16; 2] = [80, 443];
 
 pub(super) fn build(parts: &Parts<'_>) -> Built {
     let selector = parts.names.selector();
@@ -73,7 +77,7 @@ fn to_all(parts: &Parts<'_>) -> Vec<Value> {
     rules
 }
 
-/// The ports of all that the manifest names by an address: regions of other clusters, and the collector.
+/// The ports of all that the manifest names by an address: regions of other clusters, the collector, and archives.
 fn named(parts: &Parts<'_>) -> BTreeSet<u16> {
     let declared = parts.declared;
     let elsewhere = declared.manifest.regions.iter();
@@ -82,7 +86,15 @@ fn named(parts: &Parts<'_>) -> BTreeSet<u16> {
     let collector = parts.collector().map(|otlp| otlp.endpoint.to_string());
     let addresses = endpoints.chain(collector);
     let addresses = addresses.filter_map(|address| address.parse().ok());
-    addresses.map(|address| names::port(&address)).collect()
+    let own = declared.manifest.backup.iter().map(|backup| &backup.to);
+    let archives = own.chain(declared.manifest.restore_from.iter().map(|from| &from.url));
+    let buckets = archives
+        .filter(|url| url.service != ArchiveService::Folder)
+        .flat_map(|_| WEB);
+    addresses
+        .map(|address| names::port(&address))
+        .chain(buckets)
+        .collect()
 }
 
 #[cfg(test)]

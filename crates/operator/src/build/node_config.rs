@@ -38,7 +38,7 @@ pub(super) fn of(parts: &Parts<'_>, ordinal: u8) -> NodeConfig {
             listen,
         }),
         nodes: (0..parts.plan.nodes).map(node).collect(),
-        join: parts.plan.joined && !peers.is_empty(),
+        join: (parts.plan.joined || shared.join) && !peers.is_empty(),
         peers,
         tls: tls(parts, ordinal),
         topology: shared.topology.filter(|_| peers_are_all(parts)),

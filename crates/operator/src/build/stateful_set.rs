@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use atoll_api::manifest::{DeletionPolicy, NodeTemplate};
+use atoll_api::manifest::{BackupSettings, DeletionPolicy, NodeTemplate, RestoreFromSpec};
 use serde_json::{Value, json};
 
 use super::{Built, Kind, Parts, node_config, service_account};
@@ -223,7 +223,25 @@ fn environment(parts: &Parts<'_>) -> Value {
             json!({ "name": "OTEL_EXPORTER_OTLP_HEADERS", "valueFrom": { "secretKeyRef": key } });
         variables.push(variable);
     }
+    if let Some(secret) = parts.backup_secret() {
+        variables.push(json!({ "name": BackupSettings::SECRET_VARIABLE, "value": secret }));
+    }
     variables.into()
+}
+
+/// Credentials and keys of archives. The Secret of the one that the store began with may be deleted afterwards.
+fn archive_secrets(parts: &Parts<'_>) -> Vec<Value> {
+    let own = parts
+        .backup_secret()
+        .map(|name| json!({ "prefix": BackupSettings::VARIABLES, "secretRef": { "name": name } }));
+    let origin = parts
+        .declared
+        .manifest
+        .restore_from
+        .iter()
+        .flat_map(|from| &from.secret_ref);
+    let origin = origin.map(|secret| json!({ "prefix": RestoreFromSpec::VARIABLES, "secretRef": { "name": secret.name, "optional": true } }));
+    own.into_iter().chain(origin).collect()
 }
 
 fn container(parts: &Parts<'_>, template: &NodeTemplate) -> Value {
@@ -285,6 +303,10 @@ fn container(parts: &Parts<'_>, template: &NodeTemplate) -> Value {
         variables.push(
             json!({ "name": "ATOLL_CA", "value": format!("{}/{}", node_config::TLS, files::CA) }),
         );
+    }
+    let secrets = archive_secrets(parts);
+    if !secrets.is_empty() {
+        container["envFrom"] = secrets.into();
     }
     if let Some(policy) = &template.image_pull_policy {
         container["imagePullPolicy"] = policy.as_str().into();

@@ -28,6 +28,7 @@ use tokio::sync::watch;
 
 use self::index::{IsNews, Item, Name, ObjectIndex};
 use self::kept::{Kept, KeptClaim, KeptLink, KeptPod, KeptSet, fingerprint};
+use crate::jobs::OpenJob;
 use crate::kinds::Kind;
 use crate::names::{MANAGED_BY, OPERATOR, STORE};
 
@@ -42,6 +43,8 @@ pub(crate) type Requests = Pin<Box<dyn Stream<Item = Result<Request, watcher::Er
 pub(crate) struct Caches {
     pub(crate) stores: Store<GuardedStore>,
     collections: ObjectIndex<DeserializeGuard<Collection>>,
+    /// Backups, and restores.
+    jobs: [ObjectIndex<Option<Arc<OpenJob>>>; 2],
     links: ObjectIndex<KeptLink>,
     stateful_sets: ObjectIndex<KeptSet>,
     pods: ObjectIndex<KeptPod>,
@@ -88,11 +91,10 @@ pub(crate) struct Children {
 
 /// Begins to watch.
 pub(crate) fn watch_all(client: &Client, namespace: Option<&str>) -> (Caches, Requests) {
-    let (missing, listing) = watch::channel(0);
     let mut watches = Watches {
         client,
         namespace,
-        listing: Listing(missing),
+        listing: Listing(watch::channel(0).0),
         requests: Vec::new(),
     };
     let plain = watcher::Config::default().page_size(PAGE);
@@ -101,7 +103,23 @@ pub(crate) fn watch_all(client: &Client, namespace: Option<&str>) -> (Caches, Re
     let kinds = Kind::ALL
         .into_iter()
         .filter(|kind| !matches!(kind, Kind::StatefulSet | Kind::ReplicationLink));
+    let jobs = [
+        watches.keep(
+            plain.clone(),
+            |backup| of_job(backup, OpenJob::of_backup),
+            is_another_job,
+        ),
+        watches.keep(
+            plain.clone(),
+            |restore| of_job(restore, OpenJob::of_restore),
+            is_another_job,
+        ),
+    ];
+    // Stores do not wait for those two: their definitions may not be installed.
+    let (missing, listing) = watch::channel(0);
+    watches.listing = Listing(missing);
     let caches = Caches {
+        jobs,
         stores: watches.keep_stores(plain.clone()),
         collections: watches.keep(plain, of_its_spec, |before, now| {
             fingerprint(before.meta()) != fingerprint(now.meta())
@@ -156,6 +174,26 @@ fn of_its_spec(object: DeserializeGuard<Collection>) -> Item<DeserializeGuard<Co
         store: readable.map(|collection| collection.spec.store_ref.name.to_string()),
         value: kept::collection(object),
     }
+}
+
+/// A backup or a restore of the store that it names, until it has ended.
+fn of_job<K: Resource>(
+    object: DeserializeGuard<K>,
+    open: fn(K) -> Option<Arc<OpenJob>>,
+) -> Item<Option<Arc<OpenJob>>> {
+    let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
+    let value = object.0.ok().and_then(open);
+    Item {
+        namespace,
+        name,
+        store: value.as_ref().map(|job| job.store.clone()),
+        value,
+    }
+}
+
+#[allow(clippy::ref_option, reason = "the shape of `IsNews`")]
+fn is_another_job(before: &Option<Arc<OpenJob>>, now: &Option<Arc<OpenJob>>) -> bool {
+    before.is_none() && now.is_some()
 }
 
 impl Watches<'_> {
@@ -360,6 +398,29 @@ impl Caches {
             Err(_) => true,
         });
         all
+    }
+
+    /// The backups and restores of a store that have not ended, oldest first.
+    pub(crate) fn jobs(&self, namespace: &str, store: &str) -> Vec<Arc<OpenJob>> {
+        let all = self.jobs.iter().flat_map(|kind| kind.of(namespace, store));
+        let mut open: Vec<_> = all.filter_map(|(_, job)| Option::clone(&job)).collect();
+        open.sort_by_key(|job| job.created);
+        open
+    }
+
+    /// Those of stores that are not there.
+    pub(crate) fn jobs_without_store(&self) -> Vec<Arc<OpenJob>> {
+        let open = self
+            .jobs
+            .iter()
+            .flat_map(ObjectIndex::all)
+            .filter_map(|job| Option::clone(&job));
+        open.filter(|job| {
+            self.stores
+                .get(&ObjectRef::new(&job.store).within(&job.namespace))
+                .is_none()
+        })
+        .collect()
     }
 
     /// What there is of a store.

@@ -8,6 +8,16 @@ use crate::observe::{NodeReport, RegionSeen};
 
 /// Regions that the store begins with elect their first leaders; none waits for another one.
 pub(super) fn next(world: &World<'_>) -> Next {
+    if let Some((region, how_far)) = world
+        .observed
+        .answering()
+        .find_map(|(region, said)| Some((region, said.restoring.as_ref()?)))
+    {
+        return Next::wait(
+            ConditionReason::Restoring,
+            format!("region {region}: {how_far}"),
+        );
+    }
     let here: Vec<_> = world.declared.here().collect();
     let mut there = world.observed.regions.keys();
     let is_begun = there.any(|name| world.has_objects(name) && world.is_member(name));

@@ -341,7 +341,15 @@ impl World<'_> {
     }
 
     fn chores(&self) -> Vec<Chore> {
-        let here = self.declared.here();
+        let is_restoring = |name| {
+            self.observed
+                .said(name)
+                .is_some_and(|said| said.restoring.is_some())
+        };
+        let here = self
+            .declared
+            .here()
+            .filter(|region| !is_restoring(&region.name));
         here.flat_map(|region| {
             let collections = collections::declaring(self, region).into_iter();
             collections

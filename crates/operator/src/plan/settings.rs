@@ -4,6 +4,7 @@ use atoll_api::http::RegionSettings;
 use atoll_api::manifest::DeclaredRegion;
 
 use super::{Chore, World};
+use crate::observe::ARCHIVES_FROM_LEVEL;
 
 /// Tells a region its settings when it has others. One that reports none runs a version that takes none.
 pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Chore> {
@@ -23,6 +24,10 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
             .browser_origins
             .clone_from(&world.declared.manifest.browser_origins);
         differs |= *origins != settings.browser_origins;
+    }
+    if said.newest_level >= ARCHIVES_FROM_LEVEL {
+        settings.backup.clone_from(&world.declared.manifest.backup);
+        differs |= said.backup.as_ref().map(|backup| &backup.settings) != settings.backup.as_ref();
     }
     differs.then(|| Chore::PutSettings {
         region: region.name.clone(),

@@ -131,6 +131,7 @@ pub(super) fn of_store(
         storage(found),
     ]);
     states.extend(connected(found));
+    states.extend(super::backups::backed_up(found));
     dated(states, before, store.metadata.generation, found.now)
 }
 
@@ -252,6 +253,9 @@ fn silent_here(found: &Found<'_>) -> Vec<String> {
                     region.name
                 ))
             }
+            Some(Answer::NodeReport(said)) if said.restoring.is_some() => {
+                Some(format!("region {} reads an archive", region.name))
+            }
             Some(Answer::NodeReport(_)) => None,
             Some(Answer::Silent(why)) => {
                 Some(format!("region {} does not answer: {why}", region.name))
@@ -277,6 +281,18 @@ fn available(found: &Found<'_>) -> ConditionState {
 fn converged(found: &Found<'_>) -> ConditionState {
     let kind = ConditionKind::Converged;
     let manifest = &found.declared.manifest;
+    let compared = || {
+        found
+            .observed
+            .answering()
+            .filter_map(|(region, said)| Some((region, said.compared?)))
+    };
+    if let Some((region, _)) = compared().find(|(_, compared)| compared.differences > 0) {
+        let message = format!(
+            "nodes with the same entries have different data: see `kubectl atoll differences --region {region}`"
+        );
+        return ConditionState::new(kind, Holds::False, ConditionReason::RegionsDiffer, message);
+    }
     let silent: Vec<&str> = manifest
         .regions
         .iter()
@@ -299,7 +315,10 @@ fn converged(found: &Found<'_>) -> ConditionState {
         .map(|(region, _)| region.to_string())
         .collect();
     if behind.is_empty() {
-        let message = format!("no region lags by more than {max}");
+        let equal = compared()
+            .next()
+            .map_or("", |_| ", and comparing finds no difference");
+        let message = format!("no region lags by more than {max}{equal}");
         return ConditionState::new(kind, Holds::True, ConditionReason::InStep, message);
     }
     let message = format!("lagging by more than {max}: {}", behind.join(", "));

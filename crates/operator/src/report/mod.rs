@@ -4,6 +4,7 @@
 //! not answer keeps what was known of it, marked stale. They are written when they changed; figures alone, at
 //! most every few seconds.
 
+mod backups;
 mod certificates;
 mod clusters;
 mod collections;
@@ -31,6 +32,7 @@ use crate::plan::{Explanation, Next, Plan};
 use crate::rate::{self, Rates};
 use crate::validate::Declared;
 
+pub(crate) use backups::{JobProgress, of_job};
 pub(crate) use collections::{of_collection, without_store};
 pub(crate) use conditions::ConditionState;
 pub(crate) use links::{is_news as is_news_of_link, of_link};

@@ -214,5 +214,6 @@ fn put(size: usize) -> Operation {
         context: None,
         writes: vec![write],
         lineage: None,
+        expires: None,
     }
 }

@@ -159,7 +159,8 @@ fn half(key: &KeyBook, document: &Value, applied: &VersionVector) -> Option<&'st
     };
     let root = Path::root();
     let births = here(&root).filter(|v| v.creates || v.is_birth);
-    if births.count() > 1 || here(&root).any(|v| v.level() < Level::SECOND) {
+    // These schedules sweep what has expired without waiting for renewals; `crate::expiry` waits.
+    if key.was_swept || births.count() > 1 || here(&root).any(|v| v.level() < Level::SECOND) {
         return None;
     }
     let document: Json = serde_json::from_slice(&document.data).ok()?;

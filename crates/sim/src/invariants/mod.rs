@@ -9,6 +9,7 @@ pub(crate) mod follows_entries;
 pub(crate) mod hlc;
 pub(crate) mod merging;
 pub(crate) mod no_dot_reused;
+pub(crate) mod no_false_alarm;
 pub(crate) mod no_loss;
 pub(crate) mod no_resurrection;
 pub(crate) mod one_application;

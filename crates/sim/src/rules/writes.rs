@@ -28,6 +28,7 @@ pub(super) fn draw(dice: &mut Dice, context: &VersionVector) -> Result<Request, 
             precondition: dice.one_in(10).then_some(Precondition::Absent),
             context: context.clone(),
             parsed: Parsed::default(),
+            expiry: None,
         });
     }
     Ok(Request {

@@ -45,6 +45,7 @@ fn write(action: Action, precondition: Option<Precondition>) -> Command {
         precondition,
         context: None,
         parsed: Parsed::default(),
+        expiry: None,
     };
     Command::Write {
         now: now(),
@@ -320,6 +321,7 @@ fn intents() -> impl Strategy<Value = Intent> {
             precondition,
             context,
             parsed: Parsed::default(),
+            expiry: None,
         })
 }
 

@@ -7,10 +7,12 @@ use atoll_core::wire::pb;
 use atoll_core::{Level, ReplicaId, Timestamp, VersionVector};
 
 use super::KIND;
+use crate::compare::Repair;
 use crate::copy::{Chunk, Head};
 use crate::error::StoreError;
 use crate::records::damaged;
 use crate::records::recovery::Damage;
+use crate::restore::Step;
 
 /// A step of truncating, recovering or indexing.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,6 +71,22 @@ pub enum Upkeep {
         /// The leader's clock.
         now: Timestamp,
     },
+    /// Sweeps keys that have expired, and that no renewal can reach any more.
+    Expire {
+        /// The leader's clock.
+        now: Timestamp,
+        /// Their [records](crate::records::expiry). Without any, an empty entry is written.
+        due: Vec<Bytes>,
+    },
+    /// Puts the right copies in place of slots that differed.
+    Repair(Repair),
+    /// A step of taking the state from an archive.
+    Restore {
+        /// A random number, which all steps of one attempt share.
+        attempt: u64,
+        /// The step.
+        step: Step,
+    },
 }
 
 impl Upkeep {
@@ -77,6 +95,7 @@ impl Upkeep {
             Upkeep::Copy(head) => Level::known(head.level).unwrap_or(Level::NEWEST),
             Upkeep::Index | Upkeep::Declare { .. } => Level::FOURTH,
             Upkeep::Revisions { .. } => Level::FIFTH,
+            Upkeep::Expire { .. } | Upkeep::Repair(_) | Upkeep::Restore { .. } => Level::SEVENTH,
             _ => Level::THIRD,
         }
     }
@@ -111,6 +130,15 @@ impl From<&Upkeep> for UpkeepPb {
             Upkeep::Take(chunk) => (0, StepPb::Take(chunk.clone())),
             Upkeep::Return { now, retired } => (now.0, StepPb::Return(*retired)),
             Upkeep::Revisions { now } => (now.0, StepPb::Revisions(())),
+            Upkeep::Expire { now, due } => (now.0, StepPb::Expire(ExpirePb { due: due.clone() })),
+            Upkeep::Repair(repair) => (0, StepPb::Repair(repair.clone())),
+            Upkeep::Restore { attempt, step } => (
+                0,
+                StepPb::Restore(RestorePb {
+                    attempt: *attempt,
+                    step: Some(step.clone()),
+                }),
+            ),
             Upkeep::Index => (0, StepPb::Index(())),
             Upkeep::Declare { now, is_read_only } => (now.0, StepPb::Declare(*is_read_only)),
             Upkeep::Salvage {
@@ -153,6 +181,12 @@ impl TryFrom<UpkeepPb> for Upkeep {
                 StepPb::Copy(head) => Upkeep::Copy(head),
                 StepPb::Take(chunk) => Upkeep::Take(chunk),
                 StepPb::Revisions(()) => Upkeep::Revisions { now },
+                StepPb::Expire(ExpirePb { due }) => Upkeep::Expire { now, due },
+                StepPb::Repair(repair) => Upkeep::Repair(repair),
+                StepPb::Restore(RestorePb { attempt, step }) => Upkeep::Restore {
+                    attempt,
+                    step: step.ok_or_else(|| damaged(KIND, "a restore without a step"))?,
+                },
                 StepPb::Index(()) => Upkeep::Index,
                 StepPb::Declare(is_read_only) => Upkeep::Declare { now, is_read_only },
                 StepPb::Return(retired) => Upkeep::Return { now, retired },
@@ -175,7 +209,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
 pub(super) struct UpkeepPb {
     #[prost(fixed64, tag = "1")]
     now: u64,
-    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10")]
+    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
     step: Option<StepPb>,
 }
 
@@ -199,6 +233,26 @@ enum StepPb {
     Declare(bool),
     #[prost(message, tag = "10")]
     Revisions(()),
+    #[prost(message, tag = "11")]
+    Expire(ExpirePb),
+    #[prost(message, tag = "12")]
+    Repair(Repair),
+    #[prost(message, tag = "13")]
+    Restore(RestorePb),
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct ExpirePb {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    due: Vec<Bytes>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct RestorePb {
+    #[prost(fixed64, tag = "1")]
+    attempt: u64,
+    #[prost(oneof = "Step", tags = "2, 3, 4, 5, 6")]
+    step: Option<Step>,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -172,6 +172,9 @@ pub trait Engine: Read {
         Ok(())
     }
 
+    /// Notes that a record is damaged, so that the node [replaces its data](crate::damage) when it starts again.
+    fn note_damage(&self) {}
+
     /// Whether new writes should be let in: ask before proposing, since what the log holds must be applied.
     ///
     /// # Errors

@@ -190,6 +190,7 @@ fn provenances() -> BoxedStrategy<Provenance> {
         lineage,
         births: births.into_iter().collect(),
         keeps: Keeps::Nothing,
+        expires: None,
     });
     prop_oneof![Just(Provenance::default()), second].boxed()
 }
@@ -270,6 +271,7 @@ pub(crate) fn slots() -> impl Strategy<Value = Slot> {
                 contributions,
                 discounts,
             },
+            is_damaged: false,
         })
 }
 

@@ -16,7 +16,7 @@ pub(crate) const END: &[u8] = b"forgotten0";
 pub(crate) struct Forgotten {
     /// Covers the tombstones that were swept.
     pub(crate) swept: VersionVector,
-    /// Covers the entries that removed elements of sets, which leave no tombstone.
+    /// Covers the entries that removed elements of sets or expired keys, which leave no tombstone.
     pub(crate) removed: VersionVector,
 }
 

@@ -1,6 +1,6 @@
 //! One file per stored record kind: its key, its bytes, its golden snapshot.
 //!
-//! Values are Protocol Buffers messages after one format byte, now [`FORMAT`]; field numbers are never
+//! Values are Protocol Buffers messages after one format byte, now [`FORMAT`] ([`slot`]s have a second one); field numbers are never
 //! reused. Two values are bare numbers of eight bytes: an arrival index by dot, a ledger row's time by id.
 //! Numbers in keys are big-endian, so byte order is number order. Each kind's tests pin its bytes: a
 //! snapshot that has to change is a break of the format.
@@ -11,7 +11,9 @@ pub mod arrival;
 pub(crate) mod checks;
 pub mod claims;
 pub mod collections;
+pub mod difference;
 pub mod due;
+pub mod expiry;
 pub mod forgotten;
 pub mod idempotency;
 pub mod identity;
@@ -51,6 +53,9 @@ pub enum BadRecord {
         /// Its format byte.
         found: u8,
     },
+    /// A slot that was changed behind the store's back.
+    #[error("a slot that does not fit its checksum")]
+    Checksum,
     /// Damaged.
     #[error("a {kind} record that cannot be read: {detail}; restore this node from its peers")]
     Damaged {

@@ -15,6 +15,7 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         lineage,
         births,
         keeps,
+        expires,
     } = provenance;
     (*provenance != Provenance::default()).then(|| ProvenancePb {
         level: level.0.into(),
@@ -22,6 +23,7 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         lineage: lineage.as_ref().map(Into::into),
         births: births.into(),
         keeps: keeps.into(),
+        expires: *expires,
     })
 }
 
@@ -38,6 +40,7 @@ pub(super) fn from_pb(
         lineage: message.lineage.map(|lineage| lineage.read()),
         births: message.births.into(),
         keeps: message.keeps.into(),
+        expires: message.expires,
     })
 }
 
@@ -69,6 +72,8 @@ pub(super) struct ProvenancePb {
     births: Vec<pb::Dot>,
     #[prost(message, optional, boxed, tag = "5")]
     keeps: Option<Box<pb::Keeps>>,
+    #[prost(uint64, optional, tag = "6")]
+    expires: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]

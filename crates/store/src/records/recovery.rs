@@ -41,6 +41,9 @@ pub struct Recovery {
     /// Set if it began with a damaged file.
     #[prost(message, optional, tag = "9")]
     pub damage: Option<Damage>,
+    /// Set, with `copying`, while an archive is [restored](crate::restore): the number of that attempt.
+    #[prost(fixed64, optional, tag = "10")]
+    pub restoring: Option<u64>,
 }
 
 /// What a damaged file has cost.
@@ -86,7 +89,11 @@ pub(crate) fn encode(recovery: &Recovery) -> Vec<u8> {
     super::encode(recovery)
 }
 
-pub(crate) fn read(read: &dyn Read) -> Result<Recovery, StoreError> {
+/// What the state says.
+///
+/// # Errors
+/// When it cannot be read.
+pub fn read(read: &dyn Read) -> Result<Recovery, StoreError> {
     let bytes = read.get(Family::Meta, KEY)?;
     Ok(bytes
         .map(|bytes| super::decode(KIND, bytes))

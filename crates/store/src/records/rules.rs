@@ -21,6 +21,7 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         ids,
         merge,
         keeps_base,
+        expires_after_ms,
     } = rules;
     let range = |IdRange { region, from, to }: &IdRange| RangePb {
         region: region.to_string(),
@@ -39,6 +40,7 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         },
         merge: merge.as_deref().map(Into::into),
         keeps_base: *keeps_base,
+        expires_after_ms: *expires_after_ms,
     })
 }
 
@@ -52,6 +54,7 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         ranges,
         merge,
         keeps_base,
+        expires_after_ms,
     } = message.unwrap_or_default();
     let range = |RangePb { region, from, to }| {
         Ok(IdRange {
@@ -75,6 +78,7 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         },
         merge: merge.map(Into::into),
         keeps_base,
+        expires_after_ms,
     })
 }
 
@@ -137,6 +141,8 @@ pub(super) struct RulesPb {
     merge: Option<String>,
     #[prost(bool, tag = "8")]
     keeps_base: bool,
+    #[prost(uint64, optional, tag = "9")]
+    expires_after_ms: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -1,5 +1,7 @@
 //! Slots: the siblings of one register, field or element, or a counter's sums. Family `state`, key
 //! [`super::slot_key`].
+//!
+//! A slot that is written from level 7 on has the format byte 2, and ends with the CRC32C of all before it (4).
 
 use bytes::Bytes;
 use prost::Message;
@@ -15,17 +17,37 @@ use super::{BadRecord, damaged};
 
 const KIND: &str = "slot";
 
-/// The bytes of a slot.
+/// The format byte of a record with a checksum.
+const CHECKED: u8 = 2;
+
+/// The bytes of a slot before level 7.
 #[must_use]
 pub fn encode(slot: &Slot) -> Vec<u8> {
+    super::encode(&to_pb(slot))
+}
+
+/// Its bytes with a checksum. That of a damaged slot does not fit again.
+#[must_use]
+pub fn encode_checked(slot: &Slot) -> Vec<u8> {
+    let message = to_pb(slot);
+    let mut out = Vec::with_capacity(5 + message.encoded_len());
+    out.push(CHECKED);
+    message.encode(&mut out).expect("a Vec grows");
+    let sum = crc32c::crc32c(&out);
+    out.extend(if slot.is_damaged { !sum } else { sum }.to_le_bytes());
+    out
+}
+
+fn to_pb(slot: &Slot) -> SlotPb {
     let Slot {
         siblings,
         history,
         counter,
         swept,
         is_due,
+        is_damaged: _,
     } = slot;
-    super::encode(&SlotPb {
+    SlotPb {
         siblings: siblings.iter().map(version_to_pb).collect(),
         history: history
             .iter()
@@ -44,7 +66,7 @@ pub fn encode(slot: &Slot) -> Vec<u8> {
         discounts: counter.discounts.iter().map(discount_to_pb).collect(),
         swept: (!swept.is_empty()).then(|| swept.into()),
         is_due: *is_due,
-    })
+    }
 }
 
 /// Reads a slot.
@@ -52,7 +74,47 @@ pub fn encode(slot: &Slot) -> Vec<u8> {
 /// # Errors
 /// [`BadRecord`].
 pub fn decode(bytes: Bytes) -> Result<Slot, BadRecord> {
-    let slot: SlotPb = super::decode(KIND, bytes)?;
+    let slot = decode_or_mark(bytes)?;
+    if slot.is_damaged {
+        Err(BadRecord::Checksum)
+    } else {
+        Ok(slot)
+    }
+}
+
+/// The same, where a record that does not fit its checksum gives what can be read of it, marked as damaged.
+///
+/// # Errors
+/// [`BadRecord`].
+pub fn decode_or_mark(bytes: Bytes) -> Result<Slot, BadRecord> {
+    let Some(([CHECKED, message @ ..], _)) = bytes.split_last_chunk::<4>() else {
+        return from_pb(super::decode(KIND, bytes)?);
+    };
+    let slot = SlotPb::decode(bytes.slice_ref(message))
+        .map_err(|e| damaged(KIND, e))
+        .and_then(from_pb);
+    if check(&bytes).is_ok() {
+        return slot;
+    }
+    Ok(Slot {
+        is_damaged: true,
+        ..slot.unwrap_or_default()
+    })
+}
+
+/// Refuses a record that has a checksum and does not fit it.
+pub(crate) fn check(record: &[u8]) -> Result<(), BadRecord> {
+    match record.split_last_chunk() {
+        Some((checked @ [CHECKED, ..], sum))
+            if crc32c::crc32c(checked) != u32::from_le_bytes(*sum) =>
+        {
+            Err(BadRecord::Checksum)
+        }
+        _ => Ok(()),
+    }
+}
+
+fn from_pb(slot: SlotPb) -> Result<Slot, BadRecord> {
     let history = read_all(slot.history, |end| {
         Ok(HistoryEnd {
             class: class(KIND, end.class)?,
@@ -69,6 +131,7 @@ pub fn decode(bytes: Bytes) -> Result<Slot, BadRecord> {
             .transpose()?
             .unwrap_or_default(),
         is_due: slot.is_due,
+        is_damaged: false,
         counter: Counter {
             contributions: read_all(slot.contributions, contribution_from_pb)?,
             discounts: slot.discounts.iter().map(discount_from_pb).collect(),

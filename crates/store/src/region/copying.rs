@@ -172,7 +172,7 @@ impl Work<'_> {
             })?)
     }
 
-    fn take_arrival(&mut self, index: u64, value: &Bytes) -> Result<(), StoreError> {
+    pub(super) fn take_arrival(&mut self, index: u64, value: &Bytes) -> Result<(), StoreError> {
         let key = arrival::key(index);
         let arrival = arrival::decode(&key, value)?;
         self.direct.put(Family::Arrival, &key, value);

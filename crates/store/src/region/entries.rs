@@ -43,9 +43,13 @@ impl Work<'_> {
             ControlFlow::Continue(idempotency) => idempotency,
             ControlFlow::Break(answer) => return Ok(answer),
         };
+        let (damage_met, mut answers) = (self.tx.damage().times, Vec::new());
         self.tx.begin();
-        let mut answers = Vec::new();
-        let mut entry = match self.draft(now, request, &mut answers) {
+        let mut drafted = self.draft(now, request, &mut answers);
+        if self.tx.damage().times > damage_met && !matches!(drafted, Err(Failure::State(_))) {
+            drafted = Err(Refusal::Damaged.because("a record of the key is damaged here, and is about to be repaired; try again, or write to another region".into()).into());
+        }
+        let mut entry = match drafted {
             Ok(entry) => entry,
             Err(Failure::Rejected(rejection)) => {
                 self.tx.roll_back();
@@ -86,7 +90,9 @@ impl Work<'_> {
         if self.catalog.has_homes_for(request) {
             self.check_is_home(request)?;
         }
-        let (mut entry, mut intents) = (self.next_entry(now), Cow::from(&request.intents));
+        let mut intents = Cow::from(&request.intents);
+        self.clear_expired(now, &mut intents)?;
+        let mut entry = self.next_entry(now);
         if request.generates_key
             && let [intent] = &mut intents.to_mut()[..]
         {

@@ -133,7 +133,7 @@ impl Work<'_> {
             .map_or(Ok(()), |found| Err(found.into()))
     }
 
-    fn originate_bare(&mut self, entry: Entry) -> Dot {
+    pub(super) fn originate_bare(&mut self, entry: Entry) -> Dot {
         let dot = entry.dot;
         self.take_in(&entry);
         self.add(entry, None, None);
@@ -153,6 +153,9 @@ impl Work<'_> {
         if entry.level > self.catalog.level {
             if self.catalog.level < Level::THIRD && entry.level >= Level::THIRD {
                 self.begin_backfill();
+            }
+            if entry.level >= Level::SEVENTH {
+                self.tx.add_checksums();
             }
             std::sync::Arc::make_mut(&mut self.catalog).level = entry.level;
         }

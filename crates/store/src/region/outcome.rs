@@ -1,5 +1,7 @@
 //! What became of commands, and what they brought about.
 
+use bytes::Bytes;
+
 use atoll_core::intent::Rejection;
 use atoll_core::revisions::Answer;
 use atoll_core::revisions::keys::Name;
@@ -85,6 +87,10 @@ pub struct Group {
     pub databases: Vec<(CollectionName, Name)>,
     /// What happened to texts, in order.
     pub texts: Vec<((CollectionName, Key), Notice)>,
+    /// The keys of the damaged slots that it met.
+    pub damaged: Vec<Bytes>,
+    /// Keys that this region swept because they had expired.
+    pub expired: u64,
 }
 
 /// A conflict that was resolved, for measuring.

@@ -17,11 +17,12 @@ pub(super) struct Collections(BTreeMap<CollectionName, Forgotten>);
 impl Transaction<'_> {
     /// Notes the sweeps and removed elements of an applied entry.
     pub(crate) fn note_forgotten(&mut self, entry: &Entry) -> Result<(), StoreError> {
-        for Operation {
-            collection, writes, ..
-        } in &entry.operations
-        {
-            for write in writes {
+        for operation in &entry.operations {
+            let collection = &operation.collection;
+            if operation.is_expiry() {
+                self.forgotten(collection)?.removed.raise(entry.dot);
+            }
+            for write in &operation.writes {
                 match write {
                     SlotWrite::Sweep { tombstones, .. } => {
                         self.forgotten(collection)?.swept.merge(tombstones);

@@ -2,16 +2,19 @@
 //!
 //! A write asks for its slot several times in a row. It is searched for once, and known by its place afterwards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::rc::Rc;
 
+use bytes::Bytes;
+
 use atoll_core::Slot;
+use atoll_core::expiry::Expires;
 use atoll_core::state::SlotName;
 
 use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
-use crate::records::{slot, slot_key};
+use crate::records::{BadRecord, expiry, slot, slot_key};
 
 #[derive(Default)]
 pub(super) struct Slots {
@@ -21,19 +24,53 @@ pub(super) struct Slots {
     last: (Vec<u8>, usize),
     /// The place of each write of the command at hand.
     written: Vec<usize>,
+    /// Whether what is written from now on gets a checksum.
+    pub(super) has_checksums: bool,
+    pub(super) damage: Damage,
+}
+
+/// The damaged slots that were met.
+#[derive(Default)]
+pub(crate) struct Damage {
+    /// Without this, meeting one is an error.
+    pub(crate) is_tolerated: bool,
+    /// How often one was met.
+    pub(crate) times: usize,
+    pub(crate) keys: BTreeSet<Bytes>,
+}
+
+impl Damage {
+    pub(super) fn check(&mut self, key: &[u8], slot: &Slot) -> Result<(), BadRecord> {
+        if slot.is_damaged {
+            self.is_tolerated.then_some(()).ok_or(BadRecord::Checksum)?;
+            self.times += 1;
+            self.keys.insert(Bytes::copy_from_slice(key));
+        }
+        Ok(())
+    }
+}
+
+/// Whether a slot has to be written, and how. That depends on the level at its last change, not at the end of its group.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Change {
+    None,
+    Plain,
+    Checked,
 }
 
 struct Cached {
     key: Rc<[u8]>,
     /// `None` until it is read or written.
     slot: Option<Slot>,
-    changed: bool,
+    changed: Change,
+    /// As the engine has it.
+    expires: Option<Expires>,
 }
 
 /// What a write replaced.
 pub(super) struct Replaced {
     slot: Option<Slot>,
-    changed: bool,
+    changed: Change,
 }
 
 /// A slot with history or tombstones that a command wrote.
@@ -44,7 +81,8 @@ pub(super) struct Overwritten {
 
 impl Slots {
     pub(super) fn get(&mut self, base: &dyn Read, at: &SlotName) -> Result<&Slot, StoreError> {
-        Ok(self.cached(at).load(base)?)
+        let place = self.place(at);
+        Ok(self.all[place].load(base, &mut self.damage)?)
     }
 
     /// For a change that is never undone, and counts as no write.
@@ -53,18 +91,19 @@ impl Slots {
         base: &dyn Read,
         at: &SlotName,
     ) -> Result<&mut Slot, StoreError> {
-        let cached = self.cached(at);
-        cached.changed = true;
-        cached.load(base)
+        let place = self.place(at);
+        self.all[place].changed = self.change();
+        self.all[place].load(base, &mut self.damage)
     }
 
     pub(super) fn put(&mut self, at: &SlotName, slot: Slot) -> Replaced {
         let place = self.place(at);
         self.written.push(place);
+        let change = self.change();
         let cached = &mut self.all[place];
         Replaced {
             slot: cached.slot.replace(slot),
-            changed: std::mem::replace(&mut cached.changed, true),
+            changed: std::mem::replace(&mut cached.changed, change),
         }
     }
 
@@ -76,15 +115,17 @@ impl Slots {
         }
     }
 
-    /// Those whose keys are longer than `prefix` and begin with it, in order.
+    /// Those whose keys are longer than `prefix` and begin with it, in order; and where their reader notes damage.
     pub(super) fn below<'a>(
-        &'a self,
+        &'a mut self,
         prefix: &'a [u8],
-    ) -> impl Iterator<Item = (&'a [u8], &'a Slot)> {
-        self.places
+    ) -> (impl Iterator<Item = (&'a [u8], &'a Slot)>, &'a mut Damage) {
+        let below = self
+            .places
             .range::<[u8], _>((Bound::Excluded(prefix), Bound::Unbounded))
             .take_while(|(key, _)| key.starts_with(prefix))
-            .filter_map(|(key, &place)| Some((&**key, self.all[place].slot.as_ref()?)))
+            .filter_map(|(key, &place)| Some((&**key, self.all[place].slot.as_ref()?)));
+        (below, &mut self.damage)
     }
 
     /// Ends a command. Answers in key order, which does not depend on earlier commands of the group.
@@ -111,18 +152,36 @@ impl Slots {
     /// In key order, which RocksDB inserts fastest.
     pub(super) fn into_batch(mut self, batch: &mut Batch) {
         for &place in self.places.values() {
-            let Cached { key, slot, changed } = &mut self.all[place];
-            match slot.take().filter(|_| *changed) {
-                Some(slot) if slot.is_empty() => batch.delete(Family::State, key),
-                Some(slot) => batch.put(Family::State, key, &slot::encode(&slot)),
-                None => {}
+            let Cached {
+                key,
+                slot,
+                changed,
+                expires,
+            } = &mut self.all[place];
+            let Some(slot) = slot.take().filter(|_| *changed != Change::None) else {
+                continue;
+            };
+            match changed {
+                _ if slot.is_empty() => batch.delete(Family::State, key),
+                Change::Checked => batch.put(Family::State, key, &slot::encode_checked(&slot)),
+                Change::Plain | Change::None => batch.put(Family::State, key, &slot::encode(&slot)),
+            }
+            let now = slot.expires();
+            if let Some(before) = expires.filter(|_| *expires != now) {
+                batch.delete(Family::Meta, &expiry::key(before, key));
+            }
+            if let Some(now) = now.filter(|_| *expires != now) {
+                batch.put(Family::Meta, &expiry::key(now, key), b"");
             }
         }
     }
 
-    fn cached(&mut self, at: &SlotName) -> &mut Cached {
-        let place = self.place(at);
-        &mut self.all[place]
+    fn change(&self) -> Change {
+        if self.has_checksums {
+            Change::Checked
+        } else {
+            Change::Plain
+        }
     }
 
     fn place(&mut self, at: &SlotName) -> usize {
@@ -135,7 +194,8 @@ impl Slots {
                 self.all.push(Cached {
                     key: Rc::clone(key),
                     slot: None,
-                    changed: false,
+                    changed: Change::None,
+                    expires: None,
                 });
                 self.all.len() - 1
             });
@@ -145,13 +205,16 @@ impl Slots {
 }
 
 impl Cached {
-    fn load(&mut self, base: &dyn Read) -> Result<&mut Slot, StoreError> {
+    fn load(&mut self, base: &dyn Read, damage: &mut Damage) -> Result<&mut Slot, StoreError> {
         if self.slot.is_none() {
             self.slot = base
                 .get(Family::State, &self.key)?
-                .map(slot::decode)
+                .map(slot::decode_or_mark)
                 .transpose()?;
+            self.expires = self.slot.as_ref().and_then(Slot::expires);
         }
-        Ok(self.slot.get_or_insert_default())
+        let slot = self.slot.get_or_insert_default();
+        damage.check(&self.key, slot)?;
+        Ok(slot)
     }
 }

@@ -44,6 +44,7 @@ pub(crate) fn intent(collection: &str, at: &str, action: Action) -> Intent {
         precondition: None,
         context: None,
         parsed: Parsed::default(),
+        expiry: None,
     }
 }
 

@@ -20,6 +20,7 @@ fn write() -> Write {
         precondition: Some(Precondition::Present),
         context: Some(vector(1)),
         parsed: Parsed::default(),
+        expiry: None,
     };
     Write {
         request: Request {

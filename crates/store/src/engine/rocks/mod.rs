@@ -243,6 +243,10 @@ impl Engine for RocksEngine {
         Ok(())
     }
 
+    fn note_damage(&self) {
+        damage::note_in(&self.directory, Family::State.name());
+    }
+
     fn writable(&self) -> Result<(), EngineError> {
         let (free_bytes, _) = room(&self.directory)?;
         let reserve_bytes = self.settings.reserve_bytes;

@@ -1,0 +1,163 @@
+//! What a GeoStore says of its archive, and of the one that it begins from.
+
+use serde::{Deserialize, Serialize};
+
+use super::archive_url::ArchiveUrl;
+use super::declared::DeclaredRegion;
+use super::decode::DecodeFault;
+use super::error::{Fault, Report};
+use super::geostore::Role;
+use super::moment::Moment;
+use super::names::{BackupName, RegionName};
+use super::regions::StoreDocument;
+use super::time_span::TimeSpan;
+use super::tls::SecretRef;
+
+/// A copy outside the store, from which any recent moment can be restored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct BackupSpec {
+    /// The archive: `s3://bucket/path`, `gs://bucket/path`, `az://container/path`, or `file:///folder` of the nodes.
+    pub to: ArchiveUrl,
+    /// A Secret with credentials, named as environment variables are, and `encryptionKey` if wanted. Default: the pod's identity.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretRef>,
+    /// How often a named backup is made. New entries are archived every minute in any case. Default: 24h.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub every: Option<TimeSpan>,
+    /// How far back any moment can be restored; at least a day is kept. Default: 720h.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep: Option<TimeSpan>,
+    /// The region that writes it. Default: the first one that takes no writes, else the last one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<RegionName>,
+}
+
+/// What a new store begins with. It has no effect on one that has begun.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct RestoreFromSpec {
+    /// The archive of another store.
+    pub url: ArchiveUrl,
+    /// A Secret as that of `backup`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<SecretRef>,
+    /// The moment. Default: all that the archive has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<Moment>,
+    /// A named backup, in place of a moment.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backup: Option<BackupName>,
+}
+
+/// A [`BackupSpec`] as regions are told it, with its defaults filled in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BackupSettings {
+    /// The archive.
+    pub to: ArchiveUrl,
+    /// How often a named backup is made.
+    #[serde(default = "every")]
+    pub every: TimeSpan,
+    /// How far back any moment can be restored.
+    #[serde(default = "keep")]
+    pub keep: TimeSpan,
+    /// The region that writes it.
+    pub region: RegionName,
+    /// The Secret that nodes must have been started with. Until they are, they write nothing: it may hold the key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret: Option<String>,
+}
+
+impl BackupSettings {
+    /// What the variables of the store's own archive begin with.
+    pub const VARIABLES: &str = "ATOLL_BACKUP_";
+    /// The variable that names the Secret which those are from.
+    pub const SECRET_VARIABLE: &str = "ATOLL_BACKUP_SECRET_NAME";
+    /// The shortest `every`.
+    pub const EVERY_MIN: TimeSpan = TimeSpan::from_secs(1);
+}
+
+impl RestoreFromSpec {
+    /// What the variables of that archive begin with.
+    pub const VARIABLES: &str = "ATOLL_RESTORE_";
+}
+
+fn every() -> TimeSpan {
+    TimeSpan::from_hours(24)
+}
+
+fn keep() -> TimeSpan {
+    TimeSpan::from_hours(720)
+}
+
+pub(super) fn declare(
+    document: &StoreDocument,
+    regions: &[DeclaredRegion],
+    report: &mut Report,
+) -> Option<BackupSettings> {
+    let mut refuse = |field: &str, message: &str| {
+        report.add(
+            &document.place,
+            field,
+            Fault::from(DecodeFault::Invalid {
+                message: message.to_owned(),
+            }),
+        )
+    };
+    let (backup, from) = (
+        document.object.spec.backup.as_ref(),
+        document.object.spec.restore_from.as_ref(),
+    );
+    if from.is_some_and(|from| from.at.is_some() && from.backup.is_some()) {
+        refuse("spec.restoreFrom", "give at or backup, not both");
+    }
+    let backup = backup?;
+    if from.is_some_and(|from| from.url == backup.to) {
+        refuse(
+            "spec.backup.to",
+            "this is the archive of the store that is restored: give the new store one of its own",
+        );
+    }
+    if backup
+        .every
+        .is_some_and(|every| every < BackupSettings::EVERY_MIN)
+    {
+        refuse(
+            "spec.backup.every",
+            "write at least 1s, or leave it out for 24h",
+        );
+    }
+    if backup.keep.is_some_and(TimeSpan::is_zero) {
+        refuse(
+            "spec.backup.keep",
+            "it is zero: write more, or leave it out for 720h",
+        );
+    }
+    if backup
+        .region
+        .as_ref()
+        .is_some_and(|name| regions.iter().all(|region| region.name != *name))
+    {
+        refuse(
+            "spec.backup.region",
+            "it is not in regions: write the name of a region",
+        );
+    }
+    let by_default = regions
+        .iter()
+        .find(|region| region.role == Role::ReadOnly)
+        .or(regions.last())?;
+    Some(BackupSettings {
+        to: backup.to.clone(),
+        every: backup.every.unwrap_or_else(every),
+        keep: backup.keep.unwrap_or_else(keep),
+        region: backup
+            .region
+            .clone()
+            .unwrap_or_else(|| by_default.name.clone()),
+        secret: backup.secret_ref.as_ref().map(|secret| secret.name.clone()),
+    })
+}

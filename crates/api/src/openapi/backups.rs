@@ -1,0 +1,116 @@
+//! Schemas of archives, restores and comparisons.
+
+use super::reference as of;
+use super::schema::{Shape, choice, flag, integer, list, number, object, text, time};
+
+pub(super) fn all() -> Vec<Shape> {
+    let backup = object(vec![("name", text()), ("time", time())], vec![]);
+    let counts =
+        ["broughtBack", "reverted", "deleted", "kept", "refused"].map(|name| (name, integer()));
+    let restored = object(
+        [("collection", text()), ("examples", list(&text()))]
+            .into_iter()
+            .chain(counts)
+            .collect(),
+        vec![],
+    );
+    let copy = object(
+        vec![("nodes", list(&text())), ("versions", list(&of("Sibling")))],
+        vec![("right", flag()), ("damaged", flag()), ("sum", text())],
+    );
+    let differences = || ("differences", list(&of("Difference")));
+    vec![
+        (
+            "BackupSettings",
+            vec![("to", text()), ("region", text())],
+            vec![("every", text()), ("keep", text())],
+        ),
+        (
+            "BackupStatus",
+            vec![("settings", of("BackupSettings"))],
+            vec![
+                ("from", time()),
+                ("until", time()),
+                ("last", text()),
+                ("ageSeconds", number()),
+                ("problem", text()),
+            ],
+        ),
+        (
+            "BackupList",
+            vec![
+                ("archive", text()),
+                ("store", text()),
+                ("encrypted", flag()),
+                ("backups", list(&backup)),
+            ],
+            vec![("from", time()), ("until", time())],
+        ),
+        (
+            "BackupRequest",
+            vec![("name", text())],
+            vec![("archive", text()), ("since", time())],
+        ),
+        (
+            "RestoreRequest",
+            vec![("name", text()), ("collections", list(&text()))],
+            vec![
+                ("archive", text()),
+                ("at", time()),
+                ("backup", text()),
+                ("prefix", text()),
+                ("mode", choice(&["Missing", "AsOf"])),
+                ("keepAfter", time()),
+                ("plan", flag()),
+            ],
+        ),
+        (
+            "Job",
+            vec![
+                ("name", text()),
+                ("state", choice(&["Running", "Complete", "Failed"])),
+                ("message", text()),
+                ("objects", integer()),
+                ("bytes", integer()),
+            ],
+            vec![("reason", text()), ("collections", list(&restored))],
+        ),
+        ("JobList", vec![("jobs", list(&of("Job")))], vec![]),
+        (
+            "ComparedStatus",
+            vec![
+                ("oldestSeconds", number()),
+                ("differences", integer()),
+                ("repaired", integer()),
+            ],
+            vec![],
+        ),
+        (
+            "Difference",
+            vec![
+                ("collection", text()),
+                ("key", text()),
+                ("found", time()),
+                ("repaired", flag()),
+                ("copies", list(&copy)),
+            ],
+            vec![("field", text())],
+        ),
+        ("DifferenceList", vec![differences()], vec![]),
+        (
+            "ComparisonRequest",
+            vec![],
+            vec![("collection", text()), ("start", text())],
+        ),
+        (
+            "Comparison",
+            vec![
+                ("nodes", list(&text())),
+                ("silent", list(&text())),
+                ("slots", integer()),
+                differences(),
+            ],
+            vec![("next", text())],
+        ),
+    ]
+}

@@ -1,0 +1,67 @@
+//! What can go wrong with an archive.
+
+use atoll_api::http::Reason;
+use atoll_store::StoreError;
+use atoll_store::engine::EngineError;
+
+/// Why an archive cannot be written or read.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum ArchiveError {
+    /// In the server's own words.
+    #[error("{0}")]
+    Unreachable(String),
+    /// One of its objects.
+    #[error("the archive's object {object} {problem}")]
+    Object {
+        /// Its name.
+        object: String,
+        /// What is wrong, such as "is missing".
+        problem: String,
+    },
+    /// The archive as a whole, or what is wanted of it.
+    #[error("{0}")]
+    Unusable(String),
+    /// Another node has added to it meanwhile.
+    #[error("another node writes the archive, too")]
+    Overtaken,
+    /// The node's own data.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}
+
+impl ArchiveError {
+    /// The reason that clients are given.
+    #[must_use]
+    pub fn reason(&self) -> Reason {
+        match self {
+            ArchiveError::Unreachable(_) | ArchiveError::Overtaken => Reason::BackupUnreachable,
+            ArchiveError::Object { .. } | ArchiveError::Unusable(_) => Reason::BackupUnusable,
+            ArchiveError::Store(_) => Reason::StorageFailed,
+        }
+    }
+
+    pub(crate) fn of(object: &str, problem: impl Into<String>) -> ArchiveError {
+        ArchiveError::Object {
+            object: object.to_owned(),
+            problem: problem.into(),
+        }
+    }
+}
+
+impl From<EngineError> for ArchiveError {
+    fn from(error: EngineError) -> Self {
+        ArchiveError::Store(error.into())
+    }
+}
+
+/// Does work that reads a disk or computes, away from the threads that serve requests.
+pub(crate) async fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ArchiveError> + Send + 'static,
+) -> Result<T, ArchiveError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or_else(|error| {
+        Err(ArchiveError::Unreachable(format!(
+            "the work ended early: {error}"
+        )))
+    })
+}

@@ -1,0 +1,90 @@
+//! Reads every object that some moment of an archive needs.
+
+use std::collections::BTreeSet;
+
+use futures_util::{StreamExt as _, stream};
+
+use atoll_store::restore::Chunk;
+
+use crate::archive::{AT_ONCE, Archive};
+use crate::error::ArchiveError;
+use crate::layout::{self, LATEST, Latest, Point, Whole};
+
+/// Objects that are named; more are counted.
+const NAMED_MAX: usize = 20;
+
+#[derive(Default)]
+struct Faults(Vec<String>);
+
+impl Faults {
+    /// Only a fault of one object lets the check go on.
+    fn note<T>(&mut self, read: Result<T, ArchiveError>) -> Result<Option<T>, ArchiveError> {
+        match read {
+            Err(ArchiveError::Object { object, problem }) => {
+                self.0.push(format!("{object} {problem}"));
+                Ok(None)
+            }
+            read => read.map(Some),
+        }
+    }
+}
+
+impl Archive {
+    /// Checks that every object is there and as it was written.
+    ///
+    /// # Errors
+    /// [`ArchiveError::Unusable`] names those that are not.
+    pub async fn verify(&self) -> Result<(), ArchiveError> {
+        let mut faults = Faults::default();
+        let latest: Option<Latest> = faults.note(self.latest().await)?;
+        let first =
+            match latest {
+                Some(latest) => latest.first,
+                None => self.wholes().await?.first().copied().ok_or_else(|| {
+                    ArchiveError::of(LATEST, "is missing, as are all whole copies")
+                })?,
+            };
+        let last = self
+            .last_segment()
+            .await?
+            .max(latest.map_or(0, |latest| latest.last_segment));
+        let mut wholes = BTreeSet::from([first]);
+        let mut segments = stream::iter(first.segment..=last)
+            .map(|number| self.segment(number))
+            .buffered(AT_ONCE)
+            .boxed();
+        while let Some(segment) = segments.next().await {
+            wholes.extend(faults.note(segment)?.map(|segment| segment.whole));
+        }
+        for name in self.point_names().await? {
+            wholes.extend(
+                faults
+                    .note(self.find::<Point>(&layout::point_name(&name)).await)?
+                    .flatten()
+                    .map(|point| point.whole),
+            );
+        }
+        let mut names = BTreeSet::new();
+        for id in wholes {
+            let chunks = faults
+                .note(self.read::<Whole>(&id.name()).await)?
+                .map(|whole| whole.chunks)
+                .unwrap_or_default();
+            names.extend(chunks.iter().map(|digest| layout::chunk_name(digest)));
+        }
+        let mut chunks = stream::iter(names)
+            .map(|name| async move { self.read::<Chunk>(&name).await })
+            .buffered(AT_ONCE)
+            .boxed();
+        while let Some(chunk) = chunks.next().await {
+            faults.note(chunk)?;
+        }
+        match faults.0.len() {
+            0 => Ok(()),
+            count => Err(ArchiveError::Unusable(format!(
+                "objects of the archive that cannot be used: {count}; {}",
+                faults.0[..count.min(NAMED_MAX)].join("; ")
+            ))),
+        }
+    }
+}

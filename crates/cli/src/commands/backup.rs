@@ -1,0 +1,149 @@
+//! `atoll backup`: makes, lists and verifies backups.
+
+use std::sync::Arc;
+
+use atoll_api::http::{BackupList, BackupRequest, Job, JobState};
+use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings};
+use atoll_archive::{Archive, ArchiveError, Traffic, Variables};
+use atoll_client::Client;
+use clap::{Args, Subcommand};
+
+use crate::failure::Failure;
+use crate::target::TargetArguments;
+use crate::{job, output, wording};
+
+#[derive(Args, Debug)]
+pub(crate) struct BackupCommand {
+    #[command(subcommand)]
+    order: Order,
+}
+
+#[derive(Subcommand, Debug)]
+enum Order {
+    /// Make a backup now, and wait for it
+    Create {
+        /// Its name. Default: one with the time
+        name: Option<BackupName>,
+        /// Another archive than that of spec.backup, as the node reaches it
+        #[arg(long, value_name = "URL")]
+        to: Option<ArchiveUrl>,
+    },
+    /// Show the moments and the backups that an archive has
+    List(Source),
+    /// Read every object of an archive, and name those that are missing or damaged
+    Verify(Source),
+}
+
+#[derive(Args, Debug)]
+struct Source {
+    /// Read this archive from here, without a store. Credentials come from the cloud's usual variables, the key from
+    /// ATOLL_BACKUP_ENCRYPTION_KEY
+    #[arg(long, value_name = "URL")]
+    archive: Option<ArchiveUrl>,
+}
+
+impl BackupCommand {
+    pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
+        let job = match self.order {
+            Order::List(Source { archive }) => {
+                let list = match archive {
+                    Some(url) => open(&url).await?.list().await?,
+                    None => writer(target).await?.backups(None).await?,
+                };
+                return output::show(target.format(), &list, table);
+            }
+            Order::Create { name, to } => {
+                let request = BackupRequest {
+                    name: name.map_or_else(|| job::name("manual"), Ok)?,
+                    archive: to,
+                    since: Some(job::now()),
+                };
+                let client = writer(target).await?;
+                job::completed(async || client.create_backup(&request).await).await?
+            }
+            Order::Verify(Source { archive: Some(url) }) => verify_here(&url).await?,
+            Order::Verify(Source { archive: None }) => {
+                let request = BackupRequest {
+                    name: job::name("verify")?,
+                    archive: None,
+                    since: None,
+                };
+                let client = writer(target).await?;
+                job::completed(async || client.verify_backups(&request).await).await?
+            }
+        };
+        output::show(target.format(), &job, |job| {
+            format!(
+                "✓ {}: {} ({}, {})",
+                job.name,
+                job.message,
+                wording::counted(job.objects, "object", "objects"),
+                wording::bytes(job.bytes)
+            )
+        })
+    }
+}
+
+/// The region that was asked for, or else the one that writes the store's archive.
+async fn writer(target: &TargetArguments) -> Result<Client, Failure> {
+    let client = target.client().await?;
+    let status = client.status().await?;
+    match status.backup.map(|backup| backup.settings.region) {
+        Some(region) if target.region().is_none() && region.as_str() != status.region => {
+            target.client_of(region.as_str()).await
+        }
+        _ => Ok(client),
+    }
+}
+
+async fn open(url: &ArchiveUrl) -> Result<Archive, ArchiveError> {
+    Archive::open(url, &Variables::of_process(BackupSettings::VARIABLES)).await
+}
+
+async fn verify_here(url: &ArchiveUrl) -> Result<Job, Failure> {
+    let (mut archive, traffic) = (open(url).await?, Arc::<Traffic>::default());
+    archive.count_in(Arc::clone(&traffic));
+    archive.verify().await?;
+    let (objects, bytes) = traffic.totals();
+    let message = format!("every object of {url} is as it was written");
+    Ok(Job {
+        name: job::name("verify")?,
+        state: JobState::Complete,
+        reason: None,
+        message,
+        objects,
+        bytes,
+        collections: Vec::new(),
+    })
+}
+
+fn table(list: &BackupList) -> String {
+    let moments = list
+        .from
+        .zip(list.until)
+        .map_or("no moment yet".to_owned(), |(from, until)| {
+            format!("the moments from {from} to {until}")
+        });
+    let encrypted = if list.encrypted {
+        "encrypted"
+    } else {
+        "not encrypted"
+    };
+    let rows: Vec<_> = list
+        .backups
+        .iter()
+        .map(|backup| [backup.name.to_string(), backup.time.to_string()])
+        .collect();
+    format!(
+        "{} · store {} · {encrypted} · {moments}\n\n{}",
+        list.archive,
+        list.store,
+        output::table(["BACKUP", "TIME"], &rows)
+    )
+}
+
+impl From<ArchiveError> for Failure {
+    fn from(error: ArchiveError) -> Self {
+        Failure::new(error.to_string())
+    }
+}

@@ -1,0 +1,147 @@
+//! `atoll restore`: writes keys as they were at a moment into the running store.
+
+use atoll_api::http::{Job, RestoreMode, RestoreRequest};
+use atoll_api::manifest::{ArchiveUrl, BackupName, CollectionName, Moment};
+use clap::{Args, ValueEnum};
+
+use crate::failure::Failure;
+use crate::target::TargetArguments;
+use crate::{job, output, wording};
+
+#[derive(Args, Debug)]
+pub(crate) struct RestoreCommand {
+    /// Collections; several are separated by commas
+    #[arg(
+        long = "collection",
+        value_name = "NAME",
+        required = true,
+        value_delimiter = ','
+    )]
+    collections: Vec<CollectionName>,
+    /// The moment, such as 2026-12-20T14:00:00Z
+    #[arg(
+        long,
+        value_name = "TIME",
+        required_unless_present = "backup",
+        conflicts_with = "backup"
+    )]
+    at: Option<Moment>,
+    /// A named backup, in place of a moment
+    #[arg(long, value_name = "NAME")]
+    backup: Option<BackupName>,
+    /// Which keys are written
+    #[arg(long, value_enum, ignore_case = true, default_value = "Missing")]
+    mode: Mode,
+    /// Only keys that begin so
+    #[arg(long, value_name = "TEXT")]
+    prefix: Option<String>,
+    /// Leave keys alone that were written after this time. Those written while the restore runs always are
+    #[arg(long, value_name = "TIME")]
+    keep_after: Option<Moment>,
+    /// Another archive than that of spec.backup, as the node reaches it
+    #[arg(long, value_name = "URL")]
+    from: Option<ArchiveUrl>,
+    /// Count and name the keys, and write nothing
+    #[arg(long)]
+    plan: bool,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+#[value(rename_all = "PascalCase")]
+enum Mode {
+    /// Those that are gone
+    Missing,
+    /// All that differ: later changes are undone, and later keys deleted
+    #[value(alias = "as-of")]
+    AsOf,
+}
+
+impl RestoreCommand {
+    pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
+        let RestoreCommand {
+            collections,
+            at,
+            backup,
+            mode,
+            prefix,
+            keep_after,
+            from,
+            plan,
+        } = self;
+        let mode = match mode {
+            Mode::Missing => RestoreMode::Missing,
+            Mode::AsOf => RestoreMode::AsOf,
+        };
+        // A leader that takes over does not know when the restore began.
+        let keep_after = keep_after.or(Some(job::now()));
+        let request = RestoreRequest {
+            name: job::name("restore")?,
+            archive: from,
+            at,
+            backup,
+            collections,
+            prefix,
+            mode,
+            keep_after,
+            plan,
+        };
+        let client = target.client().await?;
+        let job = job::completed(async || client.restore_keys(&request).await).await?;
+        output::show(target.format(), &job, |job| table(job, plan))?;
+        match job.collections.iter().map(|done| done.refused).sum() {
+            0 => Ok(()),
+            refused => Err(Failure::new(format!(
+                "{} refused; all others are restored",
+                wording::counted(refused, "key was", "keys were")
+            ))),
+        }
+    }
+}
+
+fn table(job: &Job, is_plan: bool) -> String {
+    let rows: Vec<_> = job
+        .collections
+        .iter()
+        .map(|done| {
+            let [brought_back, reverted, deleted, kept, refused] = [
+                done.brought_back,
+                done.reverted,
+                done.deleted,
+                done.kept,
+                done.refused,
+            ]
+            .map(wording::count);
+            [
+                done.collection.clone(),
+                brought_back,
+                reverted,
+                deleted,
+                kept,
+                refused,
+            ]
+        })
+        .collect();
+    let mut lines = vec![
+        output::table(
+            [
+                "COLLECTION",
+                "BROUGHT BACK",
+                "REVERTED",
+                "DELETED",
+                "KEPT",
+                "REFUSED",
+            ],
+            &rows,
+        ),
+        String::new(),
+    ];
+    for done in &job.collections {
+        lines.extend(
+            done.examples
+                .iter()
+                .map(|example| format!("  {} {example}", done.collection)),
+        );
+    }
+    lines.extend(is_plan.then(|| "\nThis is a plan: nothing was written.".to_owned()));
+    lines.join("\n")
+}

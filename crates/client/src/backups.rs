@@ -1,0 +1,113 @@
+//! Archives, restores and comparisons. The calls that begin a job answer at once; repeat them until it has ended.
+
+use std::time::Duration;
+
+use atoll_api::http::{
+    BackupList, BackupRequest, Comparison, ComparisonRequest, DifferenceList, Job, JobList,
+    RestoreRequest, media_type,
+};
+use atoll_api::manifest::ArchiveUrl;
+use http::Method;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use crate::client::Client;
+use crate::data::to_json;
+use crate::error::ClientError;
+use crate::request::Request;
+
+/// The server waits for a bucket, or for other regions.
+const PATIENCE: Option<Duration> = Some(Duration::from_secs(60));
+
+impl Client {
+    /// What the store's archive holds, or another one.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn backups(&self, archive: Option<&ArchiveUrl>) -> Result<BackupList, ClientError> {
+        let request = Request::new(Method::GET, self.address(&["v1", "admin", "backups"])?)
+            .patience(PATIENCE);
+        self.json(
+            &self
+                .ask(request.query("archive", archive.map(ToString::to_string).as_deref()))
+                .await?,
+        )
+    }
+
+    /// Makes a named backup. The store's own archive is written by one region: [`BackupStatus`](atoll_api::http::BackupStatus).
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn create_backup(&self, request: &BackupRequest) -> Result<Job, ClientError> {
+        self.order(&["v1", "admin", "backups"], request, None).await
+    }
+
+    /// Reads and checks every object of an archive.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn verify_backups(&self, request: &BackupRequest) -> Result<Job, ClientError> {
+        self.order(&["v1", "admin", "backups", "verify"], request, None)
+            .await
+    }
+
+    /// Writes keys as they were at a moment.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn restore_keys(&self, request: &RestoreRequest) -> Result<Job, ClientError> {
+        self.order(&["v1", "admin", "restores"], request, None)
+            .await
+    }
+
+    /// The restores that the region's leader remembers.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn restores(&self) -> Result<JobList, ClientError> {
+        self.json(
+            &self
+                .ask(Request::new(
+                    Method::GET,
+                    self.address(&["v1", "admin", "restores"])?,
+                ))
+                .await?,
+        )
+    }
+
+    /// The slots that the region has found to differ.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn differences(&self) -> Result<DifferenceList, ClientError> {
+        self.json(
+            &self
+                .ask(Request::new(
+                    Method::GET,
+                    self.address(&["v1", "admin", "differences"])?,
+                ))
+                .await?,
+        )
+    }
+
+    /// Compares a part of the store on all nodes.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn compare(&self, request: &ComparisonRequest) -> Result<Comparison, ClientError> {
+        self.order(&["v1", "admin", "comparisons"], request, PATIENCE)
+            .await
+    }
+
+    /// All of these may be sent twice.
+    async fn order<T: DeserializeOwned>(
+        &self,
+        path: &[&str],
+        body: &impl Serialize,
+        patience: Option<Duration>,
+    ) -> Result<T, ClientError> {
+        let request =
+            Request::new(Method::POST, self.address(path)?).body(media_type::JSON, to_json(body));
+        self.json(&self.ask(request.safe().patience(patience)).await?)
+    }
+}

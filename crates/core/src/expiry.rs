@@ -1,0 +1,187 @@
+//! Keys that expire; from level 7 on. See docs/develop/expiry.md.
+//!
+//! Each version of a key's root slot says when it expires, or that it stays. Counters, Sets and Maps have no version there,
+//! and get a mark for it. The longest of concurrent expiries counts, and one version that stays keeps the key.
+
+use crate::collection::DataType;
+use crate::content::Content;
+use crate::entry::{Operation, SlotWrite};
+use crate::ids::ReplicaId;
+use crate::intent::{Action, Intent, Refusal, Rejection};
+use crate::level::Level;
+use crate::path::Path;
+use crate::returning;
+use crate::slot::Slot;
+use crate::state::{ReadState, SlotName};
+use crate::writer::{Failure, Keyed};
+
+/// The longest life: 100 years.
+pub const AFTER_MS_MAX: u64 = 36_525 * 86_400_000;
+
+/// What a write says of its key's life.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Expiry {
+    /// It stays, whatever its collection's default.
+    Never,
+    /// It ends so many milliseconds after the write.
+    After(u64),
+    /// It ends at this millisecond since 1970.
+    At(u64),
+}
+
+/// The expiry that counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Expires {
+    /// In milliseconds since 1970.
+    pub at: u64,
+    /// Who has set it, and sweeps the key.
+    pub origin: ReplicaId,
+}
+
+impl Slot {
+    /// When the key of this root expires; `None` when it stays, or is not there.
+    #[must_use]
+    pub fn expires(&self) -> Option<Expires> {
+        let mut longest = None;
+        for version in self.current().filter(|version| version.content.is_live()) {
+            longest = longest.max(Some(Expires {
+                at: version.provenance.expires?,
+                origin: version.dot.replica,
+            }));
+        }
+        longest
+    }
+}
+
+impl Operation {
+    /// Whether it removes a key that has expired.
+    #[must_use]
+    pub fn is_expiry(&self) -> bool {
+        self.expires.is_some() && matches!(self.writes.first(), Some(SlotWrite::Sweep { .. }))
+    }
+}
+
+/// When a key expires. `slots` are in path order.
+#[must_use]
+pub fn of_key(slots: &[(Path, Slot)]) -> Option<u64> {
+    let (_, root) = slots.first().filter(|(path, _)| path.is_root())?;
+    Some(root.expires()?.at)
+}
+
+/// Empties the slots of a key whose time has come. The clock is only asked about keys that expire.
+pub fn hide(slots: &mut Vec<(Path, Slot)>, now_ms: impl FnOnce() -> u64) {
+    if of_key(slots).is_some_and(|at| at <= now_ms()) {
+        slots.clear();
+    }
+}
+
+/// Refuses an expiry for a type that has none.
+///
+/// # Errors
+/// [`Rejection::TypeMismatch`].
+pub fn check_type(data_type: DataType) -> Result<(), Rejection> {
+    if DataType::OF_KEYS.contains(&data_type) {
+        return Ok(());
+    }
+    Err(Rejection::TypeMismatch(format!(
+        "keys of type {} do not expire; leave the expiry out",
+        data_type.name()
+    )))
+}
+
+/// The operation that removes all that is there of a key which expired `at` that time. It leaves no tombstone. Also answers
+/// with how many slots the key has.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn sweep<S: ReadState>(
+    state: &S,
+    root: &SlotName,
+    at: u64,
+) -> Result<(Operation, usize), S::Error> {
+    let slot = state.slot(root)?;
+    let deletes = slot
+        .siblings
+        .iter()
+        .filter(|version| !version.content.is_live());
+    let tombstones = deletes
+        .map(|version| (version.dot.replica, version.dot.seq))
+        .collect();
+    let mut writes = vec![SlotWrite::Sweep {
+        path: Path::root(),
+        tombstones,
+    }];
+    // A Register has nothing below its value.
+    let is_value = slot
+        .siblings
+        .iter()
+        .any(|version| matches!(version.content, Content::Value(_)));
+    let below = if is_value {
+        Vec::new()
+    } else {
+        state.below(root)?
+    };
+    let slots = 1 + below.len();
+    for (path, slot) in [(Path::root(), slot)].into_iter().chain(below) {
+        if slot.counter.is_live() {
+            writes.push(SlotWrite::Reset {
+                path,
+                floors: slot.counter.floors(),
+            });
+        }
+    }
+    Ok((
+        Operation {
+            expires: Some(at),
+            ..root.operation(writes)
+        },
+        slots,
+    ))
+}
+
+/// When the versions that these writes put at the root expire. Adds the write of a mark where the type needs one.
+pub(crate) fn decide<S: ReadState>(
+    keyed: &Keyed<'_, S>,
+    intent: &Intent,
+    writes: &mut Vec<SlotWrite>,
+) -> Result<Option<u64>, Failure<S::Error>> {
+    let spec = keyed.lens.spec;
+    let said = intent
+        .expiry
+        .or(spec.rules.expires_after_ms.map(Expiry::After));
+    if said.is_some() {
+        check_type(spec.data_type)?;
+    }
+    if keyed.entry.level < Level::SEVENTH {
+        return said.map_or(Ok(None), |_| {
+            Err(Refusal::RegionTooOld
+                .because("keys expire from level 7 on".into())
+                .into())
+        });
+    }
+    let has_marks = matches!(
+        spec.data_type,
+        DataType::Counter | DataType::Set | DataType::Map
+    );
+    if intent.action == Action::Delete {
+        if has_marks && keyed.sees_live(&keyed.slot(&Path::root())?) {
+            writes.push(SlotWrite::Drop { path: Path::root() });
+        }
+        return Ok(None);
+    }
+    if has_marks && said.is_some() {
+        writes.insert(0, SlotWrite::Mark { path: Path::root() });
+    }
+    Ok(match said {
+        Some(Expiry::Never) => None,
+        Some(Expiry::After(ms)) => {
+            Some(returning::written(keyed.entry).millis().saturating_add(ms))
+        }
+        Some(Expiry::At(ms)) => Some(ms),
+        None if matches!(intent.action, Action::Put(_)) => None,
+        None => keyed
+            .slot(&Path::root())?
+            .expires()
+            .map(|expires| expires.at),
+    })
+}

@@ -1,0 +1,174 @@
+//! What a restore does to one key: pure.
+
+use std::collections::BTreeMap;
+
+use serde_json::value::RawValue;
+
+use atoll_api::http::RestoreMode;
+use atoll_core::expiry::{self, Expiry};
+use atoll_core::intent::{Action, Intent, PARTS_MAX, Parsed, Precondition};
+use atoll_core::types::{self, FieldKind};
+use atoll_core::view::{self, Answer, Lens};
+use atoll_core::{Content, DataType, Dot, Key, Value, VersionVector};
+use atoll_store::query::Slots;
+
+/// A key as a reader gets it.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Shown {
+    value: Value,
+    kinds: BTreeMap<String, FieldKind>,
+    expires: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Change {
+    BringBack,
+    Revert,
+    Delete,
+    /// It differs, and is newer.
+    Keep,
+}
+
+/// Which writes a restore leaves alone.
+pub(super) struct Newer {
+    /// Those that the region did not have when it began.
+    pub(super) than: VersionVector,
+    pub(super) after_ms: u64,
+}
+
+impl Shown {
+    /// Of siblings, the one that last-writer-wins would show.
+    pub(super) fn of(lens: &Lens<'_>, slots: &Slots) -> Option<Shown> {
+        let value = match types::answer(lens, slots) {
+            Answer::Absent => return None,
+            Answer::One(value) => value,
+            Answer::Several(_) if lens.spec.data_type == DataType::Register => {
+                match &view::choose(lens, &slots.first()?.1).winner?.content {
+                    Content::Value(value) => value.clone(),
+                    Content::Object | Content::Tombstone => return None,
+                }
+            }
+            Answer::Several(siblings) => siblings.into_iter().next()?.value?,
+        };
+        Some(Shown {
+            value,
+            kinds: types::field_kinds(lens, slots),
+            expires: expiry::of_key(slots),
+        })
+    }
+}
+
+impl Newer {
+    /// Sums have no time, and removed elements leave nothing.
+    pub(super) fn is_in(&self, slots: &Slots) -> bool {
+        slots.iter().any(|(_, slot)| {
+            slot.siblings.iter().any(|version| {
+                !self.than.covers(version.dot) || version.written().millis() > self.after_ms
+            }) || slot
+                .counter
+                .contributions
+                .iter()
+                .any(|sum| !self.than.covers(Dot::new(sum.replica, sum.position.seq)))
+        })
+    }
+}
+
+/// `None` for a key that is as it was, or that the mode is not about.
+pub(super) fn decide(
+    mode: RestoreMode,
+    then: Option<&Shown>,
+    now: Option<&Shown>,
+    is_newer: bool,
+) -> Option<Change> {
+    let change = match (then, now) {
+        (None, None) => return None,
+        (Some(then), Some(now)) if (&then.value, &then.kinds) == (&now.value, &now.kinds) => {
+            return None;
+        }
+        (Some(_), None) => Change::BringBack,
+        (Some(_), Some(_)) => Change::Revert,
+        (None, Some(_)) => Change::Delete,
+    };
+    Some(
+        if is_newer || (mode == RestoreMode::Missing && change != Change::BringBack) {
+            Change::Keep
+        } else {
+            change
+        },
+    )
+}
+
+/// The writes that make a key what it was `then`, unless it has changed since it had the fingerprint `seen`.
+pub(super) fn intents(
+    lens: &Lens<'_>,
+    key: &Key,
+    then: Option<&Shown>,
+    seen: u128,
+) -> serde_json::Result<Vec<Intent>> {
+    let mut actions = Vec::new();
+    if then.is_none()
+        || matches!(
+            lens.spec.data_type,
+            DataType::Counter | DataType::Set | DataType::Map
+        )
+    {
+        actions.push(Action::Delete);
+    }
+    if let Some(then) = then {
+        actions.extend(writes(lens.spec.data_type, then)?);
+    }
+    let stays = lens.spec.rules.expires_after_ms.map(|_| Expiry::Never);
+    let expiry = then.and_then(|then| then.expires.map(Expiry::At).or(stays));
+    let intent = |(place, action)| Intent {
+        collection: lens.spec.name.clone(),
+        key: key.clone(),
+        action,
+        precondition: (place == 0).then_some(Precondition::Matches(seen)),
+        context: None,
+        expiry,
+        parsed: Parsed::default(),
+    };
+    Ok(actions.into_iter().enumerate().map(intent).collect())
+}
+
+/// Values pass as the text that they are.
+fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> {
+    let ops = |text: String| Action::Ops(text.into());
+    let parts = |elements: &[u8]| -> serde_json::Result<Vec<String>> {
+        serde_json::from_slice::<Vec<&RawValue>>(elements)?
+            .chunks(PARTS_MAX)
+            .map(serde_json::to_string)
+            .collect()
+    };
+    let text = &then.value.data;
+    Ok(match data_type {
+        DataType::Counter => vec![ops(format!(
+            r#"{{"increment":{}}}"#,
+            String::from_utf8_lossy(text)
+        ))],
+        DataType::Set => parts(text)?
+            .iter()
+            .map(|part| ops(format!(r#"{{"add":{part}}}"#)))
+            .collect(),
+        DataType::Map => {
+            let mut actions = Vec::new();
+            for (name, value) in serde_json::from_slice::<BTreeMap<String, &RawValue>>(text)? {
+                let (operation, parts) = match then.kinds.get(&name) {
+                    Some(FieldKind::Counter) => ("increment", vec![value.to_string()]),
+                    Some(FieldKind::Set) => ("add", parts(value.get().as_bytes())?),
+                    Some(FieldKind::Register) | None => ("put", vec![value.to_string()]),
+                };
+                let name = serde_json::to_string(&name)?;
+                actions.extend(
+                    parts
+                        .iter()
+                        .map(|part| ops(format!(r#"{{"{operation}":{{{name}:{part}}}}}"#))),
+                );
+            }
+            actions
+        }
+        DataType::Register | DataType::Document | DataType::Revisions | DataType::Text => {
+            vec![Action::Put(then.value.clone())]
+        }
+    })
+}

@@ -1,0 +1,66 @@
+//! What nodes say to each other when they compare slots.
+
+use bytes::Bytes;
+use prost::Message;
+
+use atoll_core::wire::pb;
+use atoll_store::compare::{self, Records};
+use atoll_store::engine::prefix_end;
+
+/// The slots from `from` to before `to`.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Range {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(crate) from: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(crate) to: Bytes,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Question {
+    #[prost(message, required, tag = "1")]
+    pub(super) range: Range,
+    /// The answer has at least these entries.
+    #[prost(message, required, tag = "2")]
+    pub(super) vector: pb::Vector,
+    /// Or else only their digest.
+    #[prost(bool, tag = "3")]
+    pub(super) wants_records: bool,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Answer {
+    /// They may end before the range does.
+    #[prost(message, required, tag = "1")]
+    pub(super) records: Records,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(super) digest: Bytes,
+    /// What the answer has cost.
+    #[prost(uint64, tag = "3")]
+    pub(super) work_micros: u64,
+    /// How many nodes may be asking this one: its followers, and one of another region.
+    #[prost(uint32, tag = "4")]
+    pub(super) askers: u32,
+    #[prost(string, tag = "5")]
+    pub(super) node: String,
+    #[prost(fixed64, tag = "6")]
+    pub(super) replica: u64,
+}
+
+impl Range {
+    /// One slot.
+    pub(crate) fn of(slot: &Bytes) -> Range {
+        Range {
+            from: slot.clone(),
+            to: compare::after(slot),
+        }
+    }
+
+    /// All slots that begin so.
+    pub(crate) fn below(prefix: Vec<u8>) -> Range {
+        Range {
+            to: prefix_end(&prefix).map_or(compare::END, Into::into),
+            from: prefix.into(),
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! `/v1/admin/backups` and `/v1/admin/restores`.
+
+use axum::extract::{Request, State};
+use http::StatusCode;
+
+use atoll_api::http::{BackupQuery, JobList};
+
+use super::problem::Refused;
+use super::{Answer, Http, admin, query, reply};
+use crate::backup::jobs::{Failure, Kind};
+use crate::backup::{restoring, writing};
+
+pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
+    let BackupQuery { archive } = query::read(request.uri())?;
+    let node = &http.node().0;
+    let archive = Box::pin(node.open_archive(&node.archive_url(archive)?)).await?;
+    reply::json(
+        StatusCode::OK,
+        &Box::pin(archive.list()).await.map_err(Failure::from)?,
+    )
+}
+
+pub(super) async fn create(State(http): State<Http>, request: Request) -> Answer {
+    reply::json(
+        StatusCode::OK,
+        &writing::create(&http.node().0, admin::body_of(&http, request).await?)?,
+    )
+}
+
+pub(super) async fn verify(State(http): State<Http>, request: Request) -> Answer {
+    reply::json(
+        StatusCode::OK,
+        &writing::verify(&http.node().0, admin::body_of(&http, request).await?)?,
+    )
+}
+
+pub(super) async fn list_restores(State(http): State<Http>, request: Request) -> Answer {
+    query::none(request.uri())?;
+    reply::json(
+        StatusCode::OK,
+        &JobList {
+            jobs: http.node().0.backups.jobs.all(Kind::Restore),
+        },
+    )
+}
+
+pub(super) async fn restore(State(http): State<Http>, request: Request) -> Answer {
+    reply::json(
+        StatusCode::OK,
+        &restoring::begin(http.data(), admin::body_of(&http, request).await?)?,
+    )
+}
+
+impl From<Failure> for Refused {
+    fn from(Failure { reason, detail }: Failure) -> Refused {
+        Refused::new(reason, detail)
+    }
+}

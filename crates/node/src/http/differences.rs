@@ -1,0 +1,154 @@
+//! `GET /v1/admin/differences` and `POST /v1/admin/comparisons`.
+
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use http::StatusCode;
+
+use atoll_api::http::{
+    Comparison, ComparisonRequest, Difference, DifferenceList, DifferingCopy, Reason,
+};
+use atoll_api::manifest::Moment;
+use atoll_core::{Level, view};
+use atoll_store::Catalog;
+use atoll_store::records::difference::{self, KEPT_MAX, SlotCopy};
+use atoll_store::records::{slot, slot_key};
+
+use super::problem::Refused;
+use super::query::invalid;
+use super::{Answer, Http, admin, path, query, reply, shown};
+use crate::comparing::message::Range;
+
+/// One request compares for about so long.
+const COMPARED_FOR: Duration = Duration::from_secs(2);
+
+pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
+    query::none(request.uri())?;
+    let (repaired, open) = http
+        .node()
+        .0
+        .differences()
+        .await
+        .map_err(|why| Refused::new(Reason::StorageFailed, why))?;
+    let catalog = http.node().catalog();
+    let differences = repaired
+        .iter()
+        .map(|one| show(&catalog, one, true))
+        .chain(open.iter().map(|one| show(&catalog, one, false)));
+    reply::json(
+        StatusCode::OK,
+        &DifferenceList {
+            differences: differences.collect(),
+        },
+    )
+}
+
+pub(super) async fn compare(State(http): State<Http>, request: Request) -> Answer {
+    let ComparisonRequest { collection, start } = admin::body_of(&http, request).await?;
+    let (node, catalog) = (&http.node().0, http.node().catalog());
+    node.check_level(Level::SEVENTH, "comparisons")?;
+    let collection = collection
+        .map(|name| path::collection_name(&name))
+        .transpose()?;
+    collection
+        .iter()
+        .try_for_each(|name| http.data().check_collection(name))?;
+    let mut range = Range::below(
+        collection
+            .as_ref()
+            .map(slot_key::collection_prefix)
+            .unwrap_or_default(),
+    );
+    if let Some(start) = start {
+        range.from = range.from.max(
+            URL_SAFE_NO_PAD
+                .decode(start)
+                .map_err(|_| invalid("start is the next of an answer"))?
+                .into(),
+        );
+    }
+    let mut all = Comparison {
+        nodes: Vec::new(),
+        silent: Vec::new(),
+        slots: 0,
+        differences: Vec::new(),
+        next: None,
+    };
+    let until = node.clock.elapsed() + COMPARED_FOR;
+    while range.from < range.to && all.differences.len() < KEPT_MAX && node.clock.elapsed() < until
+    {
+        let mut judged = Box::pin(node.judge(range.clone()))
+            .await
+            .map_err(|why| Refused::new(Reason::WrongState, why))?;
+        judged
+            .nodes
+            .retain(|node| all.nodes.is_empty() || all.nodes.contains(node));
+        all.nodes = judged.nodes;
+        all.silent.extend(
+            judged
+                .silent
+                .iter()
+                .map(|region| catalog.regions.shown(*region)),
+        );
+        all.slots += judged.slots;
+        all.differences.extend(
+            judged
+                .differences
+                .iter()
+                .map(|(one, wrong)| show(&catalog, one, wrong.contains(&node.replica()))),
+        );
+        range.from = judged.to;
+    }
+    all.silent.sort_unstable();
+    all.silent.dedup();
+    all.next = (range.from < range.to).then(|| URL_SAFE_NO_PAD.encode(range.from));
+    reply::json(StatusCode::OK, &all)
+}
+
+fn show(catalog: &Catalog, difference: &difference::Difference, repaired: bool) -> Difference {
+    let at = slot_key::decode(&difference.slot).ok();
+    Difference {
+        collection: at
+            .as_ref()
+            .map(|at| at.collection.to_string())
+            .unwrap_or_default(),
+        key: at.as_ref().map_or_else(
+            || difference.slot.escape_ascii().to_string(),
+            |at| at.key.as_str().to_owned(),
+        ),
+        field: at
+            .filter(|at| !at.path.is_root())
+            .map(|at| at.path.pointer()),
+        found: Moment::from_millis(difference.found_ms),
+        repaired,
+        copies: difference
+            .copies
+            .iter()
+            .map(|copy| show_copy(catalog, copy))
+            .collect(),
+    }
+}
+
+fn show_copy(
+    catalog: &Catalog,
+    SlotCopy {
+        nodes,
+        record,
+        is_right,
+    }: &SlotCopy,
+) -> DifferingCopy {
+    let slot = slot::decode_or_mark(record.clone()).unwrap_or_default();
+    DifferingCopy {
+        nodes: nodes.clone(),
+        right: *is_right,
+        damaged: slot.is_damaged,
+        versions: slot
+            .siblings
+            .iter()
+            .map(|version| shown::sibling_of(&catalog.regions, &view::sibling(version), None))
+            .collect(),
+        sum: (!slot.counter.is_empty()).then(|| slot.counter.value().to_string()),
+    }
+}

@@ -1,0 +1,328 @@
+//! StoreBackups and StoreRestores: each is asked of a region in every pass, until it has ended.
+
+use std::sync::Arc;
+
+use atoll_api::http::{BackupRequest, Job, JobState, Reason, RestoreRequest};
+use atoll_api::manifest::conditions::ConditionKind;
+use atoll_api::manifest::{
+    JobStatus, Moment, RegionName, Role, StoreBackup, StoreRestore, StoreRestoreSpec,
+};
+use atoll_client::{Client, ClientError};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+
+use crate::ask::{self, NodeClients};
+use crate::error::PassError;
+use crate::observe::{ARCHIVES_FROM_LEVEL, Observed};
+use crate::pass::Tools;
+use crate::report::{self, JobProgress, Written};
+use crate::validate::Declared;
+
+/// Asking again does not help against these.
+const FINAL: [Reason; 4] = [
+    Reason::InvalidValue,
+    Reason::UnknownCollection,
+    Reason::TypeMismatch,
+    Reason::BackupUnusable,
+];
+
+/// A StoreBackup or a StoreRestore that has not ended.
+#[derive(Debug)]
+pub(crate) struct OpenJob {
+    pub(crate) namespace: String,
+    pub(crate) store: String,
+    name: String,
+    uid: String,
+    pub(crate) created: Moment,
+    generation: Option<i64>,
+    /// Absent for a backup.
+    restore: Option<StoreRestoreSpec>,
+    status: Option<JobStatus>,
+}
+
+impl OpenJob {
+    pub(crate) fn of_backup(backup: StoreBackup) -> Option<Arc<OpenJob>> {
+        OpenJob::new(
+            backup.metadata,
+            backup.spec.store_ref.name.to_string(),
+            None,
+            backup.status,
+        )
+    }
+
+    pub(crate) fn of_restore(restore: StoreRestore) -> Option<Arc<OpenJob>> {
+        OpenJob::new(
+            restore.metadata,
+            restore.spec.store_ref.name.to_string(),
+            Some(restore.spec),
+            restore.status,
+        )
+    }
+
+    fn new(
+        meta: ObjectMeta,
+        store: String,
+        restore: Option<StoreRestoreSpec>,
+        status: Option<JobStatus>,
+    ) -> Option<Arc<OpenJob>> {
+        let ends = [
+            ConditionKind::Complete.as_str(),
+            ConditionKind::Failed.as_str(),
+        ];
+        let mut conditions = status.iter().flat_map(|status| &status.conditions);
+        if meta.deletion_timestamp.is_some()
+            || conditions.any(|one| one.status == "True" && ends.contains(&one.type_.as_str()))
+        {
+            return None;
+        }
+        let created = Moment::from_millis(
+            meta.creation_timestamp?
+                .0
+                .as_millisecond()
+                .try_into()
+                .ok()?,
+        );
+        Some(Arc::new(OpenJob {
+            namespace: meta.namespace?,
+            store,
+            name: meta.name?,
+            uid: meta.uid?,
+            created,
+            generation: meta.generation,
+            restore,
+            status,
+        }))
+    }
+
+    /// The one that writes the archive. A restore needs one that takes writes, and always the same one.
+    fn region<'a>(&self, declared: &'a Declared) -> Result<&'a RegionName, String> {
+        let manifest = &declared.manifest;
+        let backup = manifest.backup.as_ref().ok_or_else(|| {
+            format!(
+                "GeoStore {} has no archive: declare spec.backup",
+                declared.name
+            )
+        })?;
+        let mut writing = declared
+            .here()
+            .chain(&manifest.regions)
+            .filter(|region| region.role == Role::Leader);
+        Ok(writing
+            .next()
+            .filter(|_| self.restore.is_some())
+            .map_or(&backup.region, |region| &region.name))
+    }
+
+    async fn ask(&self, client: &Client) -> JobProgress {
+        let name = match if self.restore.is_some() {
+            &self.uid
+        } else {
+            &self.name
+        }
+        .parse()
+        {
+            Ok(name) => name,
+            Err(error) => return JobProgress::Failed(format!("{error}")),
+        };
+        let answer = match self.restore.clone() {
+            None => {
+                client
+                    .create_backup(&BackupRequest {
+                        name,
+                        archive: None,
+                        since: Some(self.created),
+                    })
+                    .await
+            }
+            Some(StoreRestoreSpec {
+                store_ref: _,
+                at,
+                backup,
+                collections,
+                prefix,
+                mode,
+                keep_after,
+                plan,
+            }) => {
+                // The API server cuts its times to the second.
+                let created = Moment::from_millis(self.created.as_millis() + 999);
+                let (mode, keep_after, plan) = (
+                    mode.unwrap_or_default(),
+                    keep_after.or(Some(created)),
+                    plan.unwrap_or_default(),
+                );
+                client
+                    .restore_keys(&RestoreRequest {
+                        name,
+                        archive: None,
+                        at,
+                        backup,
+                        collections,
+                        prefix,
+                        mode,
+                        keep_after,
+                        plan,
+                    })
+                    .await
+            }
+        };
+        progress(answer)
+    }
+}
+
+fn progress(answer: Result<Job, ClientError>) -> JobProgress {
+    let Job {
+        state,
+        reason,
+        message,
+        objects,
+        bytes,
+        collections,
+        name: _,
+    } = match answer {
+        Ok(job) => job,
+        Err(error) if error.reason().is_some_and(|reason| FINAL.contains(&reason)) => {
+            return JobProgress::Failed(error.to_string());
+        }
+        Err(error) => return JobProgress::Waits(error.to_string()),
+    };
+    match state {
+        JobState::Complete => JobProgress::Done(message),
+        JobState::Failed if FINAL.iter().any(|one| Some(one.to_string()) == reason) => {
+            JobProgress::Failed(message)
+        }
+        JobState::Failed => JobProgress::Waits(message),
+        JobState::Running => {
+            let parts: Vec<_> = [format!("{objects} objects, {bytes} bytes")]
+                .into_iter()
+                .chain(collections.iter().map(ToString::to_string))
+                .collect();
+            JobProgress::Runs(parts.join("; "))
+        }
+    }
+}
+
+impl Tools {
+    /// Asks for the store's open jobs, oldest first. Answers whether there are any.
+    pub(crate) async fn drive_jobs(
+        &self,
+        declared: &Declared,
+        observed: &Observed,
+        clients: &NodeClients,
+    ) -> Result<bool, PassError> {
+        let jobs = self.caches.jobs(&declared.namespace, &declared.name);
+        for job in &jobs {
+            let client = job
+                .region(declared)
+                .and_then(|region| match observed.said(region) {
+                    None => Err(format!("region {region} does not answer")),
+                    Some(said) if said.newest_level < ARCHIVES_FROM_LEVEL => {
+                        Err(format!("region {region} runs a version without archives"))
+                    }
+                    Some(_) => {
+                        ask::client_of(declared, observed, clients, region, self.settings.timeout)
+                            .map_err(|error| error.to_string())
+                    }
+                });
+            let progress = match client {
+                Ok(client) => job.ask(&client).await,
+                Err(why) => JobProgress::Waits(why),
+            };
+            self.write_job(job, &progress).await?;
+        }
+        Ok(!jobs.is_empty())
+    }
+
+    /// Jobs of stores that are not there say so.
+    pub(crate) async fn pass_over_jobs_without_store(&self) {
+        for job in self.caches.jobs_without_store() {
+            let waits = JobProgress::Waits(format!(
+                "there is no GeoStore {} in this namespace",
+                job.store
+            ));
+            if let Err(error) = self.write_job(&job, &waits).await {
+                tracing::warn!(%error, "a job without a store is not told");
+            }
+        }
+    }
+
+    async fn write_job(&self, job: &OpenJob, progress: &JobProgress) -> Result<(), PassError> {
+        let (kind, plural) = if job.restore.is_some() {
+            ("StoreRestore", "storerestores")
+        } else {
+            ("StoreBackup", "storebackups")
+        };
+        let object = Written {
+            kind,
+            plural,
+            namespace: &job.namespace,
+            name: &job.name,
+        };
+        let status = report::of_job(
+            progress,
+            job.status.as_ref(),
+            job.generation,
+            Timestamp::now(),
+        );
+        let is_news = !matches!(progress, JobProgress::Runs(_));
+        self.statuses
+            .write(
+                &self.applier,
+                &object,
+                job.status.as_ref(),
+                &status,
+                is_news,
+            )
+            .await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_job_is_given_up_only_where_asking_again_cannot_help() {
+        let of = |state: &str, reason: &str| {
+            let job = json!({ "name": "a", "state": state, "reason": reason, "message": "why", "objects": 2, "bytes": 9 });
+            progress(Ok(serde_json::from_value(job).unwrap()))
+        };
+        assert_eq!(
+            of("Failed", "BackupUnusable"),
+            JobProgress::Failed("why".into())
+        );
+        assert_eq!(
+            of("Failed", "BackupUnreachable"),
+            JobProgress::Waits("why".into())
+        );
+        assert_eq!(of("Failed", "NoLeader"), JobProgress::Waits("why".into()));
+        assert_eq!(
+            of("Running", ""),
+            JobProgress::Runs("2 objects, 9 bytes".into())
+        );
+    }
+
+    #[test]
+    fn a_job_that_has_ended_is_not_asked_for_again() {
+        let is_open = |progress| {
+            let object = json!({
+                "metadata": { "name": "a", "namespace": "team", "uid": "1", "creationTimestamp": "2026-01-01T00:00:00Z" },
+                "spec": { "storeRef": { "name": "shop" } },
+                "status": report::of_job(&progress, None, None, Timestamp::UNIX_EPOCH),
+            });
+            OpenJob::of_backup(serde_json::from_value(object).unwrap()).is_some()
+        };
+        let all = [
+            JobProgress::Waits,
+            JobProgress::Runs,
+            JobProgress::Done,
+            JobProgress::Failed,
+        ];
+        assert_eq!(
+            all.map(|progress| is_open(progress(String::new()))),
+            [true, true, false, false]
+        );
+    }
+}

@@ -1,0 +1,315 @@
+//! Slots as they are compared between nodes. See docs/develop/comparing.md.
+//!
+//! Nodes that take writes are never at one vector. So one side's copy is brought to the other's vector in memory, by entries
+//! of the log. What is compared is a function of those entries: siblings and sums, not history or marks of conflicts.
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::ops::Bound;
+
+use bytes::Bytes;
+use prost::Message;
+use twox_hash::XxHash3_128;
+
+use atoll_core::apply::EntryWrite;
+use atoll_core::content::Class;
+use atoll_core::counter::Counter;
+use atoll_core::slot::{ConflictMark, Superseded, Version};
+use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
+use atoll_core::wire::{self, pb};
+use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, SlotWrite, VersionVector};
+
+use crate::engine::{Family, Read};
+use crate::error::StoreError;
+use crate::part::{self, Part, Size};
+use crate::records::difference::Difference;
+use crate::records::{slot, slot_key};
+use crate::{log, query};
+
+/// Above every slot's key.
+pub const END: Bytes = Bytes::from_static(part::END);
+
+const CHUNK: Size = Size {
+    records: 2048,
+    bytes: 256 << 10,
+};
+
+/// The records of all slots from `from` to before `to`, at one vector.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Records {
+    #[prost(bytes = "bytes", tag = "1")]
+    from: Bytes,
+    /// Where it ends.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub to: Bytes,
+    /// The entries in it.
+    #[prost(message, required, tag = "3")]
+    pub vector: pb::Vector,
+    #[prost(bytes = "bytes", repeated, tag = "4")]
+    keys: Vec<Bytes>,
+    #[prost(bytes = "bytes", repeated, tag = "5")]
+    values: Vec<Bytes>,
+}
+
+/// Slots that are to be as the first copy of each difference had them at a vector.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Repair {
+    /// That vector.
+    #[prost(message, required, tag = "1")]
+    pub vector: pb::Vector,
+    /// In order of their slots.
+    #[prost(message, repeated, tag = "2")]
+    pub differences: Vec<Difference>,
+}
+
+/// A range of slots at one vector, decoded.
+#[derive(Clone, Debug)]
+pub struct Excerpt {
+    from: Bytes,
+    to: Bytes,
+    vector: VersionVector,
+    slots: BTreeMap<Bytes, Slot>,
+}
+
+impl Records {
+    /// Reads the first slots of a range from a snapshot.
+    ///
+    /// # Errors
+    /// When they cannot be read.
+    pub fn read(read: &dyn Read, from: Bytes, to: Bytes) -> Result<Records, StoreError> {
+        let part = Part::read(read, Family::State, &from, &to, CHUNK)?;
+        let (keys, values) = part.pairs.into_iter().unzip();
+        let vector = (&query::applied(read)?.vector).into();
+        Ok(Records {
+            from,
+            to: part.next.unwrap_or(to),
+            vector,
+            keys,
+            values,
+        })
+    }
+
+    /// The same without its slots.
+    #[must_use]
+    pub fn bounds(&self) -> Records {
+        Records {
+            from: self.from.clone(),
+            to: self.to.clone(),
+            vector: self.vector.clone(),
+            ..Records::default()
+        }
+    }
+
+    /// A record that cannot be read is a damaged slot.
+    ///
+    /// # Errors
+    /// When its vector is none.
+    pub fn decode(self) -> Result<Excerpt, StoreError> {
+        let decode = |value| {
+            slot::decode_or_mark(value).unwrap_or_else(|_| Slot {
+                is_damaged: true,
+                ..Slot::default()
+            })
+        };
+        let slots = self
+            .keys
+            .into_iter()
+            .zip(self.values.into_iter().map(decode))
+            .collect();
+        Ok(Excerpt {
+            from: self.from,
+            to: self.to,
+            vector: self.vector.try_into()?,
+            slots,
+        })
+    }
+}
+
+impl Repair {
+    /// The right copies.
+    pub(crate) fn excerpt(&self) -> Result<Excerpt, StoreError> {
+        let right = self
+            .differences
+            .iter()
+            .filter_map(|one| Some((one.slot.clone(), one.copies.first()?.record.clone())));
+        let (keys, values): (Vec<_>, _) = right.unzip();
+        let (from, to) = (
+            keys.first().cloned().unwrap_or_default(),
+            keys.last().map(|last| after(last)).unwrap_or_default(),
+        );
+        Records {
+            from,
+            to,
+            vector: self.vector.clone(),
+            keys,
+            values,
+        }
+        .decode()
+    }
+}
+
+impl Excerpt {
+    /// Where it ends.
+    #[must_use]
+    pub fn to(&self) -> &Bytes {
+        &self.to
+    }
+
+    /// The entries in it.
+    #[must_use]
+    pub fn vector(&self) -> &VersionVector {
+        &self.vector
+    }
+
+    /// The keys of its slots.
+    pub fn keys(&self) -> impl Iterator<Item = &Bytes> {
+        self.slots.keys()
+    }
+
+    /// One of its slots.
+    #[must_use]
+    pub fn get(&self, key: &[u8]) -> Option<&Slot> {
+        self.slots.get(key)
+    }
+
+    /// Whether a slot in it does not fit its checksum.
+    #[must_use]
+    pub fn is_damaged(&self) -> bool {
+        self.slots.values().any(|slot| slot.is_damaged)
+    }
+
+    /// Has it end no later than `to`.
+    pub fn cut(&mut self, to: &Bytes) {
+        self.to = to.min(&self.to).clone();
+        self.slots.split_off(to);
+    }
+
+    /// Applies the entries of a later vector, all of which the log has to have.
+    ///
+    /// # Errors
+    /// When the log cannot be read, or no longer reaches back.
+    pub fn advance(&mut self, log: &dyn Read, to: &VersionVector) -> Result<(), StoreError> {
+        let mut failed = None;
+        if !self.vector.covers_all(to) {
+            log::read(log, log::start_for(log, &self.vector)?, &mut |arrival| {
+                if to.covers(arrival.dot) && !self.vector.covers(arrival.dot) {
+                    failed = wire::decode_entry(&arrival.frame)
+                        .map(|entry| self.apply(&entry))
+                        .err();
+                }
+                failed.is_none() && !self.vector.covers_all(to)
+            })?;
+        }
+        self.vector = to.clone();
+        self.slots
+            .retain(|key, _| (&self.from..&self.to).contains(&key));
+        failed.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// Equal where nodes with the same entries agree.
+    #[must_use]
+    pub fn digest(&self) -> u128 {
+        let mut bytes = Vec::new();
+        for (key, slot) in &self.slots {
+            if !slot.siblings.is_empty() || !slot.counter.is_empty() || slot.is_damaged {
+                bytes.extend_from_slice(key);
+                bytes.extend(canonical(slot));
+            }
+        }
+        XxHash3_128::oneshot(&bytes)
+    }
+
+    fn apply(&mut self, entry: &Entry) {
+        let mut index = 0;
+        for operation in &entry.operations {
+            let key = slot_key::key_prefix(&operation.collection, &operation.key);
+            if key[..] < self.to && (key[..] >= self.from || self.from.starts_with(&key)) {
+                let Ok(_) = EntryWrite { entry, operation }.apply(self, &mut index);
+            } else {
+                index += operation
+                    .writes
+                    .iter()
+                    .map(|write| u32::from(matches!(write, SlotWrite::Add { .. })))
+                    .sum::<u32>();
+            }
+        }
+        self.vector.raise(entry.dot);
+        self.vector.raise(entry.version_dot());
+    }
+}
+
+/// The record of what is compared of a slot.
+#[must_use]
+pub fn canonical(slot: &Slot) -> Vec<u8> {
+    let unmarked = |version: &Version| Version {
+        conflict: ConflictMark::default(),
+        ..version.clone()
+    };
+    slot::encode_checked(&Slot {
+        siblings: slot.siblings.iter().map(unmarked).collect(),
+        counter: Counter {
+            contributions: slot.counter.contributions.clone(),
+            discounts: Vec::new(),
+        },
+        is_damaged: slot.is_damaged,
+        ..Slot::default()
+    })
+}
+
+/// The smallest key above this one.
+#[must_use]
+pub fn after(key: &[u8]) -> Bytes {
+    [key, &[0]].concat().into()
+}
+
+/// Without history and ledger, which decide nothing about siblings and sums.
+impl ReadState for Excerpt {
+    type Error = Infallible;
+
+    fn slot(&self, at: &SlotName) -> Result<Slot, Infallible> {
+        Ok(self.get(&slot_key::encode(at)).cloned().unwrap_or_default())
+    }
+
+    fn below(&self, at: &SlotName) -> Result<Vec<(Path, Slot)>, Infallible> {
+        let prefix = slot_key::encode(at);
+        let later = self
+            .slots
+            .range::<[u8], _>((Bound::Excluded(&prefix[..]), Bound::Unbounded));
+        let below = later.take_while(|(key, _)| key.starts_with(&prefix));
+        Ok(below
+            .filter_map(|(key, slot)| Some((slot_key::decode(key).ok()?.path, slot.clone())))
+            .collect())
+    }
+
+    fn history(
+        &self,
+        _: &SlotName,
+        _: Class,
+        _: ReplicaId,
+        _: (u64, u64),
+        _: bool,
+        _: &mut dyn FnMut(Superseded) -> bool,
+    ) -> Result<(), Infallible> {
+        Ok(())
+    }
+
+    fn context_of(&self, _: &SlotName, _: Dot) -> Result<Option<VersionVector>, Infallible> {
+        Ok(None)
+    }
+
+    fn ledger_row(&self, _: ConflictId) -> Result<Option<LedgerRow>, Infallible> {
+        Ok(None)
+    }
+}
+
+impl WriteState for Excerpt {
+    fn put_slot(&mut self, at: &SlotName, slot: Slot) {
+        self.slots.insert(slot_key::encode(at).into(), slot);
+    }
+
+    fn put_history(&mut self, _: &SlotName, _: &Superseded) {}
+
+    fn put_ledger_row(&mut self, _: ConflictId, _: &LedgerRow, _: bool) {}
+
+    fn remove_ledger_row(&mut self, _: ConflictId, _: &LedgerRow) {}
+}

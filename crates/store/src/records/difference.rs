@@ -1,0 +1,121 @@
+//! Slots that were repaired, with the copies that differed. Family `meta`, key: `difference/` · number (8) · time (8).
+
+use std::ops::ControlFlow;
+
+use bytes::Bytes;
+use prost::Message;
+
+use crate::engine::{Batch, Direction, Family, Read};
+use crate::error::StoreError;
+use crate::part::{Part, Size};
+
+const KIND: &str = "difference";
+const PREFIX: &[u8] = b"difference/";
+const END: &[u8] = b"difference0";
+
+/// How many are kept.
+pub const KEPT_MAX: usize = 100;
+const KEPT_BYTES_MAX: usize = 16 << 20;
+
+/// A slot that nodes had differently.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Difference {
+    /// Its key.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub slot: Bytes,
+    /// When it was found, in milliseconds since 1970.
+    #[prost(uint64, tag = "2")]
+    pub found_ms: u64,
+    /// Each copy that differs from the others. If one is right, it comes first.
+    #[prost(message, repeated, tag = "3")]
+    pub copies: Vec<SlotCopy>,
+}
+
+/// What some nodes had in a slot.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct SlotCopy {
+    /// Their names.
+    #[prost(string, repeated, tag = "1")]
+    pub nodes: Vec<String>,
+    /// As [`super::slot::encode_checked`].
+    #[prost(bytes = "bytes", tag = "2")]
+    pub record: Bytes,
+    /// Whether the rule takes it for the right one.
+    #[prost(bool, tag = "3")]
+    pub is_right: bool,
+}
+
+/// Those that are kept, oldest first.
+///
+/// # Errors
+/// When they cannot be read.
+pub fn read(read: &dyn Read) -> Result<Vec<Difference>, StoreError> {
+    stored(read)?
+        .pairs
+        .into_iter()
+        .map(|(_, value)| Ok(super::decode(KIND, value)?))
+        .collect()
+}
+
+/// When each of them was found.
+///
+/// # Errors
+/// When they cannot be read.
+pub fn times(read: &dyn Read) -> Result<Vec<u64>, StoreError> {
+    let mut times = Vec::new();
+    read.scan_prefix(Family::Meta, PREFIX, Direction::Forward, &mut |key, _| {
+        times.push(super::number(KIND, key, PREFIX.len() + 8));
+        ControlFlow::Continue(())
+    })?;
+    Ok(times.into_iter().collect::<Result<_, _>>()?)
+}
+
+/// Keeps new ones in place of the oldest. The last one is kept whatever its size.
+pub(crate) fn keep(
+    read: &dyn Read,
+    new: &[Difference],
+    batch: &mut Batch,
+) -> Result<(), StoreError> {
+    let old = stored(read)?.pairs;
+    let last = old
+        .last()
+        .map_or(Ok(0), |(key, _)| super::number(KIND, key, PREFIX.len()))?;
+    let mut sizes: Vec<_> = old
+        .into_iter()
+        .map(|(key, value)| (key.to_vec(), value.len()))
+        .collect();
+    for (number, difference) in (last + 1..).zip(new) {
+        let (key, value) = (
+            [
+                PREFIX,
+                &number.to_be_bytes(),
+                &difference.found_ms.to_be_bytes(),
+            ]
+            .concat(),
+            super::encode(difference),
+        );
+        batch.put(Family::Meta, &key, &value);
+        sizes.push((key, value.len()));
+    }
+    let mut bytes = 0;
+    for (newer, (key, size)) in sizes.iter().rev().enumerate() {
+        bytes += size;
+        if newer >= KEPT_MAX || (newer > 0 && bytes > KEPT_BYTES_MAX) {
+            batch.delete(Family::Meta, key);
+        }
+    }
+    Ok(())
+}
+
+fn stored(read: &dyn Read) -> Result<Part, StoreError> {
+    Ok(Part::read(
+        read,
+        Family::Meta,
+        PREFIX,
+        END,
+        Size {
+            records: KEPT_MAX,
+            bytes: usize::MAX,
+        },
+    )?)
+}

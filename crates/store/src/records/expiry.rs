@@ -1,0 +1,59 @@
+//! Keys in order of their expiry. Family `meta`, key: `expiry/` · origin (8) · milliseconds (8) · key of the root slot; no value.
+//!
+//! The records are a function of the root slots.
+
+use bytes::Bytes;
+
+use atoll_core::ReplicaId;
+use atoll_core::expiry::Expires;
+
+use super::{BadRecord, number};
+use crate::engine::{Family, Read};
+use crate::error::StoreError;
+use crate::part::{Part, Size};
+
+const KIND: &str = "expiry";
+pub(crate) const PREFIX: &[u8] = b"expiry/";
+pub(crate) const END: &[u8] = b"expiry0";
+
+/// What one entry sweeps.
+const SWEPT: Size = Size {
+    records: 1000,
+    bytes: 256 << 10,
+};
+
+/// The key of a record. With an empty `root` it lies before all of that time.
+#[must_use]
+pub fn key(Expires { at, origin }: Expires, root: &[u8]) -> Vec<u8> {
+    [PREFIX, &origin.0.to_be_bytes(), &at.to_be_bytes(), root].concat()
+}
+
+pub(crate) fn decode_key(key: &[u8]) -> Result<(Expires, &[u8]), BadRecord> {
+    let (origin, at) = (
+        number(KIND, key, PREFIX.len())?,
+        number(KIND, key, PREFIX.len() + 8)?,
+    );
+    Ok((
+        Expires {
+            at,
+            origin: ReplicaId(origin),
+        },
+        &key[PREFIX.len() + 16..],
+    ))
+}
+
+/// The first records of an origin that are due `before`, from the key `from` on if that is among them.
+///
+/// # Errors
+/// When they cannot be read.
+pub fn due(read: &dyn Read, before: Expires, from: &[u8]) -> Result<Vec<Bytes>, StoreError> {
+    let first = key(Expires { at: 0, ..before }, b"");
+    let part = Part::read(
+        read,
+        Family::Meta,
+        from.max(&first[..]),
+        &key(before, b""),
+        SWEPT,
+    )?;
+    Ok(part.pairs.into_iter().map(|(key, _)| key).collect())
+}

@@ -1,0 +1,123 @@
+//! Removes keys that have expired: when they are due, and before a client writes them anew. See docs/develop/expiry.md.
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use atoll_core::expand::Failure;
+use atoll_core::intent::{Action, Intent, Precondition, Rejection};
+use atoll_core::state::SlotName;
+use atoll_core::{Entry, Level, Operation, Timestamp, expiry, view};
+
+use super::{Outcome, Work};
+use crate::error::StoreError;
+use crate::records::{self, slot_key};
+
+/// Slots that one command sweeps; the last key may go beyond.
+const SLOTS_MAX: usize = 16_384;
+
+impl Work<'_> {
+    /// Sweeps the keys of these records, unless they were renewed. Without records it writes an empty entry.
+    pub(super) fn expire(&mut self, now: Timestamp, due: &[Bytes]) -> Result<Outcome, StoreError> {
+        if self.may_write(now).is_err() || self.recovery.is_under_way() {
+            return Ok(Outcome::Done);
+        }
+        if due.is_empty() {
+            self.originate_bare(self.next_entry(now));
+        }
+        let (mut operations, mut slots, mut outcome) =
+            (Vec::with_capacity(due.len()), 0, Outcome::Done);
+        for record in due {
+            if slots >= SLOTS_MAX {
+                outcome = Outcome::Unfinished;
+                break;
+            }
+            let (expires, root) = records::expiry::decode_key(record)?;
+            let (root, damage_met) = (slot_key::decode(root)?, self.tx.damage().times);
+            if self.tx.expires(&root)? == Some(expires) {
+                let (operation, swept) = expiry::sweep(&self.tx, &root, expires.at)?;
+                slots += swept;
+                operations.extend((self.tx.damage().times == damage_met).then_some(operation));
+            } else if self.tx.damage().times == damage_met {
+                self.tx.set_record(record.to_vec(), None);
+            }
+        }
+        self.sweep_expired(now, operations)?;
+        Ok(outcome)
+    }
+
+    /// Has a request find absent what has expired. Keys that it writes are swept first, by an entry of their own.
+    pub(super) fn clear_expired(
+        &mut self,
+        now: Timestamp,
+        intents: &mut Cow<'_, [Intent]>,
+    ) -> Result<(), Failure<StoreError>> {
+        if self.catalog.level < Level::SEVENTH {
+            return Ok(());
+        }
+        let (mut operations, mut idle, damage_met) =
+            (Vec::<Operation>::new(), Vec::new(), self.tx.damage().times);
+        let mut swept = BTreeSet::new();
+        for (place, intent) in intents.iter().enumerate() {
+            if self.catalog.has_revisions(&intent.collection)
+                || self.catalog.has_texts(&intent.collection)
+            {
+                continue;
+            }
+            let root = SlotName::root(&intent.collection, &intent.key);
+            let expires = self.tx.expires(&root).map_err(Failure::State)?;
+            let Some(expires) =
+                expires.filter(|expires| expires.at <= now.millis() && !swept.contains(&root))
+            else {
+                continue;
+            };
+            check_absent(intent.precondition)?;
+            if intent.action == Action::Delete {
+                idle.push(place);
+            } else {
+                operations.push(
+                    expiry::sweep(&self.tx, &root, expires.at)
+                        .map_err(Failure::State)?
+                        .0,
+                );
+                swept.insert(root);
+            }
+        }
+        for place in idle.into_iter().rev() {
+            intents.to_mut().remove(place);
+        }
+        if !operations.is_empty() && self.tx.damage().times == damage_met {
+            self.sweep_expired(now, operations)
+                .map_err(Failure::State)?;
+            self.tx.begin();
+        }
+        Ok(())
+    }
+
+    fn sweep_expired(
+        &mut self,
+        now: Timestamp,
+        operations: Vec<Operation>,
+    ) -> Result<(), StoreError> {
+        if !operations.is_empty() {
+            self.group.expired += operations.len() as u64;
+            self.originate_whole(Entry {
+                operations,
+                ..self.next_entry(now)
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// A request that fails for this sweeps nothing: a renewal may be on its way.
+fn check_absent(precondition: Option<Precondition>) -> Result<(), Rejection> {
+    match precondition {
+        None | Some(Precondition::Absent) => Ok(()),
+        Some(Precondition::Matches(tag)) if tag == view::fingerprint(&[]) => Ok(()),
+        Some(Precondition::Matches(_) | Precondition::Present) => {
+            Err(Rejection::PreconditionFailed("the key has expired".into()))
+        }
+    }
+}

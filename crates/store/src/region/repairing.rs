@@ -1,0 +1,83 @@
+//! Puts the right copies in place of slots that differed ([`crate::compare`]). A node that has them already changes nothing.
+
+use atoll_core::state::{ReadState, WriteState};
+use atoll_core::{Slot, VersionVector};
+
+use super::Work;
+use super::fields::Writer;
+use crate::compare::{self, Repair};
+use crate::engine::Family;
+use crate::error::StoreError;
+use crate::records::{difference, slot, slot_key};
+
+impl Work<'_> {
+    pub(super) fn repair(&mut self, repair: &Repair) -> Result<(), StoreError> {
+        let vector = VersionVector::try_from(repair.vector.clone())?;
+        let is_in_reach =
+            self.next.vector.covers_all(&vector) && vector.covers_all(&self.retained.gone);
+        if !is_in_reach || self.recovery.is_under_way() {
+            return Ok(());
+        }
+        let mut right = repair.excerpt()?;
+        right.advance(self.read, &self.next.vector)?;
+        self.tx.damage().is_tolerated = true;
+        for key in repair.differences.iter().map(|one| &one.slot) {
+            let right = right.get(key).cloned().unwrap_or_default();
+            let stored = self
+                .read
+                .get(Family::State, key)?
+                .map(slot::decode_or_mark)
+                .transpose();
+            let (Ok(at), Ok(_)) = (slot_key::decode(key), stored) else {
+                // No transaction could read what is there.
+                match right.is_empty() {
+                    true => self.direct.delete(Family::State, key),
+                    false => self.direct.put(
+                        Family::State,
+                        key,
+                        &slot::encode_checked(&mended(Slot::default(), right)),
+                    ),
+                }
+                continue;
+            };
+            let stored = self.tx.slot(&at)?;
+            if compare::canonical(&stored) != compare::canonical(&right) {
+                let watched = self.watch([(&at.collection, &at.key)].into_iter())?;
+                self.tx.put_slot(&at, mended(stored, right));
+                self.reindex(&watched, self.next.time, Writer::Store)?;
+            }
+        }
+        self.tx.damage().keys.clear();
+        difference::keep(self.read, &repair.differences, &mut self.direct)
+    }
+}
+
+/// The right siblings and sums, with what this node knows of their history, conflicts and repeats.
+fn mended(stored: Slot, mut right: Slot) -> Slot {
+    for version in &mut right.siblings {
+        if let Some(known) = stored
+            .siblings
+            .iter()
+            .find(|known| known.dot == version.dot)
+        {
+            version.conflict = known.conflict.clone();
+        }
+    }
+    for discount in stored.counter.discounts {
+        if right
+            .counter
+            .contributions
+            .iter()
+            .any(|sum| sum.replica == discount.replica)
+        {
+            right.counter.discount(discount);
+        }
+    }
+    right.swept.merge(&stored.swept);
+    Slot {
+        history: stored.history,
+        is_due: stored.is_due,
+        is_damaged: false,
+        ..right
+    }
+}

@@ -1,0 +1,72 @@
+"""A store is backed up to an S3 server, encrypted. A deleted key is restored into it, and a new store begins with the backup."""
+
+import json
+import pathlib
+import secrets
+import subprocess
+from typing import Any
+
+import shop
+from story import CLUSTER, PROVIDER
+
+PATIENCE = 900
+BUCKETS = str(pathlib.Path(__file__).parent.parent.parent / "scripts/buckets")
+ARCHIVE = "s3://backups/shop"
+SECRET = {"name": "archive"}
+
+
+def tell(story: Any) -> None:
+    if "kind" in pathlib.Path(PROVIDER).name:
+        story.figure("left out: the S3 server is a program of this machine, which kind's nodes do not have")
+        return
+    story.run([BUCKETS, "s3"], "", 600)
+    machine = story.get("nodes")["items"][0]
+    address = next(one["address"] for one in machine["status"]["addresses"] if one["type"] == "InternalIP")
+    command = [PROVIDER, "inside", CLUSTER, machine["metadata"]["name"], BUCKETS, "s3", "--host", address, "--port", "80"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server:
+        variables = [f"encryptionKey={secrets.token_hex(32)}"]
+        while server.stdout and (line := server.stdout.readline()).startswith("export "):
+            variables.append(line.removeprefix("export ").strip())
+        story.expect("the S3 server runs", len(variables) > 1)
+        story.kubectl("create", "secret", "generic", SECRET["name"], *(f"--from-literal={variable}" for variable in variables))
+        back_up(story)
+        restore_into_it(story)
+        begin_another(story)
+
+
+def job(story: Any, kind: str, name: str, condition: str, **spec: object) -> str:
+    story.apply(shop.as_json(kind, name, {"storeRef": {"name": "shop"}} | spec))
+    story.wait(condition, f"{kind.lower()}/{name}")
+    message: str = story.get(f"{kind.lower()}/{name}")["status"]["conditions"][0]["message"]
+    story.figure(f"{kind} {name} is {condition}: {message}")
+    return message
+
+
+def back_up(story: Any) -> None:
+    shop.opens(story, regions=("eu", "us"))
+    shop.put(story, "eu", "home", "good")
+    shop.is_read(story, ("us",), "home", "good")
+    story.kubectl("patch", "geostore/shop", "--type=merge", "-p", json.dumps({"spec": {"backup": {"to": ARCHIVE, "secretRef": SECRET}}}))
+    story.wait("BackedUp", "geostore/shop", 300)
+    story.wait("Ready", "geostore/shop", 300)
+    job(story, "StoreBackup", "before-sale", "Complete")
+    listed = json.loads(story.atoll("shop-us-0", "backup", "list", "--archive", ARCHIVE, "-o", "json"))
+    story.expect("no node has begun the archive before it had the key", listed["encrypted"])
+
+
+def restore_into_it(story: Any) -> None:
+    story.atoll("shop-eu-0", "delete", "pages", "home", "--server", shop.SERVER.format("eu"))
+    job(story, "StoreRestore", "undo", "Complete", backup="before-sale", collections=["pages"])
+    shop.is_read(story, ("eu", "us"), "home", "good")
+    told = job(story, "StoreRestore", "too-early", "Failed", at="2020-01-01T00:00:00Z", collections=["pages"])
+    story.expect("it says what can be had", "it has the moments from" in told)
+    shop.put(story, "eu", "home", "later")
+
+
+def begin_another(story: Any) -> None:
+    copy = json.loads(shop.geostore(("eu", "us"), restoreFrom={"url": ARCHIVE, "secretRef": SECRET, "backup": "before-sale"}))
+    story.apply(shop.as_json("GeoStore", "copy", copy["spec"]))
+    seconds = story.wait("Ready", "geostore/copy", 300)
+    story.figure(f"a GeoStore with restoreFrom is Ready after {seconds:.0f} s")
+    for region in ("eu", "us"):
+        story.eventually(f"{region} has the backup's value", lambda region=region: story.read("copy-eu-0", f"https://copy-{region}:7400", "pages", "home") == "good")
