@@ -94,7 +94,35 @@ fn store_cases() -> Vec<Case> {
     let small = "a volume cannot shrink";
     let class = "the storage class of a volume never changes";
     let ours = "labels below atoll.dev/";
+    let url = "s3://backups/shop";
     vec![
+        case(
+            "backup.region is not",
+            with(
+                store(),
+                &[("/spec/backup", json!({ "to": url, "region": "sa" }))],
+            ),
+        ),
+        case(
+            "backup.to is the archive",
+            with(
+                store(),
+                &[
+                    ("/spec/backup", json!({ "to": url })),
+                    ("/spec/restoreFrom", json!({ "url": url })),
+                ],
+            ),
+        ),
+        case(
+            "restoreFrom has both",
+            with(
+                store(),
+                &[(
+                    "/spec/restoreFrom",
+                    json!({ "url": url, "at": "2026-01-02T03:04:05Z", "backup": "a" }),
+                )],
+            ),
+        ),
         case(
             "name the store by",
             with(store(), &[("/metadata/name", json!("9shop"))]),
@@ -467,6 +495,26 @@ fn what_a_collection_may_not_be_is_refused_with_what_to_do() {
 #[test]
 fn what_a_link_may_not_be_is_refused_with_what_to_do() {
     check("ReplicationLink", &link_cases());
+}
+
+#[test]
+fn what_a_backup_or_a_restore_may_not_be_is_refused_with_what_to_do() {
+    let job = |name: &str, store: &str| json!({ "metadata": { "name": name }, "spec": { "storeRef": { "name": store } } });
+    check(
+        "StoreBackup",
+        &[
+            case("the name of a backup", job(&"a".repeat(64), "shop")),
+            after("a backup is made once", job("a", "shop"), job("a", "crm")),
+        ],
+    );
+    let restore = |backup: &str| with(job("a", "shop"), &[("/spec/backup", json!(backup))]);
+    check(
+        "StoreRestore",
+        &[
+            case("a restore needs its moment", job("a", "shop")),
+            after("a restore is done once", restore("a"), restore("b")),
+        ],
+    );
 }
 
 #[test]

@@ -15,7 +15,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-const SETTINGS: &str = r#"{"changes": "1h", "maxAge": "72h", "catchUpRate": "50Mi",
+const SETTINGS: &str = r#"{"backup":{"to":"s3://backups/shop","region":"eu"},"changes": "1h", "maxAge": "72h", "catchUpRate": "50Mi",
     "browserOrigins": ["https://app.example.org"]}"#;
 
 fn text(word: &str) -> Option<String> {
@@ -76,7 +76,7 @@ fn conflict() -> Conflict {
 
 fn rules() -> RulesStatus {
     let definition = json!({
-        "name": "users", "type": "Document", "deletes": "Soft",
+        "name": "users", "type": "Document", "deletes": "Soft", "expiresAfter": "30m",
         "conflicts": {
             "policy": "Custom", "origins": ["eu"], "updateDelete": "DeleteWins", "base": true,
             "merge": {"engine": "JavaScript", "source": "x", "otherwise": "OriginPriority"},
@@ -275,9 +275,13 @@ fn status() -> Status {
         emptied: vec!["eu-1".into()],
         uptime_seconds: Some(60.5),
         version: "0.1.0".into(),
-        backup: None,
-        compared: None,
-        restoring: None,
+        backup: Some(read(
+            &json!({"settings": backup_settings(), "from": TIME, "until": TIME, "last": "a", "ageSeconds": 1.5, "problem": "x"}),
+        )),
+        compared: Some(read(
+            &json!({"oldestSeconds": 1.5, "differences": 1, "repaired": 2}),
+        )),
+        restoring: text("x"),
     }
 }
 
@@ -374,6 +378,68 @@ fn batch_operation() -> BatchOperation {
     }
 }
 
+const TIME: &str = "2026-01-02T03:04:05.000Z";
+
+fn read<T: DeserializeOwned>(sample: &Value) -> T {
+    serde_json::from_str(&sample.to_string()).unwrap()
+}
+
+fn batch_item() -> atoll_api::http::BatchItem {
+    let mut item: atoll_api::http::BatchItem =
+        serde_json::from_str(&serde_json::to_string(&batch_operation()).unwrap()).unwrap();
+    (item.expires_after, item.expires_at) = ("30m".parse().ok(), TIME.parse().ok());
+    item
+}
+
+fn backup_settings() -> Value {
+    json!({"to": "s3://backups/shop", "every": "1h", "keep": "48h", "region": "eu", "secret": "archive"})
+}
+
+fn of_backups() -> [(&'static str, Value); 12] {
+    use atoll_api::http;
+    fn of<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(
+        name: &'static str,
+        sample: &Value,
+    ) -> (&'static str, Value) {
+        (name, check(name, &read::<T>(sample)))
+    }
+    let url = "s3://backups/shop";
+    let restored = json!({"collection": "pages", "broughtBack": 1, "reverted": 2, "deleted": 3, "kept": 4, "refused": 5, "examples": ["x"]});
+    let job = json!({"name": "a", "state": "Failed", "reason": "NoLeader", "message": "x", "objects": 1, "bytes": 2, "collections": [restored]});
+    let copy =
+        json!({"nodes": ["eu-0"], "right": true, "damaged": true, "versions": [], "sum": "7"});
+    let difference = json!({"collection": "pages", "key": "a", "field": "/b", "found": TIME, "repaired": true, "copies": [copy]});
+    [
+        of::<atoll_api::manifest::BackupSettings>("BackupSettings", &backup_settings()),
+        of::<http::BackupStatus>("BackupStatus", &json!(status().backup)),
+        of::<http::ComparedStatus>("ComparedStatus", &json!(status().compared)),
+        of::<http::BackupList>(
+            "BackupList",
+            &json!({"archive": url, "store": "shop", "encrypted": true, "from": TIME, "until": TIME, "backups": [{"name": "a", "time": TIME}]}),
+        ),
+        of::<http::BackupRequest>(
+            "BackupRequest",
+            &json!({"name": "a", "archive": url, "since": TIME}),
+        ),
+        of::<http::RestoreRequest>(
+            "RestoreRequest",
+            &json!({"name": "a", "archive": url, "at": TIME, "backup": "b", "collections": ["pages"], "prefix": "x", "mode": "AsOf", "keepAfter": TIME, "plan": true}),
+        ),
+        of::<http::Job>("Job", &job),
+        of::<http::JobList>("JobList", &json!({"jobs": [job]})),
+        of::<http::Difference>("Difference", &difference),
+        of::<http::DifferenceList>("DifferenceList", &json!({"differences": [difference]})),
+        of::<http::ComparisonRequest>(
+            "ComparisonRequest",
+            &json!({"collection": "pages", "start": "x"}),
+        ),
+        of::<http::Comparison>(
+            "Comparison",
+            &json!({"nodes": ["eu-0"], "silent": ["us"], "slots": 1, "differences": [difference], "next": "x"}),
+        ),
+    ]
+}
+
 /// Reads and writes a full sample, compares it to the schema of its name, and shows it.
 fn check<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(
     name: &str,
@@ -414,7 +480,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         media_type: media,
         siblings: Some(vec![sibling()]),
         field_types: [("visits".to_owned(), DataType::Counter)].into(),
-        expires_at: None,
+        expires_at: TIME.parse().ok(),
     };
     let (json, base64, media) = value();
     let read_item = ReadItem {
@@ -426,7 +492,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         media_type: media,
         siblings: Some(vec![]),
         etag: text("x"),
-        expires_at: None,
+        expires_at: TIME.parse().ok(),
     };
     let settings = CollectionSettings {
         name: "pages".parse().unwrap(),
@@ -447,11 +513,11 @@ fn every_shape_is_on_the_wire_as_promised() {
         key: "a".into(),
     };
     let seen_by = Some(vec!["eu".to_owned()]);
-    let shown = json!({
+    let mut shown = json!({
         "Problem": check("Problem", &problem()),
         "Receipt": check("Receipt", &Receipt { dot: "a:1".into(), session: "x".into(), seen_by: seen_by.clone(), key: text("eu-1"), value: Some(3) }),
         "BatchRequest": check("BatchRequest", &BatchRequest { operations: vec![batch_operation()] }),
-        "BatchOperation": check("BatchOperation", &batch_operation()),
+        "BatchOperation": check("BatchOperation", &batch_item()),
         "BatchAnswer": check("BatchAnswer", &BatchAnswer { dot: "a:1".into(), session: "x".into(), operations: 1, seen_by }),
         "Siblings": check("Siblings", &Siblings { siblings: vec![sibling()] }),
         "Sibling": check("Sibling", &sibling()),
@@ -511,6 +577,10 @@ fn every_shape_is_on_the_wire_as_promised() {
         "TopologyPlan": check("TopologyPlan", &TopologyPlan { revision: 2, steps: vec!["drop eu:us".into()] }),
         "TopologyStatus": check("TopologyStatus", &TopologyStatus { revision: 1, topology: Some(topology().topology), regions: topology().regions, unheard: vec!["us".into()] }),
     });
+    shown
+        .as_object_mut()
+        .unwrap()
+        .extend(of_backups().map(|(name, sample)| (name.to_owned(), sample)));
     let described: BTreeSet<String> = document()["components"]["schemas"]
         .as_object()
         .unwrap()

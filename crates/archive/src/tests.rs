@@ -316,11 +316,14 @@ async fn moments_whose_entries_have_left_the_log_unarchived_are_refused() {
     shop.apply(Command::Stable {
         vector: all.clone(),
     });
-    shop.apply(Command::Upkeep(Upkeep::Truncate {
-        now: Timestamp::from_millis(shop.now_ms),
-        old: all,
-        bytes_max: 0,
-    }));
+    // The first steps finish the rise of the level.
+    for _ in 0..5 {
+        shop.apply(Command::Upkeep(Upkeep::Truncate {
+            now: Timestamp::from_millis(shop.now_ms),
+            old: all.clone(),
+            bytes_max: 0,
+        }));
+    }
     shop.catch_up().await;
     assert!(
         shop.restored(&between)

@@ -13,6 +13,7 @@ use crate::path::Path;
 use crate::returning;
 use crate::slot::Slot;
 use crate::state::{ReadState, SlotName};
+use crate::types;
 use crate::writer::{Failure, Keyed};
 
 /// The longest life: 100 years.
@@ -137,6 +138,24 @@ pub fn sweep<S: ReadState>(
         },
         slots,
     ))
+}
+
+/// The operation that makes way for a write to a key which expired `at` that time. A Document is deleted, not swept: so a
+/// renewal that is on its way finds all its fields, and the new Document counts as the later one.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn make_way<S: ReadState>(
+    state: &S,
+    root: &SlotName,
+    at: u64,
+    is_document: bool,
+) -> Result<Operation, S::Error> {
+    Ok(if is_document {
+        types::purge_document(root, &state.slot(root)?)
+    } else {
+        sweep(state, root, at)?.0
+    })
 }
 
 /// When the versions that these writes put at the root expire. Adds the write of a mark where the type needs one.

@@ -14,7 +14,7 @@ use tokio::net::TcpSocket;
 const HOUR_MS: i64 = 3_600_000;
 
 /// How far each node's clock is shifted; no two nodes share one.
-static SHIFTS_MS: [AtomicI64; 4] = [const { AtomicI64::new(0) }; 4];
+static SHIFTS_MS: [AtomicI64; 6] = [const { AtomicI64::new(0) }; 6];
 
 struct Region<const CLOCK: usize> {
     running: Running,
@@ -95,6 +95,38 @@ async fn a_region_that_is_cut_off_refuses_writes_until_its_clock_is_back() {
         assert_eq!(eu.write_at(0).await, None);
     }
     eu.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clock_that_jumps_ahead_expires_nothing() {
+    let (here, there) = (port(), port());
+    let eu = Region::<4>::start("eu", here.1, Some(("us", there.1))).await;
+    let us = Region::<5>::start("us", there.1, Some(("eu", here.1))).await;
+    let url = format!(
+        "http://{}/v1/collections/pages/keys/k",
+        eu.running.address()
+    );
+    for _ in 0..600 {
+        let put = reqwest::Client::new()
+            .put(&url)
+            .header("atoll-expires-after", "30m")
+            .json(&1)
+            .send()
+            .await;
+        if put.unwrap().status().is_success() {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    for shift_ms in [HOUR_MS, 0] {
+        SHIFTS_MS[4].store(shift_ms, Ordering::SeqCst);
+        // Long enough for a sweep, if there were one.
+        for _ in 0..30 {
+            assert_eq!(reqwest::get(&url).await.unwrap().status(), 200);
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+    tokio::join!(eu.running.stop(), us.running.stop());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

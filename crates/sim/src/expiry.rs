@@ -25,8 +25,6 @@ struct World {
     barriers: [Option<(Dot, u64)>; REGIONS],
     /// Off only where a test wants to see what that breaks.
     awaits_barrier: bool,
-    /// Sweeps that a write has brought about. It is the next entry, and until then a renewal is all that is left.
-    before_writes: Vec<Dot>,
     compared: Option<Records>,
     report: Report,
 }
@@ -60,7 +58,6 @@ fn play(seed: u64, trace: Option<Box<Trace>>, awaits_barrier: bool) -> Result<Re
         collections,
         barriers: [None; REGIONS],
         awaits_barrier,
-        before_writes: Vec::new(),
         compared: None,
         report: Report::default(),
     };
@@ -105,9 +102,9 @@ impl World {
         let (action, precondition) = match (spec.data_type, self.dice.below(8)) {
             (DataType::Register, _) => (Action::Put(Value::json(n.to_string())), None),
             (DataType::Document, 0) => (Action::Delete, None),
-            (DataType::Document, 1..=3) => (
+            (DataType::Document, choice @ 1..=3) => (
                 Action::Put(Value::json(json!({ "a": n, "b": n }).to_string())),
-                None,
+                (choice == 1).then_some(Precondition::Absent),
             ),
             (DataType::Document, _) => (
                 Action::Patch(json!({ "seen": n }).to_string().into()),
@@ -135,7 +132,6 @@ impl World {
             generates_key: false,
             is_away: false,
         };
-        let written = self.store.entries.len();
         match self.store.apply(
             place,
             Command::Write {
@@ -145,9 +141,6 @@ impl World {
         )? {
             Outcome::Written(all) if all[0].is_ok() => self.report.acknowledged += 1,
             _ => self.report.refused += 1,
-        }
-        if let [(sweep, _), _] = &self.store.entries[written..] {
-            self.before_writes.push(sweep.dot);
         }
         Ok(())
     }
@@ -212,8 +205,7 @@ impl World {
             &self.is_register_alive(place),
             &!matches!(answer(&self.collections[0])?, Answer::Absent),
         )?;
-        let awaits_write = self.before_writes.iter().any(|sweep| region.applied().vector.get(sweep.replica) == sweep.seq);
-        if let Answer::One(document) = answer(&self.collections[1])? && !awaits_write {
+        if let Answer::One(document) = answer(&self.collections[1])? {
             let document: serde_json::Value =
                 serde_json::from_slice(&document.data).map_err(Violation::broken)?;
             if document.get("a").and(document.get("b")).is_none() {

@@ -109,7 +109,7 @@ impl Node {
         let indexes: Vec<u64> = entries.iter().map(|(index, _)| *index).collect();
         let commands = entries.iter().map(|(_, bytes)| Command::decode(bytes));
         let commands = commands.collect::<Result<Vec<_>, _>>()?;
-        for range in node_groups(commands.iter(), dice) {
+        for range in applied_together(commands.iter(), dice) {
             let last = indexes[range.end - 1];
             groups.push(node.region.apply(&commands[range], place(last))?);
         }
@@ -233,7 +233,10 @@ impl Node {
     pub(crate) fn take_groups(&mut self, dice: &mut Dice) -> Vec<Vec<Proposal>> {
         let mut rest = std::mem::take(&mut self.appended);
         let mut groups = Vec::new();
-        for range in node_groups(rest.iter().map(|proposal| &proposal.command), dice).into_iter().rev() {
+        for range in applied_together(rest.iter().map(|proposal| &proposal.command), dice)
+            .into_iter()
+            .rev()
+        {
             groups.push(rest.split_off(range.start));
         }
         groups.reverse();
@@ -319,13 +322,32 @@ fn remote_commands(ready: Vec<Ready>, now: Timestamp) -> Vec<Command> {
     commands
 }
 
-/// Cuts a list into pieces of any size, as far as its commands may share a group.
-fn node_groups<'a>(commands: impl Iterator<Item = &'a Command>, dice: &mut Dice) -> Vec<Range<usize>> {
-    let alone: Vec<bool> = commands.map(Command::stands_alone).collect();
+/// Groups of any size, as far as their commands may share one.
+fn applied_together<'a>(
+    commands: impl Iterator<Item = &'a Command>,
+    dice: &mut Dice,
+) -> Vec<Range<usize>> {
+    let (alone, mut groups) = (
+        Vec::from_iter(commands.map(Command::stands_alone)),
+        Vec::<Range<usize>>::new(),
+    );
+    for run in alone.chunk_by(|a, b| !a && !b) {
+        let start = groups.last().map_or(0, |last| last.end);
+        groups.extend(
+            node_groups(run.len(), dice)
+                .into_iter()
+                .map(|group| start + group.start..start + group.end),
+        );
+    }
+    groups
+}
+
+/// Cuts a list of that length into pieces of any size.
+fn node_groups(length: usize, dice: &mut Dice) -> Vec<Range<usize>> {
     let mut groups = Vec::new();
     let mut start = 0;
-    while start < alone.len() {
-        let most = alone[start..].iter().take_while(|alone| !**alone).count().max(1);
+    while start < length {
+        let most = length - start;
         let size = if dice.one_in(2) {
             most
         } else {

@@ -62,7 +62,7 @@ mod tests {
             .into_iter()
             .map(|crd| {
                 let names = crd.spec.names;
-                let short = names.short_names.unwrap().join(",");
+                let short = names.short_names.unwrap_or_default().join(",");
                 format!(
                     "{} {} {short} {}",
                     crd.metadata.name.unwrap(),
@@ -76,7 +76,9 @@ mod tests {
             [
                 "geostores.atoll.dev GeoStore gs atoll",
                 "collections.atoll.dev Collection gcol atoll",
-                "replicationlinks.atoll.dev ReplicationLink glink atoll"
+                "replicationlinks.atoll.dev ReplicationLink glink atoll",
+                "storebackups.atoll.dev StoreBackup  atoll",
+                "storerestores.atoll.dev StoreRestore  atoll",
             ]
         );
     }

@@ -23,7 +23,7 @@ pub(super) fn all() -> Vec<Shape> {
         (
             "BackupSettings",
             vec![("to", text()), ("region", text())],
-            vec![("every", text()), ("keep", text())],
+            vec![("secret", text()), ("every", text()), ("keep", text())],
         ),
         (
             "BackupStatus",

@@ -91,7 +91,8 @@ async fn a_moment_becomes_a_new_store(kind: &str) {
             !is_encrypted
         );
         if bucket.damage(&format!("{path}/entries/000000000002")).await {
-            assert!(words(&run(&verify, &variables)).contains("entries/000000000002 is cut"));
+            let told = words(&run(&verify, &variables));
+            assert!(told.contains("entries/000000000002 is cut"), "{told}");
             let refused = run(
                 &format!("dev --port 0 --file {}", new.manifest.display()),
                 &variables,

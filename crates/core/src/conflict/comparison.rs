@@ -9,7 +9,9 @@
 use std::cell::OnceCell;
 
 use crate::content::Class;
+use crate::hash::Hash;
 use crate::ids::ReplicaId;
+use crate::level::Level;
 use crate::provenance::Provenance;
 use crate::slot::{ConflictMark, HistoryEnd, Slot, Superseded, Version};
 use crate::state::{SlotName, WriteState};
@@ -31,12 +33,14 @@ pub(super) struct Comparison<'a> {
 
 impl<'a> Comparison<'a> {
     pub(super) fn of(at: &SlotName, slot: &Slot, version: &'a Version) -> Self {
-        // A write takes over the creation of what it replaces: where no sibling has one, history has none.
+        // A write takes over the creation of what it replaces: where no sibling has one, history has none. A sweep
+        // takes over nothing.
         let has_creations = || {
             slot.siblings
                 .iter()
                 .chain([version])
                 .any(|v| v.provenance.creation().is_some())
+                || slot.history.iter().any(|end| end.class == Class::Swept)
         };
         let with_own_class = match version.content.class() {
             Class::Value if version.comparable_value().is_some() => Agreement::IfEqual,
@@ -84,13 +88,24 @@ impl<'a> Comparison<'a> {
 
     /// Stands for what is compared: the value, or a mark's creation.
     fn digest(&self) -> u128 {
-        let of_creation = || {
-            let creation = self.version.provenance.creation();
-            creation.map_or(0, |c| u128::from(c.number) << 64 | u128::from(c.replica.0))
+        let of_creation = || match self.version.provenance.creation() {
+            // Once a key has expired, its creations are numbered from 1 again.
+            Some(creation) if self.version.provenance.level >= Level::SEVENTH => {
+                let mut hash = Hash::at(self.digest_by_number());
+                hash.feed(&creation.written.0.to_be_bytes());
+                hash.value()
+            }
+            _ => self.digest_by_number(),
         };
         *self
             .digest
             .get_or_init(|| self.version.digest().unwrap_or_else(of_creation))
+    }
+
+    /// What stands for a creation before level 7.
+    fn digest_by_number(&self) -> u128 {
+        let creation = self.version.provenance.creation();
+        creation.map_or(0, |c| u128::from(c.number) << 64 | u128::from(c.replica.0))
     }
 
     /// Of the superseded versions from `unseen_from` on that are not equal to it: the smallest one, and all that may not
@@ -105,6 +120,12 @@ impl<'a> Comparison<'a> {
         let (origin, unseen) = (end.last.replica, (unseen_from, u64::MAX));
         let mut found = Vec::new();
         state.history(at, end.class, origin, unseen, true, &mut |mut past| {
+            if self.digest() != self.digest_by_number() {
+                // It may have stood for this very creation.
+                past.conflict
+                    .compared
+                    .retain(|known| *known != (self.version.dot.replica, self.digest_by_number()));
+            }
             let is_news = past
                 .conflict
                 .note_compared(self.version.dot.replica, self.digest());

@@ -22,7 +22,7 @@ use super::parse::{Fields, mismatch, parse_object};
 use super::rules::Rules;
 use crate::collection::DataType;
 use crate::content::{Content, Value};
-use crate::entry::SlotWrite;
+use crate::entry::{Operation, SlotWrite};
 use crate::extent;
 use crate::intent::{Action, Intent};
 use crate::level::Level;
@@ -31,11 +31,19 @@ use crate::provenance::Lineage;
 use crate::rejection::Rejection;
 use crate::scalar::Scalar;
 use crate::slot::Slot;
-use crate::state::ReadState;
+use crate::state::{ReadState, SlotName};
 use crate::view::{self, Answer, Choice, Lens, Sibling, choose};
 use crate::writer::{Failure, Keyed, Writes};
 
 pub(super) struct Document;
+
+/// The operation that deletes whatever is at a root, and not softly.
+pub(crate) fn purge(at: &SlotName, root: &Slot) -> Operation {
+    Operation {
+        lineage: Some(lineage::of_root(root).into()),
+        ..at.operation(soft::replace(root.clone(), Content::Tombstone))
+    }
+}
 
 impl Rules for Document {
     type Change = Change;

@@ -18,7 +18,9 @@ mod text;
 
 use std::sync::Arc;
 
-pub(crate) use self::document::{belonging, births_of, members, written_field};
+pub(crate) use self::document::{
+    belonging, births_of, members, purge as purge_document, written_field,
+};
 pub use self::map::{FieldKind, field_kinds};
 pub(crate) use self::revisions::only_by_couch;
 use self::rules::Rules;

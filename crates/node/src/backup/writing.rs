@@ -74,9 +74,14 @@ pub(crate) fn create(inner: &Arc<Inner>, request: BackupRequest) -> Result<Job, 
                     ),
                 ));
             }
-            inner.check_has_all()?;
             let inner = Arc::clone(inner);
             Ok(async move {
+                // A store that has just begun needs a moment.
+                let deadline = inner.clock.elapsed() + TRIED_AGAIN_AFTER;
+                while inner.check_has_all().is_err() && inner.clock.elapsed() < deadline {
+                    tokio::time::sleep(LOOKED_AT_EVERY).await;
+                }
+                inner.check_has_all()?;
                 let (traffic, began) = (
                     Arc::clone(&job.traffic),
                     Moment::from_millis(inner.expiry_time()),
@@ -274,7 +279,7 @@ impl Inner {
         if catalog.level < Level::THIRD || self.published.retained().backfill.is_some() {
             return Err(Failure::new(
                 Reason::WrongState,
-                "archives are written from level 3 on; see `atoll status`",
+                "archives are written once the store has level 3, and its upgrade has ended; see `atoll status`",
             ));
         }
         if !is_member

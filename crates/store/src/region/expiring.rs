@@ -8,7 +8,7 @@ use bytes::Bytes;
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
 use atoll_core::state::SlotName;
-use atoll_core::{Entry, Level, Operation, Timestamp, expiry, view};
+use atoll_core::{DataType, Entry, Level, Operation, Timestamp, expiry, view};
 
 use super::{Outcome, Work};
 use crate::error::StoreError;
@@ -47,7 +47,7 @@ impl Work<'_> {
         Ok(outcome)
     }
 
-    /// Has a request find absent what has expired. Keys that it writes are swept first, by an entry of their own.
+    /// Has a request find absent what has expired. Keys that it writes are removed first, by an entry of their own.
     pub(super) fn clear_expired(
         &mut self,
         now: Timestamp,
@@ -76,13 +76,29 @@ impl Work<'_> {
             if intent.action == Action::Delete {
                 idle.push(place);
             } else {
+                let is_document = self
+                    .catalog
+                    .collections
+                    .get(&intent.collection)
+                    .is_some_and(|spec| spec.data_type == DataType::Document);
                 operations.push(
-                    expiry::sweep(&self.tx, &root, expires.at)
-                        .map_err(Failure::State)?
-                        .0,
+                    expiry::make_way(&self.tx, &root, expires.at, is_document)
+                        .map_err(Failure::State)?,
                 );
                 swept.insert(root);
             }
+        }
+        // What was read of the old key says nothing about the new one.
+        let is_stale = |intent: &Intent| {
+            intent.context.is_some()
+                && swept.contains(&SlotName::root(&intent.collection, &intent.key))
+        };
+        if intents.iter().any(is_stale) {
+            intents
+                .to_mut()
+                .iter_mut()
+                .filter(|intent| is_stale(intent))
+                .for_each(|intent| intent.context = None);
         }
         for place in idle.into_iter().rev() {
             intents.to_mut().remove(place);

@@ -59,7 +59,10 @@ impl Transaction<'_> {
         if let ([end], Some(oldest)) = (&mut slot.history[..], oldest) {
             end.first = oldest.seq;
         }
-        if !slot.is_due && (!is_tidy(slot) || self.due.contested.contains(key)) {
+        if slot.is_empty() {
+            // It is not stored, so the next command of the group must not find its notes either.
+            *slot = Slot::default();
+        } else if !slot.is_due && (!is_tidy(slot) || self.due.contested.contains(key)) {
             self.set_due(at, Some(arrival))?;
         }
         Ok(())

@@ -130,6 +130,9 @@ impl Slots {
 
     /// Ends a command. Answers in key order, which does not depend on earlier commands of the group.
     pub(super) fn take_overwritten(&mut self) -> Vec<Overwritten> {
+        for &place in &self.written {
+            self.all[place].forget_if_empty();
+        }
         let has_remains = |cached: &&Cached| {
             cached
                 .slot
@@ -205,6 +208,13 @@ impl Slots {
 }
 
 impl Cached {
+    /// An empty slot is not stored, so the next command of the group must not find its notes either.
+    fn forget_if_empty(&mut self) {
+        if let Some(slot) = self.slot.as_mut().filter(|slot| slot.is_empty()) {
+            *slot = Slot::default();
+        }
+    }
+
     fn load(&mut self, base: &dyn Read, damage: &mut Damage) -> Result<&mut Slot, StoreError> {
         if self.slot.is_none() {
             self.slot = base

@@ -14,6 +14,7 @@ mod commands;
 mod conflicts;
 mod convergence;
 mod engines;
+mod expiry;
 mod grouping;
 mod history;
 mod hot_key;

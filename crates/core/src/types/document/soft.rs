@@ -61,7 +61,7 @@ pub(super) fn purge<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
     }
 }
 
-fn replace(mut root: Slot, content: Content) -> Vec<SlotWrite> {
+pub(super) fn replace(mut root: Slot, content: Content) -> Vec<SlotWrite> {
     root.reveal();
     vec![SlotWrite::Assign {
         path: Path::root(),
