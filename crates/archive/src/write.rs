@@ -140,7 +140,7 @@ impl Writer {
                 last.collections.clone(),
             );
             let (segment, level) = match aside(move || {
-                Ok(engine.snapshot(|read| next_segment(read, &from, last, now))?)
+                Ok(engine.snapshot(|read| next_segment(read, &from, &last, now))?)
             })
             .await
             {
@@ -342,7 +342,7 @@ impl Writer {
 fn next_segment(
     read: &dyn Read,
     from: &VersionVector,
-    last: Segment,
+    last: &Segment,
     now: Moment,
 ) -> Result<(Segment, Level), StoreError> {
     let (mut frames, mut to, mut level, applied) = (
@@ -385,7 +385,7 @@ fn next_segment(
             .into(),
         collections: restore::declared(read)?,
         frames: frames.into(),
-        ..last
+        ..last.clone()
     };
     Ok((segment, level))
 }

@@ -86,7 +86,8 @@ pub(crate) async fn ask(
             if addresses.is_empty() {
                 return Answer::Nobody;
             }
-            let answer = tokio::time::timeout(timeout * 2, one(&addresses, dialer, timeout));
+            let answer =
+                tokio::time::timeout(timeout * 2, Box::pin(one(&addresses, dialer, timeout)));
             match answer.await {
                 Ok(Ok(said)) => Answer::NodeReport(Box::new(said)),
                 Ok(Err(error)) => Answer::Silent(error.to_string()),

@@ -105,7 +105,7 @@ pub(super) fn declare(
             Fault::from(DecodeFault::Invalid {
                 message: message.to_owned(),
             }),
-        )
+        );
     };
     let (backup, from) = (
         document.object.spec.backup.as_ref(),

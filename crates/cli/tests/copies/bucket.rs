@@ -69,7 +69,7 @@ impl Bucket {
     /// Puts other bytes in place of an object. `false` for Azure, which takes only signed requests.
     pub(crate) async fn damage(&self, path: &str) -> bool {
         if let Some(folder) = self.root.strip_prefix("file://") {
-            return std::fs::write(format!("{folder}/{path}"), "atoll, cut").is_ok();
+            return std::fs::write(format!("{folder}/{path}"), "cut").is_ok();
         }
         let Some((_, endpoint)) = self
             .variables
@@ -80,7 +80,7 @@ impl Bucket {
         };
         let put = reqwest::Client::new()
             .put(format!("{endpoint}/backups/{path}"))
-            .body("atoll, cut")
+            .body("cut")
             .send()
             .await;
         put.unwrap().error_for_status().is_ok()

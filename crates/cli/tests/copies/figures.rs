@@ -144,7 +144,7 @@ async fn of_archives() {
     );
     new.regions[0].reconfigure(|config| {
         (config["join"], config["store"]["id"], config["restoreFrom"]) =
-            (json!(false), json!("00000000000000bb"), json!({"url": url}))
+            (json!(false), json!("00000000000000bb"), json!({"url": url}));
     });
     let restoring = time_until_active(&mut new.regions[0]).await;
     println!(

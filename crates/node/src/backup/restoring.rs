@@ -253,7 +253,7 @@ impl Restore {
             ) {
                 None => {}
                 Some(change) if change == Change::Keep || self.request.plan => {
-                    count(restored, Ok(change), &key)
+                    count(restored, Ok(change), &key);
                 }
                 Some(change) => match reverting::intents(&now, &key, old.as_ref(), seen) {
                     Ok(intents) => writes.push((key, change, intents)),

@@ -197,15 +197,15 @@ impl Inner {
         }
         let is_new = |one: &&Difference| !self.comparing.found().open.contains_key(&one.slot);
         for difference in repaired.iter().chain(open.iter().filter(is_new)) {
-            let at = slot_key::decode(&difference.slot)
-                .map(|at| format!("{}/{}{}", at.collection, at.key.as_str(), at.path.pointer()));
+            // Logs have no keys.
+            let collection = slot_key::decode(&difference.slot).map(|at| at.collection.to_string());
             let nodes: Vec<_> = difference
                 .copies
                 .iter()
                 .map(|copy| copy.nodes.join(","))
                 .collect();
             tracing::error!(
-                slot = at.unwrap_or_default(),
+                collection = collection.unwrap_or_default(),
                 nodes = nodes.join(" | "),
                 "nodes with the same entries have different data"
             );
