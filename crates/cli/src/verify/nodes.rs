@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::Difference;
 use crate::commands::differences;
 use crate::failure::Failure;
+use crate::output;
 
 /// What the nodes have compared among themselves.
 #[derive(Debug, Default, Serialize)]
@@ -16,7 +17,7 @@ pub(crate) struct Stored {
     pub(crate) slots: u64,
 }
 
-/// `None` where the store is too old for it, or the caller is no administrator.
+/// `None` where the store is too old for it or cannot do it now, or the caller is no administrator.
 pub(super) async fn compare(
     client: &Client,
     collection: Option<&str>,
@@ -34,6 +35,12 @@ pub(super) async fn compare(
                     Some(Reason::NotFound | Reason::Forbidden | Reason::RegionTooOld)
                 ) =>
             {
+                return Ok(None);
+            }
+            Err(error) if found.is_empty() && error.reason().is_some() => {
+                output::note(&format!(
+                    "What the nodes have stored was not compared: {error}"
+                ));
                 return Ok(None);
             }
             part => part?,
