@@ -66,6 +66,7 @@ def restore_into_it(story: Any) -> None:
 def begin_another(story: Any) -> None:
     copy = json.loads(shop.geostore(("eu", "us"), restoreFrom={"url": ARCHIVE, "secretRef": SECRET, "backup": "before-sale"}))
     story.apply(shop.as_json("GeoStore", "copy", copy["spec"]))
+    story.apply(shop.as_json("Collection", "copy-pages", {"storeRef": {"name": "copy"}, "name": "pages", "type": "Register"}))
     seconds = story.wait("Ready", "geostore/copy", 300)
     story.figure(f"a GeoStore with restoreFrom is Ready after {seconds:.0f} s")
     for region in ("eu", "us"):
