@@ -10,7 +10,7 @@ use atoll_store::engine::{Direction, Family};
 use atoll_store::records::{expiry, slot};
 use atoll_store::{Command, Upkeep};
 
-use crate::commands::{at, intent, put, request, spec};
+use crate::commands::{at, configure, intent, put, request, spec};
 use crate::regions::Regions;
 
 fn hex(bytes: &[u8]) -> String {
@@ -23,14 +23,15 @@ fn hex(bytes: &[u8]) -> String {
 /// Disks, archives and other regions hold these bytes: a difference here is a break of the format.
 #[test]
 fn the_bytes_of_a_key_that_expires_stay() {
-    let mut regions = Regions::of(
-        1,
-        &[spec(
+    let mut regions = Regions::announced(1);
+    regions.apply(
+        0,
+        configure(vec![spec(
             "p",
             DataType::Register,
             Policy::LastWriterWins,
             UpdateDelete::UpdateWins,
-        )],
+        )]),
     );
     regions.apply(
         0,
