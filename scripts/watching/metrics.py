@@ -101,7 +101,7 @@ NODE = [
            "[AtollRegionLetGo](runbooks/AtollRegionLetGo.md)"),
     Metric("atoll_rocksdb_damaged", "gauge", "", [], "1: a table file is damaged.", "0", "[AtollFileDamaged](runbooks/AtollFileDamaged.md)"),
     Metric("atoll_compared_age_seconds", "gauge", "s", [], "Since every slot of this node was last compared with another node's.",
-           "minutes for each million keys", "see whether the other nodes answer"),
+           "over ten minutes for each million keys", "see whether the other nodes answer"),
     Metric("atoll_differences", "gauge", "slots", ["state"], "Slots that differ between nodes: `open`, or `repaired` within a day.", "0",
            "[AtollRegionsDiffer](runbooks/AtollRegionsDiffer.md), [AtollDifferenceRepaired](runbooks/AtollDifferenceRepaired.md)"),
     Metric("atoll_backup_age_seconds", "gauge", "s", [], "Since the archive last had everything; only at the node that writes it.", "about a minute",
