@@ -10,6 +10,8 @@ use atoll_api::manifest::{
 use atoll_client::{Client, ClientError};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::core::DeserializeGuard;
+use kube::core::error_boundary::InvalidObject;
 
 use crate::ask::{self, NodeClients};
 use crate::error::PassError;
@@ -26,11 +28,19 @@ const FINAL: [Reason; 4] = [
     Reason::BackupUnusable,
 ];
 
+/// A kind's name, and its plural.
+type JobKind = (&'static str, &'static str);
+
+const BACKUP: JobKind = ("StoreBackup", "storebackups");
+const RESTORE: JobKind = ("StoreRestore", "storerestores");
+
 /// A StoreBackup or a StoreRestore that has not ended.
 #[derive(Debug)]
 pub(crate) struct OpenJob {
+    kind: JobKind,
     pub(crate) namespace: String,
-    pub(crate) store: String,
+    /// Its store, or why the object cannot be read.
+    pub(crate) store: Result<String, String>,
     name: String,
     uid: String,
     pub(crate) created: Moment,
@@ -41,27 +51,40 @@ pub(crate) struct OpenJob {
 }
 
 impl OpenJob {
-    pub(crate) fn of_backup(backup: StoreBackup) -> Option<Arc<OpenJob>> {
-        OpenJob::new(
-            backup.metadata,
-            backup.spec.store_ref.name.to_string(),
-            None,
-            backup.status,
-        )
+    pub(crate) fn of_backup(backup: DeserializeGuard<StoreBackup>) -> Option<Arc<OpenJob>> {
+        match backup.0 {
+            Ok(backup) => {
+                let store = backup.spec.store_ref.name.to_string();
+                OpenJob::new(BACKUP, backup.metadata, Ok(store), None, backup.status)
+            }
+            Err(object) => OpenJob::unreadable(BACKUP, object),
+        }
     }
 
-    pub(crate) fn of_restore(restore: StoreRestore) -> Option<Arc<OpenJob>> {
-        OpenJob::new(
-            restore.metadata,
-            restore.spec.store_ref.name.to_string(),
-            Some(restore.spec),
-            restore.status,
-        )
+    pub(crate) fn of_restore(restore: DeserializeGuard<StoreRestore>) -> Option<Arc<OpenJob>> {
+        match restore.0 {
+            Ok(restore) => {
+                let store = restore.spec.store_ref.name.to_string();
+                OpenJob::new(
+                    RESTORE,
+                    restore.metadata,
+                    Ok(store),
+                    Some(restore.spec),
+                    restore.status,
+                )
+            }
+            Err(object) => OpenJob::unreadable(RESTORE, object),
+        }
+    }
+
+    fn unreadable(kind: JobKind, object: InvalidObject) -> Option<Arc<OpenJob>> {
+        OpenJob::new(kind, object.metadata, Err(object.error), None, None)
     }
 
     fn new(
+        kind: JobKind,
         meta: ObjectMeta,
-        store: String,
+        store: Result<String, String>,
         restore: Option<StoreRestoreSpec>,
         status: Option<JobStatus>,
     ) -> Option<Arc<OpenJob>> {
@@ -83,6 +106,7 @@ impl OpenJob {
                 .ok()?,
         );
         Some(Arc::new(OpenJob {
+            kind,
             namespace: meta.namespace?,
             store,
             name: meta.name?,
@@ -92,6 +116,16 @@ impl OpenJob {
             restore,
             status,
         }))
+    }
+
+    /// Why no store takes it.
+    fn without_store(&self) -> String {
+        match &self.store {
+            Ok(store) => format!("there is no GeoStore {store} in this namespace"),
+            Err(why) => format!(
+                "this version of the operator cannot read the object ({why}): make it anew without that fault, or upgrade the operator"
+            ),
+        }
     }
 
     /// The one that writes the archive. A restore needs one that takes writes, and always the same one.
@@ -233,25 +267,27 @@ impl Tools {
         Ok(!jobs.is_empty())
     }
 
-    /// Jobs of stores that are not there say so.
+    /// Jobs that cannot be read, or whose stores are not there, say so.
     pub(crate) async fn pass_over_jobs_without_store(&self) {
         for job in self.caches.jobs_without_store() {
-            let waits = JobProgress::Waits(format!(
-                "there is no GeoStore {} in this namespace",
-                job.store
-            ));
-            if let Err(error) = self.write_job(&job, &waits).await {
-                tracing::warn!(%error, "a job without a store is not told");
+            // Of one that cannot be read the status is not known, so what was told is remembered here.
+            let said = format!("{} {:?}", job.uid, job.generation);
+            if job.store.is_err() && self.statuses.has_told(&said) {
+                continue;
+            }
+            match self
+                .write_job(&job, &JobProgress::Waits(job.without_store()))
+                .await
+            {
+                Err(error) => tracing::warn!(%error, "a job without a store is not told"),
+                Ok(()) if job.store.is_err() => self.statuses.tell(said),
+                Ok(()) => {}
             }
         }
     }
 
     async fn write_job(&self, job: &OpenJob, progress: &JobProgress) -> Result<(), PassError> {
-        let (kind, plural) = if job.restore.is_some() {
-            ("StoreRestore", "storerestores")
-        } else {
-            ("StoreBackup", "storebackups")
-        };
+        let (kind, plural) = job.kind;
         let object = Written {
             kind,
             plural,
@@ -302,6 +338,17 @@ mod tests {
             of("Running", ""),
             JobProgress::Runs("2 objects, 9 bytes".into())
         );
+    }
+
+    #[test]
+    fn a_job_that_cannot_be_read_says_why() {
+        let object = json!({
+            "metadata": { "name": "a", "namespace": "team", "uid": "1", "creationTimestamp": "2026-01-01T00:00:00Z" },
+            "spec": { "storeRef": { "name": "shop" }, "collections": ["pages"], "at": "2026-13-45T00:00:00Z" },
+        });
+        let job = OpenJob::of_restore(serde_json::from_value(object).unwrap()).unwrap();
+        assert_eq!(job.kind, RESTORE);
+        assert!(job.without_store().contains("2026-13-45"), "{job:?}");
     }
 
     #[test]

@@ -179,14 +179,14 @@ fn of_its_spec(object: DeserializeGuard<Collection>) -> Item<DeserializeGuard<Co
 /// A backup or a restore of the store that it names, until it has ended.
 fn of_job<K: Resource>(
     object: DeserializeGuard<K>,
-    open: fn(K) -> Option<Arc<OpenJob>>,
+    open: fn(DeserializeGuard<K>) -> Option<Arc<OpenJob>>,
 ) -> Item<Option<Arc<OpenJob>>> {
     let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
-    let value = object.0.ok().and_then(open);
+    let value = open(object);
     Item {
         namespace,
         name,
-        store: value.as_ref().map(|job| job.store.clone()),
+        store: value.as_ref().and_then(|job| job.store.clone().ok()),
         value,
     }
 }
@@ -408,19 +408,21 @@ impl Caches {
         open
     }
 
-    /// Those of stores that are not there.
+    /// Those that cannot be read, or whose stores are not there.
     pub(crate) fn jobs_without_store(&self) -> Vec<Arc<OpenJob>> {
         let open = self
             .jobs
             .iter()
             .flat_map(ObjectIndex::all)
             .filter_map(|job| Option::clone(&job));
-        open.filter(|job| {
-            self.stores
-                .get(&ObjectRef::new(&job.store).within(&job.namespace))
-                .is_none()
-        })
-        .collect()
+        let has_store = |job: &OpenJob| {
+            job.store.as_ref().is_ok_and(|store| {
+                self.stores
+                    .get(&ObjectRef::new(store).within(&job.namespace))
+                    .is_some()
+            })
+        };
+        open.filter(|job| !has_store(job)).collect()
     }
 
     /// What there is of a store.
