@@ -206,6 +206,8 @@ impl EntryWrite<'_> {
         at: &SlotName,
         tombstones: &VersionVector,
     ) -> Result<(), S::Error> {
+        // First, since a store reads the slot itself on the way.
+        self.clear_below(state, at)?;
         let mut slot = state.slot(at)?;
         self.supersede(state, at, &mut slot);
         let trace = Superseded {
@@ -230,7 +232,7 @@ impl EntryWrite<'_> {
             slot.swept.merge(tombstones);
             state.put_slot(&root, slot);
         }
-        self.clear_below(state, at)
+        Ok(())
     }
 
     fn mark<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {

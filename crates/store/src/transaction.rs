@@ -218,6 +218,16 @@ impl<'a> Transaction<'a> {
         self.forgotten.into_batch(batch);
     }
 
+    fn version_in_history(&self, key: &[u8]) -> Result<Option<Superseded>, StoreError> {
+        if let Some(changed) = self.history.get(key) {
+            return Ok(changed.clone());
+        }
+        let stored = self.base.get(Family::History, key)?;
+        Ok(stored
+            .map(|bytes| superseded::decode(key, bytes))
+            .transpose()?)
+    }
+
     fn history_of(
         &self,
         slot_key: &[u8],
@@ -230,6 +240,13 @@ impl<'a> Transaction<'a> {
         let from = superseded::key(slot_key, class, Dot::new(origin, seqs.0));
         let to = superseded::key(slot_key, class, Dot::new(origin, seqs.1));
         if from > to {
+            return Ok(());
+        }
+        // The usual case, for which an iterator of the engine would cost several times as much.
+        if from == to {
+            if let Some(version) = self.version_in_history(&from)? {
+                visit(version);
+            }
             return Ok(());
         }
         let range = (Bound::Included(from.clone()), Bound::Included(to.clone()));
@@ -346,10 +363,14 @@ impl ReadState for Transaction<'_> {
         let prefix = slot_key::encode(at);
         let mut found: BTreeMap<&[u8], Slot> = BTreeMap::new();
         let pairs = query::pairs(self.base, &prefix, usize::MAX)?;
-        for (key, bytes) in pairs.iter().flatten().filter(|(key, _)| *key != prefix) {
-            found.insert(key, slot::decode_or_mark(bytes.clone())?);
-        }
         let mut cached = self.slots.borrow_mut();
+        for (key, bytes) in pairs.iter().flatten() {
+            if *key == prefix {
+                cached.keep_scanned(at, bytes.clone());
+            } else {
+                found.insert(key, slot::decode_or_mark(bytes.clone())?);
+            }
+        }
         let (cached, damage) = cached.below(&prefix);
         found.extend(cached.map(|(key, slot)| (key, slot.clone())));
         found

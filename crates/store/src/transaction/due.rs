@@ -10,6 +10,7 @@ use atoll_core::state::SlotName;
 use atoll_core::{Dot, Slot, VersionVector};
 
 use super::Transaction;
+use super::slots::forget_if_empty;
 use crate::engine::{Batch, Family};
 use crate::error::StoreError;
 use crate::records::due::{self, Progress};
@@ -59,10 +60,9 @@ impl Transaction<'_> {
         if let ([end], Some(oldest)) = (&mut slot.history[..], oldest) {
             end.first = oldest.seq;
         }
-        if slot.is_empty() {
-            // It is not stored, so the next command of the group must not find its notes either.
-            *slot = Slot::default();
-        } else if !slot.is_due && (!is_tidy(slot) || self.due.contested.contains(key)) {
+        forget_if_empty(slot);
+        if !slot.is_empty() && !slot.is_due && (!is_tidy(slot) || self.due.contested.contains(key))
+        {
             self.set_due(at, Some(arrival))?;
         }
         Ok(())

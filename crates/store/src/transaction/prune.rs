@@ -11,6 +11,7 @@
 use std::collections::VecDeque;
 
 use atoll_core::conflict::conflict_id;
+use atoll_core::content::Class;
 use atoll_core::slot::{HistoryEnd, Superseded};
 use atoll_core::state::{ReadState, SlotName};
 use atoll_core::{Dot, Entry, Slot, SlotWrite, VersionVector};
@@ -80,7 +81,9 @@ impl Transaction<'_> {
             })?;
             oldest.push(list);
         }
-        let mut has_below = None;
+        // Only a Register has values at its root, and it has nothing below them. That spares each swept key a scan.
+        let is_register = at.path.is_root() && ends.iter().any(|end| end.class == Class::Value);
+        let mut has_below = is_register.then_some(false);
         let rank = |v: &Superseded| v.as_partner().rank();
         while let Some(list) = oldest
             .iter_mut()

@@ -62,6 +62,8 @@ struct Cached {
     key: Rc<[u8]>,
     /// `None` until it is read or written.
     slot: Option<Slot>,
+    /// Its record, if a scan has come by before it was read.
+    scanned: Option<Bytes>,
     changed: Change,
     /// As the engine has it.
     expires: Option<Expires>,
@@ -107,6 +109,13 @@ impl Slots {
         }
     }
 
+    /// Spares a slot that is read later its lookup.
+    pub(super) fn keep_scanned(&mut self, at: &SlotName, record: Bytes) {
+        let place = self.place(at);
+        let cached = &mut self.all[place];
+        cached.scanned = cached.slot.is_none().then_some(record);
+    }
+
     /// Takes back the last [`Slots::put`] that stands.
     pub(super) fn undo(&mut self, replaced: Replaced) {
         if let Some(place) = self.written.pop() {
@@ -131,7 +140,9 @@ impl Slots {
     /// Ends a command. Answers in key order, which does not depend on earlier commands of the group.
     pub(super) fn take_overwritten(&mut self) -> Vec<Overwritten> {
         for &place in &self.written {
-            self.all[place].forget_if_empty();
+            if let Some(slot) = &mut self.all[place].slot {
+                forget_if_empty(slot);
+            }
         }
         let has_remains = |cached: &&Cached| {
             cached
@@ -160,6 +171,7 @@ impl Slots {
                 slot,
                 changed,
                 expires,
+                scanned: _,
             } = &mut self.all[place];
             let Some(slot) = slot.take().filter(|_| *changed != Change::None) else {
                 continue;
@@ -197,6 +209,7 @@ impl Slots {
                 self.all.push(Cached {
                     key: Rc::clone(key),
                     slot: None,
+                    scanned: None,
                     changed: Change::None,
                     expires: None,
                 });
@@ -207,20 +220,21 @@ impl Slots {
     }
 }
 
-impl Cached {
-    /// An empty slot is not stored, so the next command of the group must not find its notes either.
-    fn forget_if_empty(&mut self) {
-        if let Some(slot) = self.slot.as_mut().filter(|slot| slot.is_empty()) {
-            *slot = Slot::default();
-        }
+/// An empty slot is not stored, so the next command of the group must not find its notes either.
+pub(super) fn forget_if_empty(slot: &mut Slot) {
+    if slot.is_empty() {
+        *slot = Slot::default();
     }
+}
 
+impl Cached {
     fn load(&mut self, base: &dyn Read, damage: &mut Damage) -> Result<&mut Slot, StoreError> {
         if self.slot.is_none() {
-            self.slot = base
-                .get(Family::State, &self.key)?
-                .map(slot::decode_or_mark)
-                .transpose()?;
+            let record = match self.scanned.take() {
+                None => base.get(Family::State, &self.key)?,
+                scanned => scanned,
+            };
+            self.slot = record.map(slot::decode_or_mark).transpose()?;
             self.expires = self.slot.as_ref().and_then(Slot::expires);
         }
         let slot = self.slot.get_or_insert_default();

@@ -170,7 +170,10 @@ fn of_family(settings: &Settings, family: Family) -> Options {
                 DELETED_RUN * 9 / 10,
                 0.0,
             );
-            options.set_bottommost_compression_type(DBCompressionType::Zstd);
+            // Most of history is deleted within the hour.
+            if family != Family::History {
+                options.set_bottommost_compression_type(DBCompressionType::Zstd);
+            }
         }
     }
     options
