@@ -5,7 +5,9 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use atoll_api::http::ClockState;
+use atoll_api::http::{ClockState, RegionSettings};
+use atoll_api::manifest::TimeSpan;
+use atoll_core::MemberState;
 use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -14,7 +16,7 @@ use tokio::net::TcpSocket;
 const HOUR_MS: i64 = 3_600_000;
 
 /// How far each node's clock is shifted; no two nodes share one.
-static SHIFTS_MS: [AtomicI64; 6] = [const { AtomicI64::new(0) }; 6];
+static SHIFTS_MS: [AtomicI64; 8] = [const { AtomicI64::new(0) }; 8];
 
 struct Region<const CLOCK: usize> {
     running: Running,
@@ -40,7 +42,7 @@ impl<const CLOCK: usize> Region<CLOCK> {
         });
         if let Some((peer, address)) = peer {
             config["peers"] = json!([{"region": peer, "endpoint": format!("http://{address}")}]);
-            config["links"] = json!([{"from": peer, "carries": "OwnEntries"}]);
+            config["topology"] = json!({"type": "AllToAll", "regions": ["eu", "us"]});
         }
         let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
         let surroundings = Surroundings {
@@ -127,6 +129,33 @@ async fn a_clock_that_jumps_ahead_expires_nothing() {
         }
     }
     tokio::join!(eu.running.stop(), us.running.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clock_that_jumps_ahead_drops_no_entry_and_lets_no_region_go() {
+    /// Longer than the pause between two truncations, and than a region listens before it lets another go.
+    const LOOKED_AT_WITHIN: Duration = Duration::from_secs(12);
+    let (here, there) = (port(), port());
+    let eu = Region::<6>::start("eu", here.1, Some(("us", there.1))).await;
+    let us = Region::<7>::start("us", there.1, Some(("eu", here.1))).await;
+    let (node, mut settings) = (eu.running.node(), RegionSettings::default());
+    (settings.changes, settings.max_age) = (
+        Some(TimeSpan::from_secs(600)),
+        Some(TimeSpan::from_secs(1800)),
+    );
+    node.set_settings(&settings).unwrap();
+    eu.clock_becomes(ClockState::Good).await;
+    tokio::time::sleep(LOOKED_AT_WITHIN).await;
+    us.running.stop().await;
+    SHIFTS_MS[6].store(HOUR_MS, Ordering::SeqCst);
+    tokio::time::sleep(LOOKED_AT_WITHIN).await;
+    let states = Vec::from_iter(node.catalog().regions.members().map(|member| member.state));
+    let entries = node.status().log.unwrap().entries;
+    assert_eq!(
+        (states, entries),
+        (vec![MemberState::Active; 2], node.vector().total())
+    );
+    eu.running.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::process::Output;
+use std::time::Duration;
 
 use atoll_api::http::RegionSettings;
 use atoll_api::manifest::Moment;
@@ -13,7 +14,7 @@ use crate::counting::{self, Counting};
 use crate::support::dev::{Dev, atoll};
 use crate::support::nodes::Nodes;
 use crate::support::pace::put;
-use crate::support::store::Plan;
+use crate::support::store::{Plan, Store};
 use crate::support::{changes, until};
 use crate::{manifest, metric, now};
 
@@ -181,18 +182,56 @@ async fn on_an_azure_server() {
     a_moment_becomes_a_new_store("azure").await;
 }
 
+async fn one_region_with(variables: &[(String, String)]) -> Store {
+    let mut store = Plan::new(&["eu"], counting::collections()).start().await;
+    let eu = &mut store.regions[0];
+    eu.stop().await;
+    eu.variables = variables.to_vec();
+    eu.start();
+    eu.ready().await;
+    store
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_bucket_that_never_answers_is_named_and_the_store_goes_on() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", silent.local_addr().unwrap());
+    let variables = [
+        ("AWS_ENDPOINT", &endpoint[..]),
+        ("AWS_ACCESS_KEY_ID", "id"),
+        ("AWS_SECRET_ACCESS_KEY", "secret"),
+    ];
+    let store =
+        one_region_with(&variables.map(|(name, value)| (name.to_owned(), value.to_owned()))).await;
+    let client = store.regions[0].client();
+    declare(&client, "s3://backups/shop", "eu", "1s").await;
+    for _ in 0..180 {
+        put(&client, "home", 10).await;
+        if let Some(problem) = client
+            .status()
+            .await
+            .unwrap()
+            .backup
+            .and_then(|backup| backup.problem)
+        {
+            assert!(
+                format!("{problem:?}").contains("no answer within"),
+                "{problem:?}"
+            );
+            return;
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    panic!("the bucket is never named");
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_missing_bucket_is_named_and_the_store_goes_on() {
     let Some(bucket) = Bucket::start("s3") else {
         return;
     };
-    let mut store = Plan::new(&["eu"], counting::collections()).start().await;
-    let eu = &mut store.regions[0];
-    eu.stop().await;
-    eu.variables.clone_from(&bucket.variables);
-    eu.start();
-    eu.ready().await;
-    let client = eu.client();
+    let store = one_region_with(&bucket.variables).await;
+    let client = store.regions[0].client();
     declare(&client, "s3://nowhere/shop", "eu", "1s").await;
     let finding = until("it is found", async || {
         client

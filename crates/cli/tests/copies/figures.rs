@@ -212,3 +212,31 @@ async fn of_comparing() {
         );
     }
 }
+
+/// Two stores take the same writes. One has next to nothing to compare.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "figures"]
+async fn of_a_busy_node_that_compares() {
+    let start = async || Plan::new(&["eu", "us"], collections()).start().await;
+    let (large, small) = (start().await, start().await);
+    fill(&large.regions[0].client(), 0..number("KEYS", 1_000_000)).await;
+    large.settle().await;
+    tokio::time::sleep(Duration::from_secs(30)).await;
+    let nodes = Vec::from_iter(large.regions.iter().chain(&small.regions));
+    let (seconds, rate) = (number("SECONDS_BUSY", 600), number("RATE", 100));
+    let shares = join_all(nodes.iter().map(async |node| {
+        let (client, before, began) = (node.client(), cpu_seconds(node), Instant::now());
+        let mut ticks = tokio::time::interval(Duration::from_micros(1_000_000 / rate));
+        for n in 0..seconds * rate {
+            ticks.tick().await;
+            put(&client, &format!("{}-{}", node.name, n % 100), 100).await;
+        }
+        100.0 * (cpu_seconds(node) - before) / began.elapsed().as_secs_f64()
+    }))
+    .await;
+    println!(
+        "% of a core under {rate} puts a second in each region: {:.2?} with many keys, {:.2?} with few",
+        &shares[..2],
+        &shares[2..]
+    );
+}

@@ -1,11 +1,15 @@
 //! The log ends and tombstones go, and no region shows anything else than one that keeps everything.
 
+use std::ops::Bound;
+use std::sync::Mutex;
+
 use atoll_core::content::Class;
 use atoll_core::intent::{Action, Rejection};
 use atoll_core::{Dot, VersionVector};
-use atoll_store::engine::Family;
-use atoll_store::records::due;
+use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
+use atoll_store::records::{arrival, due};
 use atoll_store::{Command, StoreError, Upkeep, listing, log, query};
+use bytes::Bytes;
 use proptest::prelude::*;
 
 use crate::commands::{at, having_seen, intent, name, ops, patch, put, request};
@@ -49,6 +53,11 @@ fn nothing_is_missed(history: &History) -> Result<(), TestCaseError> {
         for place in places {
             regions.tell_stable(place);
             regions.truncate(place);
+            let gone = &regions.seats[place].region().retained().gone;
+            prop_assert_eq!(
+                gone.total() + regions.log(place).len() as u64,
+                regions.applied(place).total()
+            );
         }
     }
     regions.settle();
@@ -232,6 +241,71 @@ fn a_context_from_before_a_swept_delete_brings_nothing_back() {
     assert!(is_refused(&before, "r", "gone") && is_refused(&before, "d", "less"));
     assert!(!is_refused(&before, "r", "stays") && !is_refused(&before, "d", "stays"));
     assert!(!is_refused(&after, "r", "gone") && !is_refused(&after, "d", "less"));
+}
+
+/// Region 2 replaces the tombstone itself before it hears of the sweep. Only the trace tells it that region 1 no longer had it.
+#[test]
+fn a_swept_tombstone_is_in_conflict_with_nothing_wherever_the_sweep_came_late() {
+    let mut regions = Regions::at_level_three(3);
+    regions.change(0, 1, ("r", "k"), put("1"));
+    let before = regions.applied(0).clone();
+    regions.change(0, 2, ("r", "k"), Action::Delete);
+    regions.settle();
+    regions.tell_stable(0);
+    regions.truncate(0);
+    let late = |value| [having_seen(before.clone(), intent("r", "k", put(value)))];
+    regions.write(1, 3, &late("2"));
+    regions.change(2, 4, ("r", "k"), put("3"));
+    regions.deliver(0, 1, usize::MAX);
+    regions.write(1, 5, &late("4"));
+    regions.settle();
+    let rows = |seat| {
+        Vec::from_iter(
+            lasting(seat)
+                .conflicts
+                .into_iter()
+                .map(|conflict| conflict.id),
+        )
+    };
+    assert!(!rows(&regions.seats[1]).is_empty());
+    assert_eq!(rows(&regions.seats[2]), rows(&regions.seats[1]));
+}
+
+/// Notes where scans begin.
+struct Watched<'a>(&'a dyn Read, Mutex<Vec<Bound<Vec<u8>>>>);
+
+impl Read for Watched<'_> {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.0.get(family, key)
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.1.lock().unwrap().push(from.map(Vec::from));
+        self.0.scan(family, from, to, direction, visit)
+    }
+}
+
+/// RocksDB passes over deleted ranges one by one, so such a read would get slower with every truncation.
+#[test]
+fn a_read_of_the_log_begins_behind_what_has_left_it() {
+    let mut regions = Regions::at_level_three(1);
+    regions.change(0, 1, ("r", "k"), put("1"));
+    regions.rest(&[0]);
+    let region = regions.seats[0].region();
+    let watched = Watched(&**region.engine(), Mutex::default());
+    log::read(&watched, 0, &mut |_| true).unwrap();
+    let next = arrival::key(region.applied().arrival + 1);
+    assert_eq!(
+        watched.1.into_inner().unwrap(),
+        [Bound::Included(next.to_vec())]
+    );
 }
 
 #[test]
