@@ -222,6 +222,7 @@ fn whole_summary(report: &whole::Report) -> String {
         rolled,
         leaders,
         long_cuts,
+        even_cuts,
         recovered,
         returned,
     } = report;
@@ -230,7 +231,7 @@ fn whole_summary(report: &whole::Report) -> String {
          again, {unknown} never answered), {kills} kills\n({kills_at_writes} in the middle of a write), \
          {faults} other faults, \
          {changes} changes of topology and nodes, {drained} regions left, {removed} died for good, \
-         {rolled} rolling restarts, {leaders} times a leader,\n{long_cuts} cuts outlasted maxAge, \
+         {rolled} rolling restarts, {leaders} times a leader,\n{long_cuts} cuts outlasted maxAge ({even_cuts} into equal halves), \
          {recovered} regions copied the state and returned {returned} entries",
         simulated_ms / 1000
     )

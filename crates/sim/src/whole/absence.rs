@@ -152,6 +152,7 @@ impl Torment<'_> {
             }
         }
         self.report.long_cuts += 1;
+        self.report.even_cuts += u64::from(away.len() == stays.len());
         self.say("the cut heals");
         ways().for_each(|(a, b)| self.sim.repair(a, b));
         Ok(())

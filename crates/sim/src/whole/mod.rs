@@ -73,6 +73,8 @@ pub struct Report {
     pub leaders: u64,
     /// Cuts after which exactly the larger side had let the other go.
     pub long_cuts: u64,
+    /// Of those, cuts into equal halves.
+    pub even_cuts: u64,
     /// Regions that copied another's state.
     pub recovered: u64,
     /// Entries that they returned.
@@ -98,6 +100,7 @@ impl Report {
             rolled,
             leaders,
             long_cuts,
+            even_cuts,
             recovered,
             returned,
         } = other;
@@ -116,6 +119,7 @@ impl Report {
         self.rolled += rolled;
         self.leaders += leaders;
         self.long_cuts += long_cuts;
+        self.even_cuts += even_cuts;
         self.recovered += recovered;
         self.returned += returned;
     }
