@@ -13,14 +13,15 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use atoll_api::http::ComparedStatus;
+use atoll_core::member::Member;
 use atoll_core::wire::pb;
 use atoll_core::{Level, MemberState, RegionName, VersionVector};
 use atoll_replication::comparing;
-use atoll_store::StoreError;
 use atoll_store::compare::{self, Excerpt, Records};
 use atoll_store::copy;
 use atoll_store::engine::Read;
 use atoll_store::records::difference::{self, Difference};
+use atoll_store::{Catalog, StoreError};
 
 use self::message::{Answer, Question, Range};
 use crate::node::Inner;
@@ -122,6 +123,14 @@ pub(crate) async fn walk(inner: Arc<Inner>) {
     }
 }
 
+/// The members that are compared: one that joins has no data yet.
+fn with_data(catalog: &Catalog) -> Vec<&Member> {
+    let present = catalog.regions.present();
+    present
+        .filter(|member| member.state != MemberState::Joining)
+        .collect()
+}
+
 impl Inner {
     pub(crate) fn compared_status(&self) -> Option<ComparedStatus> {
         let (is_at_level, leads, now_ms) = (
@@ -180,11 +189,7 @@ impl Inner {
             return Some((self.identity.region.clone(), vec![leader.node.address]));
         }
         let (catalog, me) = (self.published.catalog(), self.replica());
-        let mut members: Vec<_> = catalog
-            .regions
-            .present()
-            .filter(|member| member.state != MemberState::Joining)
-            .collect();
+        let mut members = with_data(&catalog);
         let place = members.iter().position(|member| member.replica == me)?;
         members.remove(place);
         let next = members.get((place + failures) % members.len().max(1))?;

@@ -135,7 +135,7 @@ pub(crate) fn of(inner: &Inner) -> Status {
         uptime_seconds: Some(now.as_secs_f64()),
         level: Some(inner.level_status()),
         retention: Some(inner.retention()),
-        browser_origins: Some(inner.group.levels().settings().browser_origins),
+        browser_origins: Some(inner.group.levels().browser_origins()),
         recovery: inner.recovery_status(&catalog),
         compared: inner.compared_status(),
         backup: inner.backup_status(),

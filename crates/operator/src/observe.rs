@@ -273,9 +273,8 @@ impl RegionSeen {
     /// Whether it answers and takes part in the store.
     #[must_use]
     pub fn is_active(&self) -> bool {
-        self.said().is_some_and(|said| {
-            said.restoring.is_none() && said.state.is_none_or(|state| state == MemberState::Active)
-        })
+        self.said()
+            .is_some_and(|said| said.state.is_none_or(|state| state == MemberState::Active))
     }
 }
 

@@ -112,17 +112,19 @@ impl Catalog {
     /// Whether a collection is one of those.
     #[must_use]
     pub fn has_revisions(&self, collection: &CollectionName) -> bool {
-        self.collections
-            .get(collection)
-            .is_some_and(|spec| spec.data_type == DataType::Revisions)
+        self.is_of(collection, DataType::Revisions)
     }
 
     /// Whether a collection is of type Text.
     #[must_use]
     pub fn has_texts(&self, collection: &CollectionName) -> bool {
+        self.is_of(collection, DataType::Text)
+    }
+
+    pub(crate) fn is_of(&self, collection: &CollectionName, data_type: DataType) -> bool {
         self.collections
             .get(collection)
-            .is_some_and(|spec| spec.data_type == DataType::Text)
+            .is_some_and(|spec| spec.data_type == data_type)
     }
 
     /// The level that a node of this region has to know. It may be above the store's.

@@ -233,11 +233,11 @@ impl Paging<'_> {
     }
 
     fn finish_key(&mut self) {
-        if let Some((key, slots)) = self.current.take()
-            && expiry::of_key(&slots).is_none_or(|at| at > self.bounds.now_ms)
-            && types::is_present(self.lens, &slots)
-        {
-            self.done.push((key, slots));
+        if let Some((key, mut slots)) = self.current.take() {
+            expiry::hide(&mut slots, || self.bounds.now_ms);
+            if types::is_present(self.lens, &slots) {
+                self.done.push((key, slots));
+            }
         }
     }
 }

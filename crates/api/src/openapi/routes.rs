@@ -217,6 +217,10 @@ const fn ok(meaning: &'static str, content: Content) -> Answer {
     }
 }
 
+const JOB: &[Answer] = &[ok(
+    "The job of that name; ask again until it has ended.",
+    Content::Json("Job"),
+)];
 const WRITTEN: &[Answer] = &[ok("The write stands.", Content::Json("Receipt"))];
 
 /// What says nothing else is the administrators', and the leader's to answer.
@@ -668,7 +672,6 @@ pub const ROUTES: &[Route] = &[
         method: Method::Get,
         tag: "admin",
         parameters: &["archive"],
-
         answers: &[ok("What the archive holds.", Content::Json("BackupList"))],
         reasons: BACKUP_REASONS,
         ..route(
@@ -681,10 +684,7 @@ pub const ROUTES: &[Route] = &[
         method: Method::Post,
         tag: "admin",
         body: Content::Json("BackupRequest"),
-        answers: &[ok(
-            "The job of that name; ask again until it has ended.",
-            Content::Json("Job"),
-        )],
+        answers: JOB,
         reasons: BACKUP_REASONS,
         ..route("/v1/admin/backups", "createBackup", "Makes a named backup.")
     },
@@ -692,10 +692,7 @@ pub const ROUTES: &[Route] = &[
         method: Method::Post,
         tag: "admin",
         body: Content::Json("BackupRequest"),
-        answers: &[ok(
-            "The job of that name; ask again until it has ended.",
-            Content::Json("Job"),
-        )],
+        answers: JOB,
         reasons: BACKUP_REASONS,
         ..route(
             "/v1/admin/backups/verify",
@@ -706,7 +703,6 @@ pub const ROUTES: &[Route] = &[
     Route {
         method: Method::Get,
         tag: "admin",
-
         answers: &[ok("The jobs.", Content::Json("JobList"))],
         reasons: BACKUP_REASONS,
         ..route(
@@ -719,10 +715,7 @@ pub const ROUTES: &[Route] = &[
         method: Method::Post,
         tag: "admin",
         body: Content::Json("RestoreRequest"),
-        answers: &[ok(
-            "The job of that name; ask again until it has ended.",
-            Content::Json("Job"),
-        )],
+        answers: JOB,
         reasons: BACKUP_REASONS,
         ..route(
             "/v1/admin/restores",
@@ -733,7 +726,6 @@ pub const ROUTES: &[Route] = &[
     Route {
         method: Method::Get,
         tag: "admin",
-
         answers: &[ok("The differences.", Content::Json("DifferenceList"))],
         reasons: COMPARISON_REASONS,
         ..route(

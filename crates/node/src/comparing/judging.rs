@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 
-use atoll_core::{MemberState, RegionName, ReplicaId, Slot, VersionVector};
+use atoll_core::{RegionName, ReplicaId, Slot, VersionVector};
 use atoll_replication::comparing::{self, Vote};
 use atoll_store::compare::{self, Excerpt, Records, Repair};
 use atoll_store::engine::Read;
@@ -95,11 +95,7 @@ impl Inner {
             return Err("this region may lack data itself, and compares none".into());
         }
         let (catalog, me) = (self.published.catalog(), self.replica());
-        let members: Vec<_> = catalog
-            .regions
-            .present()
-            .filter(|member| member.state != MemberState::Joining)
-            .collect();
+        let members = super::with_data(&catalog);
         let mut answers = self
             .ask_all(members.iter().map(|member| &member.region), &range)
             .await;

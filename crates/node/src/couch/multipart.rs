@@ -142,10 +142,6 @@ fn malformed() -> Error {
     )
 }
 
-pub(super) fn new_boundary() -> String {
-    format!("{:032x}", rand::random::<u128>())
-}
-
 impl Out {
     pub(super) async fn related(
         &mut self,

@@ -15,7 +15,7 @@ use super::call::{Call, QUERY_BYTES_MAX, REQUEST_BYTES_MAX};
 use super::error::Error;
 use super::out::{self, Out};
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
-use super::{Result, incoming, multipart};
+use super::{Result, incoming};
 use crate::data::{DataError, Database};
 
 /// A revision, or all leaves.
@@ -74,7 +74,7 @@ async fn with_data(call: Call, shown: Shown) -> Result<Response> {
         shown.rev.clone(),
         call.header(ACCEPT)
             .contains("multipart/related")
-            .then(multipart::new_boundary),
+            .then(incoming::new_id),
     );
     let media_type = boundary.as_ref().map_or(out::JSON.into(), |boundary| {
         format!("multipart/related; boundary=\"{boundary}\"")
@@ -119,7 +119,7 @@ async fn open_revs(call: Call, id: String, mut extras: Extras, latest: bool) -> 
     let boundary = call
         .header(ACCEPT)
         .contains("multipart/mixed")
-        .then(multipart::new_boundary);
+        .then(incoming::new_id);
     let media_type = boundary.as_ref().map_or(out::JSON.into(), |boundary| {
         format!("multipart/mixed; boundary=\"{boundary}\"")
     });
@@ -321,7 +321,7 @@ impl Out {
                 "\r\nContent-Type: application/json; error=\"true\"\r\n\r\n{missing}"
             )),
             (Ok(shown), Some(_)) if shown.has_any_data() => {
-                let inner = multipart::new_boundary();
+                let inner = incoming::new_id();
                 self.text(format!(
                     "\r\nContent-Type: multipart/related; boundary=\"{inner}\"\r\n\r\n"
                 ));

@@ -16,7 +16,7 @@ use super::problem::Refused;
 use super::{Http, json, media};
 
 /// Bodies up to this size are not counted: many small ones are bounded by the number of requests.
-const UNCOUNTED_BYTES: usize = 64 << 10;
+pub(crate) const UNCOUNTED_BYTES: usize = 64 << 10;
 
 /// A body, and its share of the memory while it is held.
 pub(crate) struct Held {

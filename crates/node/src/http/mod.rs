@@ -70,6 +70,7 @@ use self::bounds::Bounds;
 use crate::data::Data;
 use crate::node::Node;
 
+pub(crate) use self::body::UNCOUNTED_BYTES;
 pub(crate) use self::bounds::BODY_TIMEOUT;
 pub(crate) use self::problem::Refused;
 pub(crate) use self::server::{answer_while_starting, serve};

@@ -21,15 +21,13 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use super::TEXT_BYTES_MAX;
 use super::close::{Close, Code};
 use super::conversation::Conversation;
-use crate::http::Http;
+use crate::http::{Http, UNCOUNTED_BYTES};
 
 /// With the name of its text.
 const MESSAGE_BYTES_MAX: usize = TEXT_BYTES_MAX + (4 << 10);
 /// Buffers never shrink, so a long message goes in fragments.
 const BUFFER_BYTES: usize = 4 << 10;
 const FRAGMENT_BYTES: usize = 8 << 10;
-/// Beyond this, a message takes a share of the memory for all request bodies.
-const UNCOUNTED_BYTES: usize = 64 << 10;
 /// With the mask that clients send.
 const PING_HEADER_BYTES: usize = 6;
 const TICK: Duration = Duration::from_secs(4);

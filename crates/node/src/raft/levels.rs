@@ -11,7 +11,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_api::http::RegionSettings;
-use atoll_api::manifest::{ByteSize, TimeSpan};
+use atoll_api::manifest::{ByteSize, Origin, TimeSpan};
 use atoll_core::Level;
 use atoll_replication::level::Offer;
 use atoll_store::Region;
@@ -128,12 +128,18 @@ impl NodeLevels {
         settings.changes = set.changes_ms.map(TimeSpan::from_millis);
         settings.max_age = set.max_age_ms.map(TimeSpan::from_millis);
         settings.catch_up_rate = set.catch_up_rate.map(ByteSize::from_bytes);
-        settings.browser_origins = String::from_utf8_lossy(&set.browser_origins)
-            .split_whitespace()
-            .flat_map(str::parse)
-            .collect();
+        settings.browser_origins = origins(&set);
         settings.backup = serde_json::from_slice(&set.backup).ok();
         settings
+    }
+
+    /// Only their origins, which every request of a browser asks for.
+    pub(crate) fn browser_origins(&self) -> Vec<Origin> {
+        lock(&self.kept)
+            .settings
+            .as_ref()
+            .map(origins)
+            .unwrap_or_default()
     }
 
     /// Sets them, durably; the other nodes learn them with the next heartbeat.
@@ -273,6 +279,13 @@ impl Group {
             .find(|node| node.part == Part::Follower && self.levels().knows_less(node.id, level))
             .map(|node| node.member.name)
     }
+}
+
+fn origins(settings: &Settings) -> Vec<Origin> {
+    String::from_utf8_lossy(&settings.browser_origins)
+        .split_whitespace()
+        .flat_map(str::parse)
+        .collect()
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

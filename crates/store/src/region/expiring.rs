@@ -76,11 +76,7 @@ impl Work<'_> {
             if intent.action == Action::Delete {
                 idle.push(place);
             } else {
-                let is_document = self
-                    .catalog
-                    .collections
-                    .get(&intent.collection)
-                    .is_some_and(|spec| spec.data_type == DataType::Document);
+                let is_document = self.catalog.is_of(&intent.collection, DataType::Document);
                 operations.push(
                     expiry::make_way(&self.tx, &root, expires.at, is_document)
                         .map_err(Failure::State)?,
