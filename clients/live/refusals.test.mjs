@@ -111,6 +111,19 @@ describe("closed with a code and a reason", () => {
     for (let n = 0; n < 18; n++) socket.send(Buffer.alloc(1 << 20), { fin: false });
   }, 1009, /16 MiB/));
 
+  test("short fragments with pings between them, on more sockets than the node has memory for", { timeout: 120_000 }, async (t) => {
+    const [fragment, sockets] = [Buffer.alloc(50_000), await Promise.all(Array.from({ length: 18 }, () => bare(live(eu, "pads/home"))))];
+    t.after(() => sockets.forEach((socket) => socket.terminate()));
+    for (const socket of sockets) {
+      socket.send(encoded(3));
+      for (let n = 0; n < 320; n++) {
+        socket.send(fragment, { fin: false });
+        socket.ping();
+      }
+    }
+    await closed({ closed: Promise.race(sockets.map((socket) => socket.closed)) }, 1013, /as many long messages/);
+  });
+
   test("a client id that two clients use", sending(async (socket) => {
     const first = await bare(live(eu, "pads/home"));
     first.send(updateMessage(typed("mine", { client: 77 })));

@@ -34,6 +34,27 @@ fn port() -> (TcpSocket, SocketAddr) {
 
 impl<const CLOCK: usize> Region<CLOCK> {
     async fn start(name: &str, listen: SocketAddr, peer: Option<(&str, SocketAddr)>) -> Self {
+        let links = |peer: &str| ("links", json!([{"from": peer, "carries": "OwnEntries"}]));
+        Self::start_linked(name, listen, peer, links).await
+    }
+
+    /// Only a topology lets regions go.
+    async fn start_in_topology(name: &str, listen: SocketAddr, peer: (&str, SocketAddr)) -> Self {
+        let topology = |_: &str| {
+            (
+                "topology",
+                json!({"type": "AllToAll", "regions": ["eu", "us"]}),
+            )
+        };
+        Self::start_linked(name, listen, Some(peer), topology).await
+    }
+
+    async fn start_linked(
+        name: &str,
+        listen: SocketAddr,
+        peer: Option<(&str, SocketAddr)>,
+        linking: fn(&str) -> (&'static str, serde_json::Value),
+    ) -> Self {
         let data = tempfile::tempdir().unwrap();
         let mut config = json!({
             "store": {"name": "shop", "id": "00000000000000aa"},
@@ -42,7 +63,8 @@ impl<const CLOCK: usize> Region<CLOCK> {
         });
         if let Some((peer, address)) = peer {
             config["peers"] = json!([{"region": peer, "endpoint": format!("http://{address}")}]);
-            config["topology"] = json!({"type": "AllToAll", "regions": ["eu", "us"]});
+            let (setting, value) = linking(peer);
+            config[setting] = value;
         }
         let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
         let surroundings = Surroundings {
@@ -136,8 +158,8 @@ async fn a_clock_that_jumps_ahead_drops_no_entry_and_lets_no_region_go() {
     /// Longer than the pause between two truncations, and than a region listens before it lets another go.
     const LOOKED_AT_WITHIN: Duration = Duration::from_secs(12);
     let (here, there) = (port(), port());
-    let eu = Region::<6>::start("eu", here.1, Some(("us", there.1))).await;
-    let us = Region::<7>::start("us", there.1, Some(("eu", here.1))).await;
+    let eu = Region::<6>::start_in_topology("eu", here.1, ("us", there.1)).await;
+    let us = Region::<7>::start_in_topology("us", there.1, ("eu", here.1)).await;
     let (node, mut settings) = (eu.running.node(), RegionSettings::default());
     (settings.changes, settings.max_age) = (
         Some(TimeSpan::from_secs(600)),

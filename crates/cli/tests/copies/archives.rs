@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::process::Output;
-use std::time::Duration;
 
 use atoll_api::http::RegionSettings;
 use atoll_api::manifest::Moment;
@@ -205,24 +204,15 @@ async fn a_bucket_that_never_answers_is_named_and_the_store_goes_on() {
         one_region_with(&variables.map(|(name, value)| (name.to_owned(), value.to_owned()))).await;
     let client = store.regions[0].client();
     declare(&client, "s3://backups/shop", "eu", "1s").await;
-    for _ in 0..180 {
+    let problem = until("the bucket is named", async || {
         put(&client, "home", 10).await;
-        if let Some(problem) = client
-            .status()
-            .await
-            .unwrap()
-            .backup
-            .and_then(|backup| backup.problem)
-        {
-            assert!(
-                format!("{problem:?}").contains("no answer within"),
-                "{problem:?}"
-            );
-            return;
-        }
-        tokio::time::sleep(Duration::from_secs(1)).await;
-    }
-    panic!("the bucket is never named");
+        client.status().await.unwrap().backup?.problem
+    })
+    .await;
+    assert!(
+        format!("{problem:?}").contains("no answer within"),
+        "{problem:?}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
