@@ -15,7 +15,8 @@
 //! - `tls`: certificates, who is taken, and who was not
 //! - `access`: who comes in, and who may have what
 //! - `data`: reads and writes, for every protocol
-//! - `couch`: CouchDB's protocol; `revisions`: upkeep of its collections; `waiters`: who waits for which database
+//! - `couch`: CouchDB's protocol; `revisions`: upkeep of its collections; `waiters`: who waits for which database;
+//!   `pacing`: bounds what attachments take of memory
 //! - `live`: Yjs over WebSockets; `ephemeral`: messages that are never stored; `subscribers`: who listens to either
 //! - `http`: the routes; `telemetry`: the instruments, `gauge_values`: their values; [`limits`]: what the storage can do at best
 
@@ -44,6 +45,7 @@ mod node;
 mod nodes;
 mod on_leading;
 mod overview;
+mod pacing;
 mod proposer;
 mod published;
 mod raft;

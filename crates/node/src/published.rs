@@ -21,6 +21,7 @@ use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
 use crate::comparing::Suspects;
 use crate::comparing::message::Range;
+use crate::pacing::{self, BufferedChunks};
 use crate::rates::ConflictRates;
 use crate::subscribers::Subscribers;
 use crate::telemetry::Metrics;
@@ -107,6 +108,7 @@ pub(crate) struct Published {
     conflict_rates: ConflictRates,
     noticed: broadcast::Sender<Noticed>,
     pub(crate) waiters: Waiters,
+    pub(crate) chunks: BufferedChunks,
     pub(crate) suspects: Suspects,
     pub(crate) texts: Subscribers<(CollectionName, Key), Notice>,
 }
@@ -135,6 +137,7 @@ impl Published {
             conflict_rates: ConflictRates::default(),
             noticed: broadcast::Sender::new(NOTICES_MAX),
             waiters: Waiters::default(),
+            chunks: BufferedChunks::default(),
             suspects: Suspects::default(),
             texts: Subscribers::default(),
         }
@@ -170,11 +173,13 @@ impl Published {
             conflicts,
             resolutions,
             databases,
+            chunks,
             texts,
             damaged,
             expired,
         } = group;
         self.metrics.expired(expired);
+        self.chunks.add(chunks);
         for slot in damaged {
             self.suspects.add(Range::of(&slot));
         }
@@ -351,12 +356,12 @@ impl Published {
 impl Tail {
     fn extend(&mut self, arrivals: Vec<Arrival>) {
         for arrival in arrivals {
-            self.bytes += arrival.frame.len();
+            self.bytes += pacing::weight(arrival.frame.len());
             self.entries.push_back(arrival);
         }
         while self.bytes > TAIL_BYTES && self.entries.len() > 1 {
             if let Some(oldest) = self.entries.pop_front() {
-                self.bytes -= oldest.frame.len();
+                self.bytes -= pacing::weight(oldest.frame.len());
             }
         }
     }

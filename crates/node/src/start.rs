@@ -375,6 +375,7 @@ impl Node {
         tasks.spawn_until_stopped(comparing::judging::drive(Arc::clone(&inner)));
         tasks.spawn_until_stopped(rules::drive(Arc::clone(&inner)));
         tasks.spawn_until_stopped(crate::revisions::drive(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(crate::pacing::flush_chunks(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::drive(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::damage::watch(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::damage::clear_up(Arc::clone(&inner), set_aside));

@@ -77,7 +77,7 @@ impl Records {
     /// # Errors
     /// When they cannot be read.
     pub fn read(read: &dyn Read, from: Bytes, to: Bytes) -> Result<Records, StoreError> {
-        let part = Part::read(read, Family::State, &from, &to, CHUNK)?;
+        let part = Part::read_uncached(read, Family::State, &from, &to, CHUNK)?;
         let (keys, values) = part.pairs.into_iter().unzip();
         let vector = (&query::applied(read)?.vector).into();
         Ok(Records {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use atoll_core::{Dot, VersionVector};
 
-use crate::engine::{Direction, Engine, Family, Read};
+use crate::engine::{Engine, Family, Read};
 use crate::error::StoreError;
 use crate::query;
 use crate::records::arrival::{self, Arrival};
@@ -89,11 +89,10 @@ pub fn read(
 ) -> Result<(), StoreError> {
     let from = from.max(retained::read(read)?.dropped + 1);
     let mut failed = None;
-    read.scan(
+    read.scan_uncached(
         Family::Arrival,
         Bound::Included(&arrival::key(from)),
         Bound::Unbounded,
-        Direction::Forward,
         &mut |key, value| match arrival::decode(key, &Bytes::copy_from_slice(value)) {
             Ok(arrival) => query::flow(visit(arrival)),
             Err(error) => {

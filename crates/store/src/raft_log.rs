@@ -204,7 +204,7 @@ impl RaftLog {
             Bound::Excluded(to.as_slice()),
         );
         self.engine
-            .scan(Family::Raft, from, to, Direction::Forward, &mut visit)?;
+            .scan_uncached(Family::Raft, from, to, &mut visit)?;
         failed.map_or(Ok(entries), Err)
     }
 

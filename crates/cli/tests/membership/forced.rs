@@ -12,7 +12,7 @@ use super::support::store::Plan;
 use super::support::until;
 use super::{has, member, reaches, try_put};
 
-/// More than is ever under way on a link unacknowledged (16 MiB), in values of almost 1 MiB.
+/// More than is ever under way on a link unacknowledged (8 MiB), in values of almost 1 MiB.
 const LAST_WRITES: usize = 24;
 const VALUE_BYTES: usize = 1_000_000;
 

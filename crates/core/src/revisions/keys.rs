@@ -85,6 +85,12 @@ pub fn chunk(owner: &Key) -> Key {
     key(format!("~{}", owner.as_str()))
 }
 
+/// Whether a key is that of a chunk.
+#[must_use]
+pub fn is_chunk(key: &Key) -> bool {
+    key.as_bytes().starts_with(b"~") && short_id(key).starts_with(CHUNK)
+}
+
 /// Whether the record of an owner is about a chunk of this upload.
 #[must_use]
 pub fn is_chunk_of(owner: &Key, upload: &Upload) -> bool {

@@ -13,7 +13,7 @@ use super::incoming::{Incoming, Source};
 use crate::data::{DataError, Database};
 
 const EDITS_MAX: usize = 250;
-const BYTES_MAX: usize = 2 * CHUNK_BYTES;
+const BYTES_MAX: usize = CHUNK_BYTES;
 
 pub(super) struct Batch<'a> {
     database: &'a Database,
@@ -47,6 +47,9 @@ impl<'a> Batch<'a> {
         data: Bytes,
     ) -> Result<()> {
         let (name, bytes) = (&self.database.name, data.len());
+        if bytes == CHUNK_BYTES {
+            self.database.room_for_chunks().await;
+        }
         let (owner, document) = (name.owner(upload, number), name.document(id).bytes());
         self.bytes += bytes + 2 * owner.as_bytes().len() + document.len();
         self.chunks.extend([

@@ -78,6 +78,11 @@ impl Database {
             .answers)
     }
 
+    /// See [`crate::pacing`].
+    pub(crate) async fn room_for_chunks(&self) {
+        self.data.node().0.room_for_chunks().await;
+    }
+
     pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
         self.data
             .node()

@@ -14,8 +14,8 @@ use atoll_replication::message::{Carries, Hello, LINK_VERSION, Upstream, Welcome
 use super::inbound::{Inbound, Link, Open};
 use super::overview::{Phase, Trouble};
 
-/// Bytes of entries under way on one link.
-const CREDIT_BYTES: u64 = 16 << 20;
+/// Bytes of entries under way on one link: its HTTP/2 window. More would only wait in memory here.
+const CREDIT_BYTES: u64 = 8 << 20;
 
 impl Inbound {
     pub(super) fn greet(&mut self, from: &RegionName, link: LinkId, upstream: mpsc::Sender<Bytes>) {

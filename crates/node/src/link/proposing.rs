@@ -14,6 +14,7 @@ use atoll_replication::delivery::Ready;
 use atoll_store::{Command, Outcome};
 
 use super::inbound::Inbound;
+use crate::pacing;
 use crate::raft::{Proposal, TypeConfig};
 use crate::telemetry::{Application, Arrived, EntryResult};
 
@@ -50,10 +51,17 @@ impl Inbound {
             return;
         }
         let followed = self.count(&ready);
+        let may_have_chunks = ready
+            .iter()
+            .any(|entry| pacing::is_long(entry.frame.size()));
+        let paced = may_have_chunks.then(|| Arc::clone(&self.node));
         let (proposals, followed) = by_sender(ready, followed, self.node.clock.timestamp());
         let raft = self.node.group.raft.clone();
         let metrics = Arc::clone(&self.node.metrics);
         self.under_way = Some(Box::pin(async move {
+            if let Some(node) = paced {
+                node.room_for_chunks().await;
+            }
             let stopped = |fatal: Fatal<_>| NotApplied::Failed(fatal.to_string());
             let answers = raft.client_write_many(proposals).await.map_err(stopped)?;
             let answers: Vec<_> = answers.try_collect().await.map_err(stopped)?;

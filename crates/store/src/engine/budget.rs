@@ -49,6 +49,11 @@ impl<'a> Budgeted<'a> {
         Ok(())
     }
 
+    fn pay_for(&self, value: Option<Bytes>) -> Result<Option<Bytes>, EngineError> {
+        self.spend(GET + value.as_ref().map_or(0, Bytes::len))?;
+        Ok(value)
+    }
+
     fn give_up(&self) -> Result<(), EngineError> {
         self.spent.store(BUDGET + 1, Ordering::Relaxed);
         Err(EngineError::OverBudget)
@@ -57,9 +62,11 @@ impl<'a> Budgeted<'a> {
 
 impl Read for Budgeted<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        let value = self.read.get(family, key)?;
-        self.spend(GET + value.as_ref().map_or(0, Bytes::len))?;
-        Ok(value)
+        self.pay_for(self.read.get(family, key)?)
+    }
+
+    fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.pay_for(self.read.get_uncached(family, key)?)
     }
 
     fn scan(

@@ -43,6 +43,14 @@ pub trait Read: Send + Sync {
     /// [`EngineError`] when the disk fails or holds something else than was written.
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError>;
 
+    /// As [`Read::get`], for a large value that is only passed on: it pushes nothing out of the cache.
+    ///
+    /// # Errors
+    /// As [`Read::get`].
+    fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.get(family, key)
+    }
+
     /// Shows the pairs between `from` and `to` to `visit`, in key order or against it, until it breaks.
     ///
     /// `from` is always the lower end, also backward. One scan sees one instant. The slices live only
@@ -58,6 +66,20 @@ pub trait Read: Send + Sync {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError>;
+
+    /// As a forward [`Read::scan`], for a walk over what is read once: it pushes nothing out of the cache.
+    ///
+    /// # Errors
+    /// As [`Read::scan`].
+    fn scan_uncached(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.scan(family, from, to, Direction::Forward, visit)
+    }
 
     /// As [`Read::scan`], without long work between two pairs, such as passing over many deleted keys.
     ///

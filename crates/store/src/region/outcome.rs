@@ -85,6 +85,8 @@ pub struct Group {
     pub resolutions: Vec<Resolution>,
     /// The databases that changed, in collections of type Revisions.
     pub databases: Vec<(CollectionName, Name)>,
+    /// The full chunks of attachments that it stored.
+    pub chunks: usize,
     /// What happened to texts, in order.
     pub texts: Vec<((CollectionName, Key), Notice)>,
     /// The keys of the damaged slots that it met.

@@ -9,10 +9,11 @@ use atoll_core::expand::Failure;
 use atoll_core::extent::Extent;
 use atoll_core::intent::{Intent, Refusal};
 use atoll_core::revisions::keys::{self, Kind, Name};
-use atoll_core::revisions::{Answer, Database, Position, Writer};
+use atoll_core::revisions::{Answer, CHUNK_BYTES, Database, Position, Writer};
 use atoll_core::state::SlotName;
-use atoll_core::{CollectionName, Dot, Entry, Key, Operation, piece};
+use atoll_core::{CollectionName, Content, Dot, Entry, Key, Operation, SlotWrite};
 
+use self::documents::NewHead;
 use super::Work;
 use crate::error::StoreError;
 use crate::records::revisions::{self, ChangeRow, Counts, Sweep, Table, Totals};
@@ -73,26 +74,31 @@ impl Work<'_> {
                 continue;
             }
             self.next.time = self.next.time.max(entry.time);
-            for operation in run.iter().filter(|operation| !operation.deletes()) {
-                match keys::parse(&operation.key) {
-                    Some((name, Kind::Database)) => drop(self.index_database(
-                        collection,
-                        &name,
-                        entry.dot.replica == self.me(),
-                    )?),
+            let written = run.iter().filter(|operation| !operation.deletes());
+            let written =
+                Vec::from_iter(written.map(|operation| (keys::parse(&operation.key), operation)));
+            for alike in written.chunk_by(|a, b| a.0 == b.0) {
+                let operations = alike.iter().map(|(_, operation)| *operation);
+                match &alike[0].0 {
+                    Some((name, Kind::Database)) => {
+                        self.index_database(collection, name, entry.dot.replica == self.me())?;
+                    }
                     Some((name, Kind::Document)) => {
-                        let seen = operation.context.as_ref().unwrap_or(&entry.dependencies);
-                        self.index_document(
-                            collection,
-                            &name,
-                            &operation.key,
-                            piece::head_of(operation).map(|head| (head, entry.version_dot(), seen)),
-                        )?;
+                        let documents = operations
+                            .map(|operation| (&operation.key, NewHead::of(entry, operation)));
+                        self.index_documents(collection, name, documents)?;
                     }
                     Some((_, Kind::Owner)) => {
-                        self.make_chunk_due(collection, &operation.key, entry.time.millis());
+                        for operation in operations {
+                            self.make_chunk_due(collection, &operation.key, entry.time.millis());
+                        }
                     }
-                    Some((_, Kind::Local)) | None => {}
+                    Some((_, Kind::Local)) => {}
+                    None => {
+                        self.group.chunks += operations
+                            .filter(|operation| is_full_chunk(operation))
+                            .count();
+                    }
                 }
             }
         }
@@ -182,9 +188,7 @@ impl Work<'_> {
             let from = self.tx.record(&building)?.into_iter().chain([from]).min();
             self.tx.set_record(building, from);
         } else {
-            survivors
-                .iter()
-                .try_for_each(|key| self.index_document(collection, name, key, None))?;
+            self.index_documents(collection, name, survivors.iter().map(|key| (key, None)))?;
         }
         Ok(totals)
     }
@@ -214,4 +218,8 @@ impl Work<'_> {
         }
         Ok(keys)
     }
+}
+
+fn is_full_chunk(operation: &Operation) -> bool {
+    matches!(&operation.writes[..], [SlotWrite::Assign { content: Content::Value(value), .. }] if value.data.len() >= CHUNK_BYTES)
 }

@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use atoll_core::Slot;
 use atoll_core::expiry::Expires;
+use atoll_core::revisions::keys;
 use atoll_core::state::SlotName;
 
 use crate::engine::{Batch, Family, Read};
@@ -84,7 +85,7 @@ pub(super) struct Overwritten {
 impl Slots {
     pub(super) fn get(&mut self, base: &dyn Read, at: &SlotName) -> Result<&Slot, StoreError> {
         let place = self.place(at);
-        Ok(self.all[place].load(base, &mut self.damage)?)
+        Ok(self.all[place].load(base, at, &mut self.damage)?)
     }
 
     /// For a change that is never undone, and counts as no write.
@@ -95,7 +96,7 @@ impl Slots {
     ) -> Result<&mut Slot, StoreError> {
         let place = self.place(at);
         self.all[place].changed = self.change();
-        self.all[place].load(base, &mut self.damage)
+        self.all[place].load(base, at, &mut self.damage)
     }
 
     pub(super) fn put(&mut self, at: &SlotName, slot: Slot) -> Replaced {
@@ -228,9 +229,16 @@ pub(super) fn forget_if_empty(slot: &mut Slot) {
 }
 
 impl Cached {
-    fn load(&mut self, base: &dyn Read, damage: &mut Damage) -> Result<&mut Slot, StoreError> {
+    fn load(
+        &mut self,
+        base: &dyn Read,
+        at: &SlotName,
+        damage: &mut Damage,
+    ) -> Result<&mut Slot, StoreError> {
         if self.slot.is_none() {
             let record = match self.scanned.take() {
+                // Even looking for a new one may read a neighbour.
+                None if keys::is_chunk(&at.key) => base.get_uncached(Family::State, &self.key)?,
                 None => base.get(Family::State, &self.key)?,
                 scanned => scanned,
             };

@@ -150,10 +150,8 @@ impl Read for Checkpoint {
         if family == Family::Raft {
             return Ok(());
         }
-        let mut options = ReadOptions::default();
-        // Read once, from one end to the other: the engine's blocks stay where they are.
-        options.fill_cache(false);
-        let range = (from, to);
+        // Read once, from one end to the other.
+        let (range, options) = ((from, to), options::uncached());
         super::scan(&self.database, family, range, direction, options, visit)
     }
 }

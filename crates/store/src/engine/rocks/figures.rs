@@ -1,5 +1,7 @@
 //! What RocksDB tells of itself. A property that it does not know counts as nothing.
 
+use std::ffi::CStr;
+
 use rocksdb::properties::{
     ACTUAL_DELAYED_WRITE_RATE, BLOCK_CACHE_USAGE, CUR_SIZE_ALL_MEM_TABLES,
     ESTIMATE_PENDING_COMPACTION_BYTES, ESTIMATE_TABLE_READERS_MEM, IS_WRITE_STOPPED,
@@ -8,8 +10,10 @@ use rocksdb::properties::{
 
 use super::{Family, Figures, RocksEngine};
 
+const LIVE_BLOB_FILE_SIZE: &CStr = c"rocksdb.live-blob-file-size";
+
 pub(super) fn of(engine: &RocksEngine) -> Figures {
-    let of = |family: Family, property: &PropName| {
+    let of = |family: Family, property: &CStr| {
         let known = engine
             .database
             .property_int_value_cf(engine.handle(family), property);
@@ -25,7 +29,10 @@ pub(super) fn of(engine: &RocksEngine) -> Figures {
         compaction_bytes: all(ESTIMATE_PENDING_COMPACTION_BYTES),
         compactions: whole(NUM_RUNNING_COMPACTIONS),
         writes_stopped: whole(IS_WRITE_STOPPED) > 0 || whole(ACTUAL_DELAYED_WRITE_RATE) > 0,
-        family_bytes: Family::ALL
-            .map(|family| of(family, LIVE_SST_FILES_SIZE) + of(family, CUR_SIZE_ALL_MEM_TABLES)),
+        family_bytes: Family::ALL.map(|family| {
+            of(family, LIVE_SST_FILES_SIZE)
+                + of(family, LIVE_BLOB_FILE_SIZE)
+                + of(family, CUR_SIZE_ALL_MEM_TABLES)
+        }),
     }
 }

@@ -107,6 +107,21 @@ impl Read for RocksEngine {
         get(&self.database, family, key, &self.default_read)
     }
 
+    fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        get(&self.database, family, key, &options::uncached())
+    }
+
+    fn scan_uncached(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let (forward, options) = (Direction::Forward, options::uncached());
+        scan(&self.database, family, (from, to), forward, options, visit)
+    }
+
     fn scan(
         &self,
         family: Family,
@@ -269,9 +284,36 @@ struct View<'a> {
     options: ReadOptions,
 }
 
+impl View<'_> {
+    fn at_its_instant(&self, mut options: ReadOptions) -> ReadOptions {
+        options.set_snapshot(self.snapshot);
+        options
+    }
+}
+
 impl Read for View<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         get(self.database, family, key, &self.options)
+    }
+
+    fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        get(
+            self.database,
+            family,
+            key,
+            &self.at_its_instant(options::uncached()),
+        )
+    }
+
+    fn scan_uncached(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let (forward, options) = (Direction::Forward, self.at_its_instant(options::uncached()));
+        scan(self.database, family, (from, to), forward, options, visit)
     }
 
     fn scan(
@@ -282,8 +324,7 @@ impl Read for View<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        let mut options = ReadOptions::default();
-        options.set_snapshot(self.snapshot);
+        let options = self.at_its_instant(ReadOptions::default());
         scan(self.database, family, (from, to), direction, options, visit)
     }
 
@@ -295,8 +336,7 @@ impl Read for View<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        let mut options = options::short_scan();
-        options.set_snapshot(self.snapshot);
+        let options = self.at_its_instant(options::short_scan());
         scan(self.database, family, (from, to), direction, options, visit)
     }
 }
@@ -380,6 +420,10 @@ fn engine_error(directory: &Path, action: &'static str, error: rocksdb::Error) -
     if kind == ErrorKind::Corruption {
         let file = named_file(directory, &detail).unwrap_or_else(|| directory.into());
         damage::note(&file);
+        // RocksDB does not say which one.
+        if file == directory && detail.to_ascii_lowercase().contains("blob") {
+            damage::note_in(directory, "a blob file");
+        }
         return EngineError::Corrupt { file, detail };
     }
     EngineError::Io {

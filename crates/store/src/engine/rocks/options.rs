@@ -9,6 +9,8 @@ use rocksdb::{
 use super::super::Family;
 
 const DELETED_RUN: usize = 4096;
+const FILE_BYTES: u64 = 32 << 20;
+const LONG_COMMAND_BYTES: u64 = 256 << 10;
 
 /// How an engine uses the machine.
 #[derive(Clone)]
@@ -94,6 +96,8 @@ pub(super) fn database(settings: &Settings, create: bool) -> Options {
     options.set_skip_stats_update_on_db_open(true);
     // Writes files back as they grow, so that a flush does not end in one long fsync.
     options.set_bytes_per_sync(1 << 20);
+    // The write-ahead log, each flush and each compaction have one.
+    options.set_writable_file_max_buffer_size(128 << 10);
 
     options.set_log_level(LogLevel::Warn);
     options.set_max_log_file_size(1 << 20);
@@ -139,6 +143,13 @@ pub(super) fn short_scan() -> ReadOptions {
     options
 }
 
+/// For what is read once: the cache keeps the blocks that it has.
+pub(super) fn uncached() -> ReadOptions {
+    let mut options = ReadOptions::default();
+    options.fill_cache(false);
+    options
+}
+
 fn of_family(settings: &Settings, family: Family) -> Options {
     let mut options = Options::default();
     options.set_block_based_table_factory(&table(settings, family));
@@ -153,17 +164,27 @@ fn of_family(settings: &Settings, family: Family) -> Options {
         options.set_memtable_whole_key_filtering(true);
     }
     options.set_disable_auto_compactions(settings.salvages);
-    options.set_target_file_size_base(32 << 20);
+    options.set_target_file_size_base(FILE_BYTES);
     options.set_max_bytes_for_level_base(128 << 20);
 
     match family {
         // Purged soon after it is flushed: not worth the work.
-        Family::Raft => options.set_compression_type(DBCompressionType::None),
+        Family::Raft => {
+            options.set_compression_type(DBCompressionType::None);
+            // Each purge makes compaction write the kept commands again, but for those in blob files. Commands go in order,
+            // so these files become garbage as wholes, and need no collector.
+            options.set_enable_blob_files(true);
+            options.set_min_blob_size(LONG_COMMAND_BYTES);
+        }
         // Written in order, so no file overlaps another: RocksDB moves them down the levels as they are, unless they are
         // to be compressed otherwise there.
         Family::Log | Family::Arrival => options.set_compression_type(DBCompressionType::Lz4),
         Family::Meta | Family::State | Family::History | Family::Ledger => {
             options.set_compression_type(DBCompressionType::Lz4);
+            // Every fourth flush writes the first level again, so it is about as large as those four.
+            options.set_max_bytes_for_level_base(
+                (settings.memory.buffer_bytes as u64).max(FILE_BYTES),
+            );
             // Scans pass over deleted records until they are compacted: a file with a long run of them is, at once.
             options.add_compact_on_deletion_collector_factory(
                 DELETED_RUN,
@@ -175,6 +196,12 @@ fn of_family(settings: &Settings, family: Family) -> Options {
                 options.set_bottommost_compression_type(DBCompressionType::Zstd);
             }
         }
+    }
+    if family == Family::State {
+        // A long value gets a block of its own, so its neighbours are read without it. The crate has no setter for this.
+        let own_blocks =
+            options.get_options_from_string("block_based_table_factory={block_size_deviation=99}");
+        return own_blocks.expect("RocksDB knows the option");
     }
     options
 }

@@ -399,6 +399,88 @@ fn tables_of_the_log_are_moved_down_and_never_written_again() {
 }
 
 #[test]
+fn a_long_value_enters_the_cache_only_when_it_is_asked_to() {
+    const LONG: usize = 1 << 20;
+    let (directory, settings) = (tempfile::tempdir().unwrap(), Settings::default());
+    let engine = RocksEngine::open(directory.path(), &settings).unwrap();
+    let mut batch = Batch::new();
+    batch.put(Family::State, b"a", &[1; 100]);
+    batch.put(Family::State, b"b", &vec![2; LONG]);
+    engine.commit(&batch).unwrap();
+    engine.flush().unwrap();
+    let is_cached = || engine.figures().cache_bytes >= LONG as u64;
+    let read_uncached = |read: &dyn Read| {
+        assert_eq!(
+            read.get_uncached(Family::State, b"b")
+                .unwrap()
+                .unwrap()
+                .len(),
+            LONG
+        );
+        let (all, mut bytes) = (Bound::Unbounded, 0);
+        let mut visit = |_: &[u8], value: &[u8]| {
+            bytes += value.len();
+            ControlFlow::Continue(())
+        };
+        read.scan_uncached(Family::State, all, all, &mut visit)
+            .unwrap();
+        assert_eq!(bytes, 100 + LONG);
+    };
+    read_uncached(&engine);
+    engine.with_snapshot(&mut |view| read_uncached(view));
+    assert!(!is_cached());
+    engine.get(Family::State, b"a").unwrap().unwrap();
+    assert!(!is_cached(), "it came with its neighbour");
+    let before = settings.memory.used_bytes();
+    engine.get(Family::State, b"b").unwrap().unwrap();
+    assert!(is_cached() && settings.memory.used_bytes() >= before + LONG);
+}
+
+/// A long command of this number, flushed.
+fn append_long(engine: &dyn Engine, number: u8) {
+    let mut batch = Batch::new();
+    batch.put(Family::Raft, &[number], &vec![number; 1 << 19]);
+    engine.append(&batch, true).unwrap();
+    engine.flush().unwrap();
+}
+
+fn blobs(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = files(directory);
+    files.retain(|path, _| path.extension().is_some_and(|end| end == "blob"));
+    files
+}
+
+#[test]
+fn long_commands_are_written_once_and_their_room_is_given_back() {
+    let rig = RocksRig::new();
+    let (engine, directory) = (rig.engine(), rig.directory.path());
+    (0..3).for_each(|number| append_long(engine, number));
+    let mut written = blobs(directory);
+    assert!(engine.figures().of(Family::Raft) > 3 << 19);
+    let mut purge = Batch::new();
+    purge.delete_range(Family::Raft, &[0], &[2]);
+    engine.append(&purge, true).unwrap();
+    engine.flush().unwrap();
+    engine.compact(Family::Raft, &[u8::MAX]);
+    let rig = rig.restart();
+    let kept = Vec::from_iter(blobs(rig.directory.path()).into_keys());
+    assert_eq!(kept, [written.pop_last().unwrap().0]);
+    assert!(rig.engine().get(Family::Raft, &[2]).unwrap().unwrap() == vec![2; 1 << 19]);
+}
+
+#[test]
+fn a_damaged_long_command_is_an_error_and_is_noted() {
+    let rig = RocksRig::new();
+    append_long(rig.engine(), 1);
+    let (blob, mut bytes) = blobs(rig.directory.path()).pop_first().unwrap();
+    bytes[1000] ^= 1;
+    fs::write(&blob, bytes).unwrap();
+    let error = rig.engine().get(Family::Raft, &[1]).unwrap_err();
+    assert!(matches!(error, EngineError::Corrupt { .. }), "{error}");
+    assert!(damage::noted(rig.directory.path()).is_some(), "{error}");
+}
+
+#[test]
 fn engines_share_one_bound_on_memory() {
     let settings = Settings {
         memory: Memory::new(1 << 20, 4 << 20),

@@ -7,27 +7,63 @@ use bytes::Bytes;
 use atoll_core::revisions::keys::{self, Name};
 use atoll_core::revisions::{Database, Head, Stored, Tree};
 use atoll_core::state::SlotName;
-use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector};
+use atoll_core::{CollectionName, Dot, Entry, Key, Operation, Timestamp, VersionVector, piece};
 
 use crate::error::StoreError;
 use crate::records;
-use crate::records::revisions::{self, ChangeRow, Counts, Summary, Table};
+use crate::records::revisions::{self, ChangeRow, Counts, Summary, Table, Totals};
 use crate::region::{NewConflict, Resolution, Work};
 use crate::revisions::conflicts::{self, KIND, OUTCOME};
 
+/// A head that was just put. Mostly it is its document's only one.
+pub(super) struct NewHead<'a> {
+    head: Head,
+    dot: Dot,
+    /// By its writer.
+    seen: &'a VersionVector,
+}
+
+impl<'a> NewHead<'a> {
+    pub(super) fn of(entry: &'a Entry, operation: &'a Operation) -> Option<Self> {
+        Some(NewHead {
+            head: piece::head_of(operation)?,
+            dot: entry.version_dot(),
+            seen: operation.context.as_ref().unwrap_or(&entry.dependencies),
+        })
+    }
+}
+
 impl Work<'_> {
-    /// `written` is the head that was just put, with its dot and what its writer had seen. Mostly it is the only one.
-    pub(super) fn index_document(
+    /// Of one database, whose totals are read and written once.
+    pub(super) fn index_documents<'a>(
         &mut self,
         collection: &CollectionName,
         name: &Name,
-        key: &Key,
-        written: Option<(Head, Dot, &VersionVector)>,
+        documents: impl IntoIterator<Item = (&'a Key, Option<NewHead<'a>>)>,
     ) -> Result<(), StoreError> {
         let mut totals = match self.totals(collection, name)? {
             Some(totals) => totals,
             None => self.index_database(collection, name, false)?,
         };
+        let mut has_changed = false;
+        for (key, written) in documents {
+            has_changed |= self.index_document(collection, name, &mut totals, key, written)?;
+        }
+        if has_changed {
+            self.set_totals(collection, name, totals);
+        }
+        Ok(())
+    }
+
+    /// Answers whether its records have changed.
+    fn index_document(
+        &mut self,
+        collection: &CollectionName,
+        name: &Name,
+        totals: &mut Totals,
+        key: &Key,
+        written: Option<NewHead<'_>>,
+    ) -> Result<bool, StoreError> {
         let (root, before) = (
             SlotName::root(collection, key),
             self.summary(collection, key)?,
@@ -35,7 +71,7 @@ impl Work<'_> {
         let is_news = written.is_some();
         // A writer that has not seen its database's delete keeps revisions that went with it.
         let tree = match written {
-            Some((head, dot, seen))
+            Some(NewHead { head, dot, seen })
                 if seen.covers_all(&totals.database.changed)
                     && before
                         .changes
@@ -48,7 +84,7 @@ impl Work<'_> {
         };
         let after = self.summarize(&root, tree, &totals.database)?;
         if after == before {
-            return Ok(());
+            return Ok(false);
         }
         for gone in before
             .changes
@@ -105,8 +141,7 @@ impl Work<'_> {
             Table::Documents.key(collection, &[key.as_bytes()]),
             Some(records::encode(&after)),
         );
-        self.set_totals(collection, name, totals);
-        Ok(())
+        Ok(true)
     }
 
     pub(super) fn summary(

@@ -79,7 +79,7 @@ impl Work<'_> {
                         drop(self.index_database(collection, &name, false)?);
                     }
                     Some((name, Kind::Document)) if piece::is_head(&path) => {
-                        self.index_document(collection, &name, &key, None)?;
+                        self.index_documents(collection, &name, [(&key, None)])?;
                     }
                     Some((_, Kind::Owner)) => self.make_chunk_due(collection, &key, 0),
                     _ => {}
