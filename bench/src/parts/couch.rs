@@ -19,11 +19,12 @@ use crate::usage::{forget_peak, peak_megabytes};
 use crate::wait;
 
 pub(super) const FIGURES: [&str; 5] = ["put", "get", "large", "waiting", "attachment"];
-const WRITES: [&str; 4] = [
+const WRITES: [&str; 5] = [
     "puts a core-second, v1",
     "puts a core-second, /couch",
     "keys a core-second in batches, v1",
     "keys a core-second in batches, /couch",
+    "keys a core-second in batches, v1, Documents",
 ];
 const GETS: [&str; 3] = [
     "GET of a Document, µs",
@@ -103,6 +104,12 @@ pub(super) fn compare(name: &str, report: &mut Report) {
     ] {
         report.ratio(title, (figure, name), (limit, name), Some(goal));
     }
+    report.ratio(
+        "batches, /couch / v1's Documents",
+        (WRITES[3], name),
+        (WRITES[4], name),
+        None,
+    );
 }
 
 async fn declare(load: &mut Load<'_, Atoll>) -> Result<()> {
@@ -151,16 +158,18 @@ async fn push(to: &mut Http, database: &str, numbers: std::ops::Range<u64>) -> R
     Ok(())
 }
 
-/// HTTP v1 writes the same bytes to Registers.
+/// HTTP v1 writes the same bytes to Registers, and in the last kind of batch to Documents.
 async fn writes(load: &mut Load<'_, Atoll>, options: &Options, report: &mut Report) -> Result<()> {
-    let (mut sums, mut next) = ([(0, 0.0); 4], 0);
-    for (kind, keys_each) in (0..SLICES).flat_map(|_| [1, 1, BATCH, BATCH].into_iter().enumerate())
+    let (mut sums, mut next) = ([(0, 0.0); WRITES.len()], 0);
+    for (kind, keys_each) in
+        (0..SLICES).flat_map(|_| [1, 1, BATCH, BATCH, BATCH].into_iter().enumerate())
     {
         let write = async |to: &mut Http, n: u64| {
             let n = next + n * keys_each;
+            let collection = if kind == 4 { "documents" } else { "pages" };
             let item = |n| {
                 format!(
-                    r#"{{"collection":"pages","key":"{}","put":{}}}"#,
+                    r#"{{"collection":"{collection}","key":"{}","put":{}}}"#,
                     key(n),
                     document(n)
                 )
@@ -174,7 +183,7 @@ async fn writes(load: &mut Load<'_, Atoll>, options: &Options, report: &mut Repo
                     .call(Method::PUT, &format!("{NOTES}/db/{}", key(n)), document(n))
                     .await
                     .map(drop),
-                2 => to
+                2 | 4 => to
                     .call(
                         Method::POST,
                         "/v1/batch",
