@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from couch import passed_on
+from long_commands import rolled_back
 from nodes import PATIENCE_SECONDS, Node, key_path, settle, until
 from writers import load
 
@@ -121,6 +122,7 @@ def main() -> None:
     root = Path(tempfile.mkdtemp(prefix="atoll-mixed-"))
     print(f"Data and logs, kept if this fails: {root}\n")
     passed_on(root, arguments.old, arguments.new)
+    rolled_back(root, arguments.old, arguments.new)
     store = Store(root, arguments.new)
     try:
         upgrade(store, arguments.old, arguments.new)
