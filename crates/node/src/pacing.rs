@@ -1,5 +1,5 @@
 //! Bounds what a long attachment takes of a node's memory. Its chunks are flushed early, and whoever brings more waits for that.
-//! No other write does.
+//! Other clients do not wait. Entries of other regions do if they are behind a long one.
 
 use std::sync::Arc;
 
