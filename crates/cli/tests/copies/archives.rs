@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::process::Output;
+use std::time::Duration;
 
 use atoll_api::http::RegionSettings;
 use atoll_api::manifest::Moment;
@@ -204,11 +205,12 @@ async fn a_bucket_that_never_answers_is_named_and_the_store_goes_on() {
         one_region_with(&variables.map(|(name, value)| (name.to_owned(), value.to_owned()))).await;
     let client = store.regions[0].client();
     declare(&client, "s3://backups/shop", "eu", "1s").await;
-    let problem = until("the bucket is named", async || {
+    let named = until("the bucket is named", async || {
         put(&client, "home", 10).await;
         client.status().await.unwrap().backup?.problem
-    })
-    .await;
+    });
+    let problem = tokio::time::timeout(Duration::from_secs(180), named).await;
+    let problem = problem.expect("the bucket is never named");
     assert!(
         format!("{problem:?}").contains("no answer within"),
         "{problem:?}"
