@@ -61,11 +61,9 @@ pub(super) fn take(
     let options = options::read_only(settings);
     let database = Database::open_cf_descriptors_read_only(&options, &copy.0, families, false)
         .map_err(|error| engine_error(&copy.0, "open", error))?;
-    let mut default_read = ReadOptions::default();
-    default_read.fill_cache(false);
     Ok(Checkpoint {
         database,
-        default_read,
+        default_read: options::uncached(),
         _directory: copy,
     })
 }
