@@ -6,7 +6,7 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /atoll
 COPY . .
-RUN cargo build --locked --workspace --release --bin atoll --target-dir /target \
+RUN cargo build --locked --package atoll --release --target-dir /target \
     && python3 scripts/image.py --tree /image --program /target/release/atoll=/usr/local/bin/atoll
 
 # No shell, nothing to write to, no root: run it with a read-only root file system and a volume for data.

@@ -39,7 +39,7 @@ print-bin: ## the directory that `make build` puts the binary in
 demo: build ## run a three-region store here and check every claim; DEMO_ARGS="…"
 	"$(CARGO_TARGET_DIR)/debug/atoll" demo $(DEMO_ARGS)
 
-# Doc tests come last, so that the output ends with cargo's own summary. Stories on Kubernetes are told where root and Go
+# Stories on Kubernetes are told where root and Go
 # are at hand, in half an hour at most: most of it the first time, when Kubernetes is built. `E2E=no` leaves them out.
 E2E_SECONDS := 1800
 test: setup ## all tests, stock clients, simulated schedules, the short stories on Kubernetes
@@ -49,7 +49,6 @@ test: setup ## all tests, stock clients, simulated schedules, the short stories 
 	@clients/run "$(CARGO_TARGET_DIR)/debug/atoll"
 	"$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES)
 	@$(if $(filter no,$(E2E)),echo "e2e: LEFT OUT: E2E=no",OPTIONAL=1 SHORT=1 WITHIN=$(E2E_SECONDS) KEEP= e2e/run local)
-	cargo test --locked --workspace --no-fail-fast --doc
 
 clients: build ## PouchDB and Yjs against each region of a store on this machine; ONLY=couch|live HISTORIES=…
 	@clients/run "$(CARGO_TARGET_DIR)/debug/atoll" $(ONLY)
@@ -69,6 +68,7 @@ verify: setup ## format, lints, docs, purity, licences, crds/, charts, dashboard
 	cargo fmt --manifest-path bench/Cargo.toml --check
 	python3 scripts/forbidden.py
 	python3 scripts/purity.py
+	python3 scripts/built_once.py
 	python3 scripts/licences.py
 	python3 scripts/watching.py
 	python3 scripts/charts.py

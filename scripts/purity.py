@@ -29,11 +29,12 @@ ARROWS = {
     "cli": {"api", "client", "archive", "node", "operator"},
     "sim": {"core", "replication", "store", "api", "node", "client", "dice"},
     "torture": {"core", "api", "client", "dice"},
+    "features": {"api"},
     "dice": set(),
     "functions": set(),
 }
 
-# Crates that one room alone may name.
+# Crates that one room alone may name, beside `features`, which has no code.
 OWNERS = {
     "rocksdb": {"store"},
     "reqwest": {"client"},
@@ -82,7 +83,7 @@ def arrows_not_drawn():
         for used in sorted({d["name"] for d in package["dependencies"] if d["kind"] != "dev"}):
             if used in room_of and room_of[used] not in ARROWS[room]:
                 yield f"the arrow {room} → {room_of[used]} is not drawn"
-            if room not in OWNERS.get(used, {room}):
+            if room != "features" and room not in OWNERS.get(used, {room}):
                 yield f"{room} names {used}, which belongs to {', '.join(OWNERS[used])}"
 
 

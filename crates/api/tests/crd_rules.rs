@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use kube::core::cel::{CompiledSchema, ValidationErrors, Validator, compile_schema};
+use kube_cel::{CompiledSchema, ValidationErrors, Validator, compile_schema};
 use serde_json::{Value, json};
 
 use atoll_api::manifest::{GeoStoreSpec, crds, declare_store};
