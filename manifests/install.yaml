@@ -16,7 +16,7 @@ metadata:
     app.kubernetes.io/name: atoll
     app.kubernetes.io/instance: atoll
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: kubectl
 spec:
   podSelector:
@@ -39,7 +39,7 @@ metadata:
     app.kubernetes.io/name: atoll
     app.kubernetes.io/instance: atoll
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: kubectl
 automountServiceAccountToken: false
 ---
@@ -3516,7 +3516,7 @@ metadata:
     app.kubernetes.io/name: atoll
     app.kubernetes.io/instance: atoll
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: kubectl
 rules:
   - apiGroups: [atoll.dev]
@@ -3566,7 +3566,7 @@ metadata:
     app.kubernetes.io/name: atoll
     app.kubernetes.io/instance: atoll
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: kubectl
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: atoll }
 subjects:
@@ -3584,7 +3584,7 @@ metadata:
     app.kubernetes.io/name: atoll
     app.kubernetes.io/instance: atoll
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: kubectl
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -3600,7 +3600,7 @@ metadata:
     app.kubernetes.io/name: atoll
     app.kubernetes.io/instance: atoll
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: kubectl
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: Role, name: atoll-leader }
 subjects:
@@ -3617,7 +3617,7 @@ metadata:
     app.kubernetes.io/name: atoll
     app.kubernetes.io/instance: atoll
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: kubectl
 spec:
   selector:
@@ -3636,7 +3636,7 @@ metadata:
     app.kubernetes.io/name: atoll
     app.kubernetes.io/instance: atoll
     app.kubernetes.io/component: operator
-    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: kubectl
 spec:
   replicas: 1
@@ -3651,7 +3651,7 @@ spec:
         app.kubernetes.io/name: atoll
         app.kubernetes.io/instance: atoll
         app.kubernetes.io/component: operator
-        app.kubernetes.io/version: "0.1.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/managed-by: kubectl
     spec:
       serviceAccountName: atoll
@@ -3666,14 +3666,14 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: atoll:0.1.0
+          image: atoll:0.3.0
           imagePullPolicy: IfNotPresent
           args:
             - operator
             - --listen=[::]:8080
             - --lease=atoll-operator
             - --image=atoll
-            - --node-version=0.1.0
+            - --node-version=0.3.0
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
