@@ -12,8 +12,8 @@ use std::fs;
 use std::path::Path;
 
 use atoll_client::{Content, ReadOptions, WriteOptions};
+use atoll_testkit::Port;
 use serde_json::{Value, json};
-use support::ports::Port;
 use support::process::Process;
 use support::store::{Plan, Store};
 

@@ -16,8 +16,8 @@ use std::time::{Duration, Instant};
 
 use atoll_api::http::{ConnectivityState, LinkRole, LinkStatus, RawJson};
 use atoll_client::{Client, Content, ReadOptions, WriteOptions};
+use atoll_testkit::proxy::Proxy;
 use serde_json::{Value, json};
-use support::proxy::Proxy;
 use support::store::{Plan, Store};
 use support::until;
 
@@ -282,7 +282,7 @@ async fn a_ring_goes_round_a_cut_in_one_direction() {
     let topology = json!({"type": "Ring", "regions": regions});
     let mut plan = plan(&regions, topology);
     // What b pulls from a passes the proxy; what a would pull from b does not.
-    let proxy = Proxy::start(plan.address("a"), Duration::ZERO).await;
+    let proxy = Proxy::before(plan.address("a"), Duration::ZERO).await;
     plan.region("b").finds.insert("a", proxy.address());
     let mut ring = start(plan).await;
     ring.is_as_declared().await;

@@ -15,8 +15,8 @@ use std::time::{Duration, Instant};
 
 use atoll_api::http::{KeyRef, LinkState, RawJson, ReadRequest};
 use atoll_client::{Client, Content, ReadOptions, WriteOptions};
+use atoll_testkit::proxy::Proxy;
 use serde_json::json;
-use support::proxy::Proxy;
 use support::store::{Plan, Store};
 use support::{changes, until};
 
@@ -41,7 +41,7 @@ struct Seen {
 async fn start(delay: Duration, ask_after: Option<&'static str>) -> Slow {
     let collections = json!([{"name": "board", "type": "Register"}]);
     let mut plan = Plan::new(&["a", "b", "c"], collections);
-    let proxy = Proxy::start(plan.address("a"), delay).await;
+    let proxy = Proxy::before(plan.address("a"), delay).await;
     let c = plan.region("c");
     c.ask_after = ask_after;
     c.finds.insert("a", proxy.address());

@@ -20,10 +20,10 @@ use std::time::{Duration, Instant};
 use atoll_api::http::{ChangesQuery, LinkRole, LinkState};
 use atoll_api::topology::Carries;
 use atoll_client::Client;
+use atoll_testkit::proxy::Proxy;
 use serde_json::{Value, json};
 use support::dev::program;
 use support::pace::{Pace, Phase, Sample};
-use support::proxy::Proxy;
 use support::store::{Plan, Store};
 use support::{PATIENCE, equal, number, until};
 
@@ -98,7 +98,7 @@ async fn start() -> Changing {
     let mut proxies = Vec::new();
     for to in REGIONS {
         for from in REGIONS.into_iter().filter(|from| *from != to) {
-            let proxy = Proxy::start(plan.address(from), DELAY).await;
+            let proxy = Proxy::before(plan.address(from), DELAY).await;
             plan.region(to).finds.insert(from, proxy.address());
             proxies.push(proxy);
         }

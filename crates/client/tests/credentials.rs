@@ -1,11 +1,8 @@
 //! What can be shown and trusted, and what is refused before it is.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
-#[path = "support/authority.rs"]
-mod authority;
-
 use atoll_client::tls::{CertificateName, Credentials, TlsPem};
-use authority::{Authority, Leaf, STORE, node};
+use atoll_testkit::authority::{self, Authority, Leaf, STORE, node};
 use rcgen::ExtendedKeyUsagePurpose;
 
 /// What a node `eu-0` says about these.

@@ -1,9 +1,6 @@
 //! A server that turns a certificate away is quoted, whenever the client learns of it.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
-#[path = "support/authority.rs"]
-mod authority;
-
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -13,7 +10,7 @@ use atoll_client::tls::{
     CertificateName, ClientCertificates, Credentials, Expected, TlsFaultKind, TlsPem,
 };
 use atoll_client::{Client, ClientError, Dial, Dialer, Dialing, Duplex, Network, Settings};
-use authority::{Authority, Leaf, STORE, node};
+use atoll_testkit::authority::{Authority, Leaf, STORE, node};
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;

@@ -9,15 +9,14 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use atoll_client::{Client, Settings};
 use atoll_core::StoreId;
+use atoll_testkit::proxy::Proxy;
+use atoll_testkit::{Port, Process};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::collections;
-use super::ports::Port;
-use super::process::Process;
 use super::shape::{Link, NodeId, Shape, region_name};
-use crate::proxy::Proxy;
 
 /// The id of the store.
 pub(crate) const STORE: StoreId = StoreId(0xa7011);
@@ -59,7 +58,7 @@ impl Cluster {
         let ids = shape.node_ids();
         let mut ports = Vec::new();
         for _ in &ids {
-            ports.push(Port::take()?);
+            ports.push(Port::take());
         }
         let address_of = |id: NodeId| ports[id.region * shape.nodes + id.place].address;
         let mut links = Vec::new();
@@ -182,11 +181,12 @@ impl Node {
             keeps_session: true,
             ..settings.clone()
         };
+        let process = Process::new(program.to_owned(), file("yaml"), file("log"));
         Ok(Node {
             id,
             client: Client::with_settings(&server, settings)?,
             reader: Client::with_settings(&server, reading)?,
-            process: Mutex::new(Process::new(program.to_owned(), file("yaml"), file("log"))),
+            process: Mutex::new(process.in_own_group()),
             _port: port,
         })
     }

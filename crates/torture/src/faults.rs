@@ -4,10 +4,10 @@ use std::fmt;
 use std::time::Duration;
 
 use atoll_dice::Dice;
+use atoll_testkit::proxy::Passage;
 use serde::Serialize;
 
 use super::shape::{NodeId, Shape};
-use crate::proxy::Passage;
 
 /// Nothing happens before, so that every region has begun.
 const FIRST_AT: Duration = Duration::from_secs(2);

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use atoll_api::http::{TopologyDeclaration, TopologyRegion};
 use atoll_api::manifest::{RegionName, Role, TopologyKind, TopologySpec};
+use atoll_testkit::proxy::{Conditions, WayConditions};
 use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -18,12 +20,14 @@ use super::cluster::{Cluster, Node};
 use super::faults::{Fault, Kind, Planned, Towards, Ways};
 use super::progress::Progress;
 use super::shape::{NodeId, Shape, region_name};
-use crate::proxy::{Conditions, WayConditions};
 
 /// How often a link's open connections are reset while that fault lasts.
 const RESET_EVERY: Duration = Duration::from_millis(400);
 /// A rolling restart goes on when the node has been ready for so long.
 const BETWEEN_RESTARTS: Duration = Duration::from_millis(500);
+/// How long an orderly stop may take.
+const STOP_WITHIN: Duration = Duration::from_secs(60);
+const SIGTERM: i32 = 15;
 
 /// What the faults of a run share.
 #[derive(Clone)]
@@ -152,10 +156,7 @@ impl Stage {
                 Ok(())
             }
             Fault::Refuse(link) => {
-                let refuses = Conditions {
-                    refuses: true,
-                    ..Conditions::default()
-                };
+                let refuses = Conditions::refusing();
                 self.cluster.links[link].1.reset();
                 self.disturb(&[link], refuses, lasts).await;
                 Ok(())
@@ -265,7 +266,11 @@ fn declaration(shape: Shape, ways: Ways) -> TopologyDeclaration {
 
 async fn restart(node: &Node, down: Duration) -> anyhow::Result<()> {
     let mut process = node.process.lock().await;
-    process.stop().await?;
+    if let Some(status) = process.stop(STOP_WITHIN).await? {
+        // One that was told before it listened ends by the signal itself: as good as kill -9.
+        let is_orderly = status.success() || status.signal() == Some(SIGTERM);
+        ensure!(is_orderly, "it ended with {status} when told to stop");
+    }
     tokio::time::sleep(down).await;
     process.start()?;
     drop(process);

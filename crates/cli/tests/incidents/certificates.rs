@@ -1,17 +1,14 @@
 //! Certificates that are nearly over, or of a CA that the others do not trust.
 
-#[path = "../../../client/tests/support/authority.rs"]
-mod authority;
-
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
+use atoll_testkit::Port;
+use atoll_testkit::authority::{self, Authority, Issued, Leaf, STORE};
 use serde_json::json;
 
-use self::authority::{Authority, Issued, Leaf, STORE};
 use super::doctor::Doctor;
 use super::plan;
-use super::support::ports::Port;
 use super::support::store::Store;
 
 /// Three regions with certificates of one CA.

@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use atoll_testkit::proxy::{Conditions, Proxy};
 use serde_json::json;
 
 use super::doctor::Doctor;
+use super::support::harm::{HARMED, harm};
 use super::support::pace::put;
-use super::support::proxy::{HARMED, Passage, Proxy};
 use super::support::until;
 use super::{plan, three};
 
@@ -22,7 +23,7 @@ async fn with_a_way(
         plan.failover_after = Some("20s");
         plan.region(to).max_lag = Some("2s");
     }
-    let way = Proxy::start(plan.address(from), delay).await;
+    let way = Proxy::before(plan.address(from), delay).await;
     plan.region(to).finds.insert(from, way.address());
     (plan.start().await, way)
 }
@@ -78,7 +79,7 @@ async fn a_link_that_lags_more_than_it_is_to_is_named() {
 async fn a_link_that_brought_a_damaged_entry_is_named() {
     let (store, way) = with_a_way("us", "eu", Duration::ZERO).await;
     let doctor = Doctor::of(&store.regions);
-    way.let_pass(Passage::Harmed);
+    way.set(Conditions::damaged(harm));
     let us = store.region("us").client();
     let options = atoll_client::WriteOptions::default();
     let value = format!("{HARMED:?}");

@@ -4,10 +4,10 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use atoll_testkit::copy_directory;
 use serde_json::json;
 
 use super::doctor::Doctor;
-use super::support::copy;
 use super::support::nodes::Nodes;
 use super::support::process::Process;
 use super::{pages, three};
@@ -80,7 +80,7 @@ async fn a_disk_that_is_nearly_full_is_named() {
     let eu = store.region_mut("eu");
     eu.stop().await;
     let moved = at.join("data");
-    copy(&eu.data, &moved);
+    copy_directory(&eu.data, &moved).unwrap();
     eu.reconfigure(|config| config["data"] = json!(moved));
     eu.start();
     eu.ready().await;

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::fs;
 
+use atoll_testkit::copy_directory;
+use atoll_testkit::proxy::Proxy;
 use serde_json::json;
 
 use super::doctor::Doctor;
-use super::support::copy;
 use super::support::pace::put;
-use super::support::proxy::Proxy;
 use super::support::store::streams;
 use super::{REGIONS, plan, three};
 
@@ -40,7 +40,7 @@ async fn a_region_that_is_up_and_cut_off_is_told_from_a_dead_one() {
     let mut plan = plan();
     let mut ways = Vec::new();
     for (from, to) in [("ap", "eu"), ("ap", "us"), ("eu", "ap"), ("us", "ap")] {
-        let way = Proxy::start(plan.address(from), std::time::Duration::ZERO).await;
+        let way = Proxy::before(plan.address(from), std::time::Duration::ZERO).await;
         plan.region(to).finds.insert(from, way.address());
         ways.push(way);
     }
@@ -75,7 +75,7 @@ async fn an_old_copy_of_a_data_directory_is_named() {
     let doctor = Doctor::of(&store.regions[..2]);
     let old = store.directory().join("old");
     store.region_mut("ap").stop().await;
-    copy(&store.region("ap").data, &old);
+    copy_directory(&store.region("ap").data, &old).unwrap();
     store.region_mut("ap").start();
     store.region_mut("ap").ready().await;
     for key in 0..20 {
@@ -85,7 +85,7 @@ async fn an_old_copy_of_a_data_directory_is_named() {
     store.region_mut("ap").stop().await;
     let data = store.region("ap").data.clone();
     fs::remove_dir_all(&data).unwrap();
-    copy(&old, &data);
+    copy_directory(&old, &data).unwrap();
     // The others reach it, and it does not reach them: otherwise it would be back within seconds.
     let mut peers = json!(
         ["eu", "us"].map(|name| json!({"region": name, "endpoint": store.region("ap").url()}))

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use atoll_api::http::CollectionList;
+use atoll_testkit::Port;
 use serde_json::json;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
 use super::support::pace::put;
-use super::support::ports::Port;
 use super::three;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

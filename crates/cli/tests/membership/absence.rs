@@ -6,10 +6,11 @@ use std::time::Duration;
 use atoll_api::http::{MemberState, RecoveryPhase, RegionSettings};
 use atoll_api::manifest::TimeSpan;
 use atoll_client::{Client, WriteOptions};
+use atoll_testkit::proxy::{Conditions, Proxy};
 use serde_json::{Value, json};
 
+use super::support::harm::{HARMED, flip};
 use super::support::pace::put;
-use super::support::proxy::{HARMED, Passage, Proxy};
 use super::support::store::{Plan, Store};
 use super::support::{equal, until};
 use super::{member, reaches};
@@ -23,7 +24,7 @@ async fn store(max_age: u32) -> (Store, Vec<Proxy>) {
     let mut plan = Plan::new(&["eu", "us", "ap"], collections);
     let mut proxies = Vec::new();
     for (from, to) in [("ap", "eu"), ("ap", "us"), ("eu", "ap"), ("us", "ap")] {
-        let proxy = Proxy::start(plan.address(to), Duration::ZERO).await;
+        let proxy = Proxy::before(plan.address(to), Duration::ZERO).await;
         plan.region(from).finds.insert(to, proxy.address());
         proxies.push(proxy);
     }
@@ -93,7 +94,7 @@ async fn every_write_of_a_region_that_was_let_go_is_accounted_for() {
     has_empty_log(&eu).await;
     has_empty_log(&us).await;
 
-    proxies[0].let_pass(Passage::Flipped);
+    proxies[0].set(Conditions::damaged(flip));
     proxies[2..].iter().for_each(Proxy::heal);
     until("the damaged chunk is named", async || {
         let log = store.region("ap").log();

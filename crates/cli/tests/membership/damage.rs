@@ -6,14 +6,15 @@ use std::time::{Duration, Instant};
 use atoll_api::http::{MemberState, RecoveryPhase, RecoveryStatus, RegionSettings};
 use atoll_api::manifest::TimeSpan;
 use atoll_client::{Client, ReadOptions};
+use atoll_testkit::copy_directory;
+use atoll_testkit::proxy::Proxy;
 use serde_json::json;
 
 use super::support::nodes::Nodes;
 use super::support::pace::put;
 use super::support::process::Process;
-use super::support::proxy::Proxy;
 use super::support::store::{Plan, Store};
-use super::support::{copy, equal, until};
+use super::support::{equal, until};
 use super::{has, try_put};
 
 const KEYS: u64 = 200;
@@ -60,7 +61,7 @@ async fn truncated() -> (Store, Proxy) {
         &["eu", "ap"],
         json!([{"name": "pages", "type": "Register"}]),
     );
-    let proxy = Proxy::start(plan.address("ap"), Duration::ZERO).await;
+    let proxy = Proxy::before(plan.address("ap"), Duration::ZERO).await;
     plan.region("eu").finds.insert("ap", proxy.address());
     let store = plan.start().await;
     let mut settings = RegionSettings::default();
@@ -163,7 +164,7 @@ async fn a_lost_disk_and_an_old_copy_are_replaced() {
         let old = store.directory().join("old");
         let ap = &mut store.regions[1];
         ap.stop().await;
-        copy(&ap.data, &old);
+        copy_directory(&ap.data, &old).unwrap();
         ap.start();
         ap.ready().await;
         write(&ap.client(), "own").await;
@@ -172,7 +173,7 @@ async fn a_lost_disk_and_an_old_copy_are_replaced() {
         ap.kill();
         ap.lose_disk();
         if case == "old copy" {
-            copy(&old, &ap.data);
+            copy_directory(&old, &ap.data).unwrap();
         }
         assert_eq!(comes_back(&mut store, case).await.1, 2 * KEYS);
     }

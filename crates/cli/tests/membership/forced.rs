@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use atoll_api::http::{MemberState, Reason};
 use atoll_client::Client;
+use atoll_testkit::proxy::{Conditions, Passage, Proxy, WayConditions};
 use serde_json::json;
 
 use super::support::pace::put;
-use super::support::proxy::{Passage, Proxy};
 use super::support::store::Plan;
 use super::support::until;
 use super::{has, member, reaches, try_put};
@@ -95,7 +95,7 @@ async fn entries_that_were_announced_and_handed_on_to_nobody_are_named_as_lost()
     let mut plan = Plan::new(&["eu", "us", "ap"], collections);
     let mut proxies = Vec::new();
     for region in ["eu", "us"] {
-        let proxy = Proxy::start(plan.address("ap"), Duration::ZERO).await;
+        let proxy = Proxy::before(plan.address("ap"), Duration::ZERO).await;
         plan.region(region).finds.insert("ap", proxy.address());
         proxies.push(proxy);
     }
@@ -104,7 +104,10 @@ async fn entries_that_were_announced_and_handed_on_to_nobody_are_named_as_lost()
     let clients = store.clients();
     let (eu, us, ap) = (&clients[0], &clients[1], &clients[2]);
     for proxy in &proxies {
-        proxy.let_pass(Passage::HeldToSource);
+        proxy.set(Conditions {
+            there: WayConditions::cut(Passage::Held),
+            ..Conditions::default()
+        });
     }
     for i in 0..LAST_WRITES {
         put(ap, &format!("ap-{i:02}"), VALUE_BYTES).await;

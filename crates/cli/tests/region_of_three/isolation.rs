@@ -7,12 +7,12 @@ use std::time::{Duration, Instant};
 
 use atoll_api::http::{Reason, Receipt};
 use atoll_client::{Client, ClientError, Content, ReadOptions, WriteOptions};
+use atoll_testkit::proxy::{Conditions, Passage, Proxy};
 use tokio::task::JoinSet;
 
 use super::collections;
 use super::load::{Load, Shared, check, patient};
 use super::support::nodes::Nodes;
-use super::support::proxy::Passage;
 use super::support::{number, until};
 
 /// Writers of the isolated leader.
@@ -159,9 +159,12 @@ async fn a_leader_cut_off_from_its_followers_acknowledges_nothing_and_shows_noth
         })
         .await;
 
-        let passage = [Passage::Cut, Passage::Held][usize::try_from(round % 2).unwrap()];
+        let (passage, isolate): (&str, fn(&Proxy)) = match round % 2 {
+            0 => ("Cut", Proxy::cut),
+            _ => ("Held", |way| way.set(Conditions::cut(Passage::Held))),
+        };
         let cut = Instant::now();
-        ways.round(old, passage);
+        ways.round(old, isolate);
         let new = until("another node leads", async || {
             let leader = nodes.leader_among(&others).await;
             (leader != old).then_some(leader)
@@ -190,7 +193,7 @@ async fn a_leader_cut_off_from_its_followers_acknowledges_nothing_and_shows_noth
         })
         .await;
         let healed = Instant::now();
-        ways.round(old, Passage::Open);
+        ways.round(old, Proxy::heal);
         load.book.more().await;
         watch.stop.store(true, Ordering::Relaxed);
         while let Some(ended) = tasks.join_next().await {
@@ -201,7 +204,7 @@ async fn a_leader_cut_off_from_its_followers_acknowledges_nothing_and_shows_noth
         let meanwhile = |write: &&Acknowledged| write.at > first && write.at < healed;
         let wrong: Vec<_> = seen.acknowledged.iter().filter(meanwhile).collect();
         println!(
-            "{old} isolated ({passage:?}), {new} leads: first write there {:?} later; writes sent to {old} \
+            "{old} isolated ({passage}), {new} leads: first write there {:?} later; writes sent to {old} \
              after it and acknowledged meanwhile: {}, refused: {:?}; {} reads there answered, {} refused",
             first - cut,
             wrong.iter().filter(|write| write.sent > first).count(),

@@ -6,10 +6,20 @@
 
 const HEADER: usize = 12;
 
-/// Changes one bit of `value` in a frame that says it is whole; answers whether there was one.
-pub(crate) fn harm(chunk: &mut [u8], value: &[u8]) -> bool {
-    let Some(at) = position(chunk, value) else {
-        return false;
+/// What is damaged, wherever it passes.
+pub(crate) const HARMED: &str = "zq-harmed";
+
+/// Changes one bit of [`HARMED`], and makes no checksum fit.
+pub(crate) fn flip(chunk: &mut [u8]) {
+    if let Some(at) = position(chunk) {
+        chunk[at] ^= 1;
+    }
+}
+
+/// Changes one bit of [`HARMED`] in a frame that says it is whole.
+pub(crate) fn harm(chunk: &mut [u8]) {
+    let Some(at) = position(chunk) else {
+        return;
     };
     let starts = (0..at)
         .rev()
@@ -29,14 +39,13 @@ pub(crate) fn harm(chunk: &mut [u8], value: &[u8]) -> bool {
             chunk[at] ^= 1;
             let checksum = crc32c::crc32c(&chunk[payload]);
             chunk[start + 8..start + HEADER].copy_from_slice(&checksum.to_le_bytes());
-            return true;
+            return;
         }
     }
-    false
 }
 
-pub(crate) fn position(within: &[u8], wanted: &[u8]) -> Option<usize> {
-    within
-        .windows(wanted.len())
-        .position(|window| window == wanted)
+fn position(chunk: &[u8]) -> Option<usize> {
+    chunk
+        .windows(HARMED.len())
+        .position(|window| window == HARMED.as_bytes())
 }

@@ -3,8 +3,7 @@
 //! - [`process`]: one node, started, killed and started again on the same port and data
 //! - [`store`]: regions of one node each; [`nodes`]: regions of several
 //! - [`dev`]: all regions in one `atoll dev`
-//! - [`ports`]: ports that no other test takes meanwhile
-//! - [`proxy`]: delays, damages ([`harm`]) or cuts what passes between two regions
+//! - [`harm`]: damage to what passes a proxy
 //! - [`pace`]: writes at a fixed rate, and what they took
 //! - [`equal`]: regions compared page by page
 //! - [`history`]: which put had seen which, from the sessions that acknowledged them
@@ -24,14 +23,10 @@ pub(crate) mod harm;
 pub(crate) mod history;
 pub(crate) mod nodes;
 pub(crate) mod pace;
-pub(crate) mod ports;
 pub(crate) mod process;
-pub(crate) mod proxy;
 pub(crate) mod store;
 
-use std::path::Path;
-use std::process::Command;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use atoll_api::http::{ChangeLine, ChangesQuery};
 use atoll_client::Client;
@@ -39,27 +34,9 @@ use atoll_client::Client;
 /// Long enough for a busy machine to do anything that it will ever do.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(240);
 
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(10);
-
 /// Looks until there is something to see.
-pub(crate) async fn until<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
-    let started = Instant::now();
-    loop {
-        if let Some(seen) = look().await {
-            return seen;
-        }
-        assert!(
-            started.elapsed() < PATIENCE,
-            "not within {PATIENCE:?}: {what}"
-        );
-        tokio::time::sleep(LOOK_AGAIN_AFTER).await;
-    }
-}
-
-/// Copies a directory to where none is yet.
-pub(crate) fn copy(from: &Path, to: &Path) {
-    let copied = Command::new("cp").arg("-a").args([from, to]).status();
-    assert!(copied.unwrap().success());
+pub(crate) async fn until<T>(what: &str, look: impl AsyncFnMut() -> Option<T>) -> T {
+    atoll_testkit::until(what, PATIENCE, look).await
 }
 
 /// A number that an environment variable may change: tests are short unless told otherwise.

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use atoll_api::http::{ChangeLine, NodeRole, NodeStatus};
 use atoll_client::{Network, PeerClient};
+use atoll_testkit::Port;
+use atoll_testkit::proxy::Proxy;
 use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::ports::Port;
 use super::process::Process;
-use super::proxy::{Passage, Proxy};
 use super::store::{STORE, has_newest_level};
 use super::until;
 
@@ -50,7 +50,7 @@ impl Nodes {
         let mut ways = BTreeMap::new();
         for from in 0..count {
             for to in (0..count).filter(|to| *to != from) {
-                let proxy = Proxy::start(nodes.neighbours[to].address, Duration::ZERO).await;
+                let proxy = Proxy::before(nodes.neighbours[to].address, Duration::ZERO).await;
                 ways.insert((from, to), proxy);
             }
         }
@@ -215,10 +215,10 @@ fn node_name(region: &str, at: usize) -> String {
 
 impl Ways {
     /// Changes every way between this node and the others, both directions.
-    pub(crate) fn round(&self, node: usize, passage: Passage) {
+    pub(crate) fn round(&self, node: usize, change: fn(&Proxy)) {
         let its = |(from, to): &(usize, usize)| *from == node || *to == node;
         let ways = self.0.iter().filter(|(way, _)| its(way));
-        ways.for_each(|(_, proxy)| proxy.let_pass(passage));
+        ways.for_each(|(_, proxy)| change(proxy));
     }
 }
 

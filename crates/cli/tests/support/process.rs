@@ -1,17 +1,17 @@
 //! One `atoll node` process: started, awaited, killed, and started again on the same port and data.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use atoll_client::{Client, Settings};
+use atoll_testkit::Port;
 use serde_json::Value;
 
 use super::dev::program;
-use super::ports::Port;
-use super::until;
+use super::{PATIENCE, until};
 
 const LOG_LINES_SHOWN: usize = 40;
 
@@ -23,9 +23,9 @@ pub(crate) struct Process {
     pub(crate) variables: Vec<(String, String)>,
     config: PathBuf,
     log: PathBuf,
+    child: atoll_testkit::Process,
     port: Port,
     answers_within: Duration,
-    child: Option<Child>,
 }
 
 impl Process {
@@ -40,7 +40,7 @@ impl Process {
             log: file("log"),
             port,
             answers_within,
-            child: None,
+            child: atoll_testkit::Process::new(program().into(), file("yaml"), file("log")),
         }
     }
 
@@ -80,30 +80,31 @@ impl Process {
     }
 
     pub(crate) fn start(&mut self) {
-        assert!(self.child.is_none(), "{} runs already", self.name);
-        self.child = Some(spawn(&self.config, &self.log, &self.variables));
+        assert!(!self.runs(), "{} runs already", self.name);
+        self.child.start_with(&self.variables).unwrap();
     }
 
     /// Starts it unless it runs, as a supervisor does.
     pub(crate) fn keep_running(&mut self) {
-        self.child
-            .take_if(|child| child.try_wait().unwrap().is_some());
+        if self.child.ended().unwrap().is_some() {
+            self.kill();
+        }
         if !self.runs() {
             self.start();
         }
     }
 
     pub(crate) fn runs(&self) -> bool {
-        self.child.is_some()
+        self.child.id().is_some()
     }
 
     /// Waits until it answers.
     pub(crate) async fn ready(&mut self) {
         let client = self.client();
         let (name, log) = (self.name.clone(), self.log.clone());
-        let child = self.child.as_mut().expect("a started node");
+        assert!(self.runs(), "{name} was not started");
         until(&format!("{name} is ready"), async || {
-            if let Some(status) = child.try_wait().unwrap() {
+            if let Some(status) = self.child.ended().unwrap() {
                 panic!("{name} ended with {status}:\n{}", last_lines(&log));
             }
             client.readiness().await.ok().filter(|r| r.ready)
@@ -113,41 +114,32 @@ impl Process {
 
     /// Ends its process as a crash would.
     pub(crate) fn kill(&mut self) {
-        let mut child = self.child.take().expect("a started node");
-        child.kill().unwrap(); // SIGKILL
-        child.wait().unwrap();
+        assert!(self.runs(), "{} was not started", self.name);
+        self.child.kill().unwrap();
     }
 
     /// Ends its process in good order.
     pub(crate) async fn stop(&mut self) {
-        self.signal("TERM");
-        let mut child = self.child.take().expect("a started node");
-        let status = until("a node stops in good order", async || {
-            child.try_wait().unwrap()
-        })
-        .await;
+        let ended = self.child.stop(PATIENCE).await.unwrap();
+        let status = ended.expect("a started node");
         assert!(status.success(), "{} ended with {status}", self.name);
     }
 
     /// Sends its process a signal, such as STOP.
     pub(crate) fn signal(&self, signal: &str) {
-        let pid = self.child.as_ref().expect("a started node").id();
-        let sent = Command::new("kill")
-            .arg(format!("-{signal}"))
-            .arg(pid.to_string())
-            .status();
-        assert!(sent.unwrap().success());
+        assert!(self.runs(), "{} was not started", self.name);
+        self.child.signal(signal).unwrap();
     }
 
     /// A file of its process in /proc.
     pub(crate) fn proc(&self, file: &str) -> String {
-        let pid = self.child.as_ref().expect("a started node").id();
+        let pid = self.child.id().expect("a started node");
         fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default()
     }
 
     /// Loses its disk.
     pub(crate) fn lose_disk(&self) {
-        assert!(self.child.is_none(), "{} runs", self.name);
+        assert!(!self.runs(), "{} runs", self.name);
         fs::remove_dir_all(&self.data).unwrap();
     }
 
@@ -170,48 +162,20 @@ impl Process {
         let log = self.config.with_extension("changed.log");
         let _ = fs::remove_file(&log);
         fs::write(&file, config.to_string()).unwrap();
-        let mut child = Stopped(spawn(&file, &log, &self.variables));
-        let status = until("the node ends by itself", async || {
-            child.0.try_wait().unwrap()
-        })
-        .await;
+        let mut child = atoll_testkit::Process::new(program().into(), file, log.clone());
+        child.start_with(&self.variables).unwrap();
+        let status = until("the node ends by itself", async || child.ended().unwrap()).await;
         (status, fs::read_to_string(&log).unwrap())
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        drop(self.child.take().map(Stopped));
+        let _ = self.child.kill();
         if std::thread::panicking() {
             eprintln!("--- {} at the end ---\n{}", self.name, self.last_lines());
         }
     }
-}
-
-/// A process that does not outlive the test.
-struct Stopped(Child);
-
-impl Drop for Stopped {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-fn spawn(config: &Path, log: &Path, variables: &[(String, String)]) -> Child {
-    let log = OpenOptions::new().create(true).append(true).open(log);
-    let log: File = log.unwrap();
-    Command::new(program())
-        .arg("node")
-        .arg("--config")
-        .arg(config)
-        .env("NO_COLOR", "1")
-        .envs(variables.iter().cloned())
-        .stdin(Stdio::null())
-        .stdout(log.try_clone().unwrap())
-        .stderr(log)
-        .spawn()
-        .unwrap()
 }
 
 fn last_lines(log: &Path) -> String {

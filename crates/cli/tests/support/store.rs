@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use atoll_api::http::LinkState;
 use atoll_client::Client;
 use atoll_core::StoreId;
+use atoll_testkit::Port;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::ports::Port;
 use super::process::Process;
 use super::{LOOK_AGAIN_AFTER, PATIENCE, until};
 

@@ -1,8 +1,8 @@
 //! What a configuration must say when there are certificates, and what a node says that finds other ones.
 
 use atoll_node::{Node, NodeConfig};
+use atoll_testkit::authority::{Authority, Leaf, node};
 
-use crate::authority::{Authority, Leaf, node};
 use crate::site::Site;
 
 #[test]

@@ -2,11 +2,7 @@
 //! change while everything goes on.
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
-#[path = "../../../client/tests/support/authority.rs"]
-mod authority;
 mod configuration;
-#[path = "../../../cli/tests/support/ports.rs"]
-mod ports;
 mod refusals;
 mod rotation;
 mod site;

@@ -3,10 +3,10 @@
 use atoll_api::http::{CollectionList, LinkState, Reason};
 use atoll_client::tls::{CertificateName, StoreId, TlsFaultKind};
 use atoll_client::{Client, ClientError, Settings, WriteOptions};
+use atoll_testkit::authority::{Authority, Leaf, STORE, node};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::authority::{Authority, Leaf, STORE, node};
 use crate::site::{Site, eventually, json};
 
 fn administrator() -> Leaf {

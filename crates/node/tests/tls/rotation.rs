@@ -7,8 +7,8 @@ use std::time::Duration;
 use atoll_api::http::{ChangesQuery, LinkState};
 use atoll_client::tls::CertificateName;
 use atoll_client::{Client, ReadOptions, WriteOptions};
+use atoll_testkit::authority::{Authority, Leaf, STORE};
 
-use crate::authority::{Authority, Leaf, STORE};
 use crate::site::{PATIENCE, Site, eventually, json};
 
 /// Writes as fast as it is answered, and reads back, until told to stop; answers with what failed.

@@ -8,10 +8,9 @@ use atoll_api::http::RawJson;
 use atoll_client::tls::{CertificateName, Credentials, Expected, TlsPem};
 use atoll_client::{Client, Dialer, Network, Settings};
 use atoll_node::{Node, NodeConfig, Running};
+use atoll_testkit::Port;
+use atoll_testkit::authority::{self, Authority, Issued, Leaf, STORE};
 use tempfile::TempDir;
-
-use crate::authority::{self, Authority, Issued, Leaf, STORE};
-use crate::ports::Port;
 
 /// For what takes a moment on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);

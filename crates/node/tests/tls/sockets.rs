@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 
 use atoll_core::collection::Rules;
 use atoll_core::{CollectionSpec, DataType, Policy, UpdateDelete};
+use atoll_testkit::authority::{self, Authority, Issued, Leaf};
 use futures_util::{SinkExt as _, StreamExt as _};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -15,7 +16,6 @@ use tokio_rustls::client::TlsStream;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-use crate::authority::{self, Authority, Issued, Leaf};
 use crate::site::{PATIENCE, Site};
 
 type Socket = WebSocketStream<TlsStream<TcpStream>>;

@@ -103,13 +103,17 @@ impl Way {
         let mut last_due = Instant::now();
         loop {
             buffer.reserve(CHUNK_BYTES);
-            let part = match from.read_buf(&mut buffer).await {
+            let read = from.read_buf(&mut buffer).await;
+            let now = *(self.own)(&conditions.borrow());
+            if let Some(damage) = now.damage {
+                damage(&mut buffer);
+            }
+            let part = match read {
                 Ok(0) => Part::End,
                 Ok(_) => Part::Bytes(buffer.split().freeze()),
                 Err(_) => Part::Reset,
             };
             let is_last = matches!(part, Part::End | Part::Reset);
-            let now = *(self.own)(&conditions.borrow());
             // In order, whatever the jitter says.
             last_due = self.due(part.length(), &now).max(last_due);
             let due = last_due;

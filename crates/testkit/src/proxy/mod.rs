@@ -1,8 +1,8 @@
 //! A TCP proxy between two real processes that can be told, while it runs, to misbehave as networks do.
 //!
 //! Each way of a connection is a bounded queue of chunks with the time at which they are due ([`way`]): it
-//! delays, jitters, slows down, holds back or swallows what passes ([`Conditions`]). Besides, connections can
-//! be refused, and open ones reset. Bytes are never reordered or changed, and a connection that has lost
+//! delays, jitters, slows down, holds back, swallows or damages what passes ([`Conditions`]). Besides, connections can
+//! be refused, and open ones reset. Bytes are never reordered, and a connection that has lost
 //! some never delivers more of them: no real network shows a gap in a TCP stream.
 
 mod conditions;
@@ -13,7 +13,7 @@ mod way;
 pub use conditions::{Conditions, Passage, WayConditions};
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -82,6 +82,17 @@ impl Proxy {
         })
     }
 
+    /// Listens at any port of loopback, and passes everything on to one address, each way `delay` later.
+    ///
+    /// # Panics
+    /// When no port is free.
+    pub async fn before(to: SocketAddr, delay: Duration) -> Self {
+        let proxy = Proxy::start((Ipv4Addr::LOCALHOST, 0).into(), &[to]).await;
+        let proxy = proxy.expect("a free port of loopback");
+        proxy.set(Conditions::delayed(delay, Duration::ZERO));
+        proxy
+    }
+
     /// Where it listens.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
@@ -107,6 +118,12 @@ impl Proxy {
     /// Resets all open connections, at both ends. New ones are welcome.
     pub fn reset(&self) {
         self.shared.resets.send_modify(|count| *count += 1);
+    }
+
+    /// Breaks all connections, and all new ones, until it is healed.
+    pub fn cut(&self) {
+        self.set(Conditions::refusing());
+        self.reset();
     }
 
     /// What has passed so far.

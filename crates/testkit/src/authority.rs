@@ -1,9 +1,9 @@
 //! A CA for tests, and certificates of it.
 
 #![allow(
-    dead_code,
-    unreachable_pub,
-    reason = "every test that has it uses a part"
+    clippy::unwrap_used,
+    missing_docs,
+    reason = "for tests, which fail by panicking"
 )]
 
 use std::path::Path;

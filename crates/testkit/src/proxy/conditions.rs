@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// What a proxy does, each way. By default it passes everything on at once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Conditions {
     /// From those who dial.
     pub there: WayConditions,
@@ -14,7 +14,7 @@ pub struct Conditions {
 }
 
 /// What is done to bytes that go one way.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct WayConditions {
     /// Bytes arrive so much later.
     pub delay: Duration,
@@ -24,6 +24,8 @@ pub struct WayConditions {
     pub bytes_per_second: Option<u64>,
     /// Whether anything arrives.
     pub passage: Passage,
+    /// Changes each chunk as it is read.
+    pub damage: Option<fn(&mut [u8])>,
 }
 
 /// Whether anything arrives.
@@ -62,6 +64,23 @@ impl Conditions {
             there: way,
             back: way,
             refuses: false,
+        }
+    }
+
+    /// Both ways pass what `damage` has changed.
+    #[must_use]
+    pub fn damaged(damage: fn(&mut [u8])) -> Self {
+        let mut conditions = Conditions::default();
+        (conditions.there.damage, conditions.back.damage) = (Some(damage), Some(damage));
+        conditions
+    }
+
+    /// New connections are reset at once.
+    #[must_use]
+    pub fn refusing() -> Self {
+        Conditions {
+            refuses: true,
+            ..Conditions::default()
         }
     }
 

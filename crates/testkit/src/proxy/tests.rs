@@ -262,6 +262,34 @@ async fn of_several_addresses_each_has_its_turn_and_nobody_is_passed_over() {
 }
 
 #[tokio::test]
+async fn a_cut_breaks_open_and_new_connections_until_it_is_healed() {
+    let bench = Bench::new().await;
+    let (mut open, _far) = bench.connect().await;
+    bench.proxy.cut();
+    is_reset(&mut open).await;
+    // On loopback the reset may come before `connect` has returned.
+    if let Ok(mut new) = TcpStream::connect(bench.proxy.address()).await {
+        is_reset(&mut new).await;
+    }
+    bench.proxy.heal();
+    let (mut near, mut far) = bench.connect().await;
+    near.write_all(b"again").await.unwrap();
+    assert_eq!(read(&mut far, 5).await, b"again");
+}
+
+#[tokio::test]
+async fn damage_changes_what_passes_both_ways() {
+    let bench = Bench::new().await;
+    let (mut near, mut far) = bench.connect().await;
+    let damage = Conditions::damaged(<[u8]>::make_ascii_uppercase);
+    bench.proxy.set(damage);
+    near.write_all(b"there").await.unwrap();
+    far.write_all(b"back").await.unwrap();
+    assert_eq!(read(&mut far, 5).await, b"THERE");
+    assert_eq!(read(&mut near, 4).await, b"BACK");
+}
+
+#[tokio::test]
 async fn connections_end_with_the_proxy() {
     let Bench { proxy, listener } = Bench::new().await;
     let mut near = TcpStream::connect(proxy.address()).await.unwrap();
