@@ -34,10 +34,23 @@ impl Http {
         path: &str,
         body: String,
     ) -> Result<Response<Incoming>> {
+        self.send_with(method, path, &[], body).await
+    }
+
+    async fn send_with(
+        &mut self,
+        method: Method,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: String,
+    ) -> Result<Response<Incoming>> {
         if self.sender.ready().await.is_err() {
             *self = Self::connect(self.port).await?;
         }
         let mut request = Request::builder().uri(path).header(header::HOST, HOST);
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
         if method == Method::PATCH {
             request = request.header(header::CONTENT_TYPE, "application/merge-patch+json");
         } else if !body.is_empty() {
@@ -51,7 +64,18 @@ impl Http {
 
     /// The body of a successful answer.
     pub(crate) async fn call(&mut self, method: Method, path: &str, body: String) -> Result<Bytes> {
-        let response = self.send(method, path, body).await?;
+        self.call_with(method, path, &[], body).await
+    }
+
+    /// The same, with more headers.
+    pub(crate) async fn call_with(
+        &mut self,
+        method: Method,
+        path: &str,
+        headers: &[(&str, &str)],
+        body: String,
+    ) -> Result<Bytes> {
+        let response = self.send_with(method, path, headers, body).await?;
         let status = response.status();
         let body = response.collect().await?.to_bytes();
         ensure!(

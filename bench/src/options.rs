@@ -28,13 +28,13 @@ pub(crate) struct Options {
     /// Turns of each system
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u32).range(1..))]
     pub(crate) runs: u32,
-    /// Length of a load; half of it for latencies and reads
+    /// Length of a load; half of it for latencies and reads. copies: how long nodes are watched
     #[arg(long, default_value = "2", value_parser = seconds)]
     pub(crate) seconds: Duration,
     /// Nodes in each of Atoll's regions: 1 or 3
     #[arg(long, default_value_t = 1)]
     pub(crate) nodes: usize,
-    /// recovery: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
+    /// recovery, copies: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(10_000..))]
     pub(crate) keys: u64,
     /// growth: the larger number of versions and parts; collections are a tenth as many

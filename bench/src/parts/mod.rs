@@ -1,5 +1,6 @@
 //! The parts of the benchmark, and the turns that systems take at one.
 
+mod copies;
 mod couch;
 mod counts;
 mod growth;
@@ -32,6 +33,8 @@ pub(crate) enum Part {
     Rules,
     /// CouchDB's protocol
     Couch,
+    /// Archives, expiry and comparing
+    Copies,
 }
 
 impl Part {
@@ -45,6 +48,7 @@ impl Part {
             Self::Recovery => Vec::new(),
             Self::Rules => rules::FIGURES.into(),
             Self::Couch => couch::FIGURES.into(),
+            Self::Copies => copies::FIGURES.into(),
         }
     }
 }
@@ -88,7 +92,8 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
                 | Part::Growth
                 | Part::Counts
                 | Part::Rules
-                | Part::Couch => None,
+                | Part::Couch
+                | Part::Copies => None,
             });
         }
         match options.part {
@@ -98,6 +103,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             Part::Recovery => recovery::compare(name, report),
             Part::Rules => rules::compare(name, report),
             Part::Couch => couch::compare(name, report),
+            Part::Copies => copies::compare(name, report),
             Part::Counts => {}
         }
     }
@@ -114,6 +120,7 @@ async fn atoll_turn(program: &Program, options: &Options, report: &mut Report) -
         Part::Recovery => recovery::atoll(program, options, report).await,
         Part::Rules => rules::atoll(program, options, report).await,
         Part::Couch => couch::atoll(program, options, report).await,
+        Part::Copies => Box::pin(copies::atoll(program, options, report)).await,
         Part::Counts => counts::atoll(program, options, report).await,
     }
 }
@@ -122,7 +129,7 @@ async fn peer_turn(peer: Peer, options: &Options, report: &mut Report) -> Result
     match options.part {
         Part::Writes => writes::peer(peer, options, report).await,
         Part::Reads => reads::peer(peer, options, report).await,
-        Part::Growth | Part::Rules | Part::Couch => Ok(()),
+        Part::Growth | Part::Rules | Part::Couch | Part::Copies => Ok(()),
         Part::Recovery => recovery::peer(peer, options, report).await,
         Part::Counts => counts::peer(peer, options, report).await,
     }

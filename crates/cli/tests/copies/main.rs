@@ -11,7 +11,6 @@ mod bucket;
 mod counting;
 mod differences;
 mod expiry;
-mod figures;
 mod restores;
 #[allow(dead_code, reason = "shared with the tests of rules")]
 #[path = "../support/played.rs"]

@@ -131,12 +131,6 @@ impl Process {
         self.child.signal(signal).unwrap();
     }
 
-    /// A file of its process in /proc.
-    pub(crate) fn proc(&self, file: &str) -> String {
-        let pid = self.child.id().expect("a started node");
-        fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default()
-    }
-
     /// Loses its disk.
     pub(crate) fn lose_disk(&self) {
         assert!(!self.runs(), "{} runs", self.name);
