@@ -1,0 +1,43 @@
+//! Expiry, archives, restores and comparing, on real nodes. Environment variables make the loads larger; `--nocapture` shows the figures.
+#![allow(
+    clippy::cast_precision_loss,
+    clippy::print_stdout,
+    clippy::unwrap_used,
+    reason = "a test may print what it measured, and fail by panicking"
+)]
+
+mod archives;
+mod bucket;
+mod counting;
+mod differences;
+mod expiry;
+mod restores;
+
+use serde_json::Value;
+
+/// The sample's store with these collections, and one more field in its spec.
+fn manifest(field: &str, collections: &[(&str, &str)]) -> String {
+    crate::support::played::manifest(collections).replacen(
+        "\nspec:\n",
+        &format!("\nspec:\n  {field}\n"),
+        1,
+    )
+}
+
+fn now() -> String {
+    format!("{:.3}", jiff::Timestamp::now())
+}
+
+/// The sum of a metric's samples whose lines begin so and contain `label`.
+fn metric(text: &str, name: &str, label: &str) -> f64 {
+    let lines = text
+        .lines()
+        .filter(|line| line.starts_with(name) && line.contains(label));
+    lines
+        .map(|line| line.rsplit_once(' ').unwrap().1.parse::<f64>().unwrap())
+        .sum()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap()
+}

@@ -1,0 +1,17 @@
+//! The `atoll` program as real processes.
+
+mod clock_skew;
+mod copies;
+mod data_directory;
+mod dev_store;
+mod files_of_people;
+mod healing;
+mod hot_keys;
+mod incidents;
+mod kill_nine;
+mod membership;
+mod region_of_three;
+mod rules;
+mod slow_link;
+mod support;
+mod topology_change;

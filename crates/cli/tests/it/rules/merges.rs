@@ -1,0 +1,241 @@
+//! Merge functions, previews, handlers outside the store, and losers that come back.
+
+use std::cell::Cell;
+use std::fs;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use crate::support::played::{REGIONS, SAMPLE, Store, column, manifest};
+use crate::support::{PATIENCE, number};
+
+#[tokio::test]
+async fn edits_of_different_lines_both_stand() {
+    let store = Store::start(SAMPLE).await;
+    store
+        .play(
+            r#"
+        eu PUT notes/keys/plan "a\nb\nc\nd"
+        eu PUT notes/keys/title "old"
+        settle
+        atoll dev partition us
+        eu PUT notes/keys/plan "A\nb\nc\nd"
+        eu PUT notes/keys/plan "A\nB\nc\nd"
+        us PUT notes/keys/plan "a\nb\nC\nd"
+        us PUT notes/keys/plan "a\nb\nC\nD"
+        eu PUT notes/keys/title "one"
+        us PUT notes/keys/title "other"
+        heal
+        ap GET notes/keys?values=true => 200 "A\nB\nC\nD"
+        ap POST /v1/read {"keys": [{"collection": "notes", "key": "plan"}]} => 200 "A\nB\nC\nD"
+        ap GET notes/keys/title => 300 "base":"old"
+    "#,
+        )
+        .await;
+    for region in REGIONS {
+        assert_eq!(
+            store
+                .send(&format!("{region} GET notes/keys/plan"))
+                .await
+                .text()
+                .await
+                .unwrap(),
+            r#""A\nB\nC\nD""#
+        );
+    }
+    assert_eq!(
+        column(&store.all("ap GET /v1/conflicts?state=open").await, "key"),
+        ["title"]
+    );
+}
+
+const FAILURES: [(&str, &str); 6] = [
+    ("for (;;) {}", "steps"),
+    ("'x'.repeat(1e9)", "memory"),
+    ("[].reverse.call({length: 2e8})", "reverse"),
+    ("(function again() { again() })()", "stack"),
+    ("Math.random()", "Math.random"),
+    ("Date.now()", "Date"),
+];
+
+/// The p99 of reads of a key without conflicts.
+async fn other_reads(store: &Store, meanwhile: impl Future<Output = ()>) -> Duration {
+    let (is_over, mut took) = (Cell::new(false), Vec::new());
+    let reads = async {
+        while !is_over.get() {
+            let began = Instant::now();
+            store.ok("ap GET pages/keys/calm").await;
+            took.push(began.elapsed());
+        }
+    };
+    tokio::join!(reads, async {
+        meanwhile.await;
+        is_over.set(true);
+    });
+    took.sort_unstable();
+    took[took.len() * 99 / 100]
+}
+
+#[tokio::test]
+async fn a_function_that_fails_is_named_and_the_other_policy_is_shown() {
+    let bodies = FAILURES
+        .map(|(body, _)| format!("() => {{ {body} }}"))
+        .join(", ");
+    let spec = format!(
+        r#"type: Document, conflicts: {{policy: Custom, merge: {{source: "const merge = (base, [first]) => [{bodies}][first.value % 6]()"}}}}"#
+    );
+    let store = Store::start(&manifest(&[("pages", &spec)])).await;
+    store.play(r#"
+        eu PUT /v1/admin/collections {"collections": [{"name": "a", "type": "Register", "conflicts": {"policy": "Custom", "merge": {"source": "\n1 +;"}}}]} => 400 line 2, column
+        ap PUT pages/keys/calm {}
+        atoll dev partition us
+    "#).await;
+    let keys = 0..number("FAILING_KEYS", 6);
+    store
+        .fill(
+            "eu",
+            "pages",
+            keys.clone().map(|n| (n.to_string(), json!({"a": n}))),
+        )
+        .await;
+    store
+        .fill(
+            "us",
+            "pages",
+            keys.clone().map(|n| (n.to_string(), json!({"a": "later"}))),
+        )
+        .await;
+    store
+        .play(
+            "atoll dev heal\n us,atoll-write-concern=all,atoll-timeout=30s PUT pages/keys/last {}",
+        )
+        .await;
+    let alone = other_reads(&store, tokio::time::sleep(Duration::from_secs(1))).await;
+    let beside = other_reads(&store, async {
+        for (key, (_, named)) in keys.zip(FAILURES.iter().cycle()) {
+            store
+                .play(&format!(
+                    r#"ap GET pages/keys/{key} => 200 {{"a":"later"}} atoll-merge-failed= {named}"#
+                ))
+                .await;
+        }
+    })
+    .await;
+    println!("p99 of other reads: {alone:?} alone, {beside:?} beside failing functions");
+    store
+        .play("ap GET /v1/conflicts => 200 merge-failed Math.random\n ap GET /metrics => 200 atoll_merge_failures_total")
+        .await;
+}
+
+#[tokio::test]
+async fn a_preview_names_exactly_the_keys_that_change_and_a_loser_comes_back() {
+    let (keys, store) = (
+        number("KEYS", 3000),
+        Store::start(&manifest(&[("pages", "type: Register")])).await,
+    );
+    let every = |step, value: Value| {
+        (0..keys)
+            .step_by(step)
+            .map(move |n| (format!("k{n}"), value.clone()))
+    };
+    store.fill("eu", "pages", every(1, json!(0))).await;
+    store.play("settle\n atoll dev partition us").await;
+    store.fill("eu", "pages", every(100, json!(1))).await;
+    store.fill("us", "pages", every(100, json!(2))).await;
+    store.fill("eu", "pages", every(500, json!(3))).await;
+    store.play("heal").await;
+
+    let rows = store.rows("pages").await;
+    let id = |key| {
+        rows.iter().find(|row| row["key"] == key).unwrap()["id"]
+            .as_str()
+            .unwrap()
+    };
+    store.atoll(&format!("conflicts resolve {} --take eu", id("k100")));
+    store.ok("eu PUT pages/keys/k200 44").await;
+    let (_, words) = store
+        .dev
+        .refused(&["conflicts", "resolve", id("k200"), "--take", "eu"]);
+    assert!(
+        words.contains("44") && words.contains("--replace"),
+        "{words}"
+    );
+    store.atoll(&format!(
+        "conflicts resolve {} --take eu --replace",
+        id("k200")
+    ));
+    assert_eq!(
+        ["k100", "k200", "k300"].map(|key| store.atoll(&format!("get pages {key}"))),
+        ["1\n", "1\n", "2\n"]
+    );
+
+    let new = manifest(&[(
+        "pages",
+        "type: Register, conflicts: {policy: OriginPriority, origins: [eu]}",
+    )]);
+    fs::write(&store.dev.manifest, &new).unwrap();
+    let named = store
+        .dev
+        .json(&["preview", "-f", store.dev.manifest.to_str().unwrap()]);
+    let before = store.all("eu GET pages/keys?values=true&limit=1000").await;
+    store.reload(&new, "OriginPriority").await;
+    let after = store.all("eu GET pages/keys?values=true&limit=1000").await;
+    let changed = Vec::from_iter(
+        before
+            .into_iter()
+            .zip(after)
+            .filter(|(a, b)| a != b)
+            .map(|(_, after)| after),
+    );
+    println!("{} of {keys} keys change", changed.len());
+    assert_eq!(changed.len() as u64, keys / 100 - keys / 500 - 2);
+    assert_eq!(
+        Vec::from_iter(
+            named["items"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|item| item["after"].clone())
+        ),
+        changed
+    );
+}
+
+#[tokio::test]
+async fn a_handler_gets_the_open_rows_and_then_each_new_one() {
+    let store = Store::start(SAMPLE).await;
+    store
+        .play("atoll dev partition us\n eu PUT notes/keys/old 1\n us PUT notes/keys/old 2\n heal")
+        .await;
+    let mut stream = store.send("ap GET /v1/conflicts?follow=true").await;
+    store
+        .play(
+            r#"
+        atoll dev partition us
+        eu PUT notes/keys/new 1
+        us PUT notes/keys/new 2
+        eu PUT companies/keys/first {"vat": 1}
+        us PUT companies/keys/second {"vat": 1}
+        heal
+    "#,
+        )
+        .await;
+    let (mut text, mut rows) = (Vec::new(), Vec::new());
+    let read = async {
+        while rows.len() < 3 {
+            text.extend(stream.chunk().await.unwrap().unwrap());
+            rows = serde_json::Deserializer::from_slice(&text)
+                .into_iter()
+                .map_while(Result::ok)
+                .collect();
+        }
+    };
+    tokio::time::timeout(PATIENCE, read).await.unwrap();
+    assert!(
+        matches!(
+            column(&rows, "key")[..],
+            ["old", "new", "first"] | ["old", "first", "new"]
+        ),
+        "{rows:?}"
+    );
+}

@@ -1,0 +1,12 @@
+//! The rules of collections in a running store. Environment variables make the loads larger; `--nocapture` shows the figures.
+#![allow(
+    clippy::print_stdout,
+    clippy::unwrap_used,
+    reason = "a test may print what it measured, and fail by panicking"
+)]
+
+mod constraints;
+mod homes;
+mod ids;
+mod lookups;
+mod merges;
