@@ -2,23 +2,21 @@
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 
 use futures_util::future::join_all;
 use openraft::rt::WatchReceiver as _;
 use openraft::{EntryPayload, Membership};
 use reqwest::{Client, Method, Response, StatusCode};
 use tempfile::TempDir;
-use tokio::net::TcpListener;
 
 use atoll_api::http::{Problem, Readiness};
 use atoll_store::engine::MemoryEngine;
+use atoll_testkit::Port;
 
 use super::*;
 use crate::{NodeConfig, Running, Surroundings};
 
 const PATIENCE: Duration = Duration::from_secs(60);
-const EVERY: Duration = Duration::from_millis(10);
 const KEY: &str = "/v1/collections/pages/keys/k";
 /// Where nobody listens.
 const NOWHERE: usize = 3;
@@ -26,28 +24,21 @@ const NOWHERE: usize = 3;
 /// Each node keeps its address and its disk.
 struct Region {
     data: TempDir,
-    addresses: [SocketAddr; 4],
+    ports: [Port; 4],
     disks: [Arc<MemoryEngine>; 3],
 }
 
 impl Region {
-    async fn new() -> Region {
-        let listener = async || TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let listeners = [
-            listener().await,
-            listener().await,
-            listener().await,
-            listener().await,
-        ];
+    fn new() -> Region {
         Region {
             data: tempfile::tempdir().unwrap(),
-            addresses: listeners.map(|listener| listener.local_addr().unwrap()),
+            ports: std::array::from_fn(|_| Port::take()),
             disks: Default::default(),
         }
     }
 
     fn url(&self, place: usize) -> String {
-        format!("http://{}", self.addresses[place])
+        format!("http://{}", self.ports[place].address)
     }
 
     /// A node of a region of so many, which says that it is reached at a place.
@@ -61,7 +52,7 @@ impl Region {
         let text = format!(
             "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: {}\ndata: {}\n\
              node: {{name: eu-{node}, address: \"{}\"}}\nnodes: [{}]\ncollections: [{{name: pages, type: Register}}]\n",
-            self.addresses[node],
+            self.ports[node].address,
             self.data.path().join(node.to_string()).display(),
             self.url(reached_at),
             nodes.collect::<Vec<_>>().join(", "),
@@ -109,12 +100,8 @@ fn has_taken_over(running: &Running) -> bool {
 }
 
 async fn until(is_so: impl AsyncFn() -> bool) {
-    let waiting = async {
-        while !is_so().await {
-            tokio::time::sleep(EVERY).await;
-        }
-    };
-    tokio::time::timeout(PATIENCE, waiting).await.unwrap();
+    let look = async || is_so().await.then_some(());
+    atoll_testkit::until("it is so", PATIENCE, look).await;
 }
 
 async fn stop(nodes: Vec<Running>) {
@@ -138,7 +125,7 @@ fn knows(nodes: &[Running], id: u64) -> Option<bool> {
 /// Caught: the change ran in the future of the request, and stopped there with whoever had asked.
 #[tokio::test]
 async fn a_change_goes_on_when_whoever_asked_is_gone() {
-    let region = Region::new().await;
+    let region = Region::new();
     let nodes = region.started().await;
     let (leader, leaver) = (nodes[0].node(), id_of(&nodes[2]));
     let called = leaver.to_string();
@@ -160,7 +147,7 @@ async fn a_change_goes_on_when_whoever_asked_is_gone() {
 /// three took no writes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_that_a_leader_left_half_way_is_ended_by_the_next() {
-    let region = Region::new().await;
+    let region = Region::new();
     let nodes = region.started().await;
     let (leader, leaver) = (&nodes[0].node().0, id_of(&nodes[2]));
     // As it has between the steps of a change of its own.
@@ -195,7 +182,7 @@ async fn first_step(leader: &Inner, leaver: u64) {
 /// Caught: whichever came first by its id, once the live one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn of_two_nodes_of_one_name_the_one_that_is_gone_is_removed() {
-    let region = Region::new().await;
+    let region = Region::new();
     let nodes = region.started().await;
     let (leader, live) = (nodes[0].node(), id_of(&nodes[1]));
     let name = nodes[1].node().0.me.name.clone();
@@ -217,7 +204,7 @@ async fn of_two_nodes_of_one_name_the_one_that_is_gone_is_removed() {
 /// Caught: the leader went on calling it where it had said first, and refused every other change for an hour.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_whose_address_was_wrong_joins_as_soon_as_it_is_mended() {
-    let region = Region::new().await;
+    let region = Region::new();
     let first = region.start(0, 1, 0).await;
     let wrong = region.start(1, 2, NOWHERE).await;
     let part = |id: u64| {
@@ -245,7 +232,7 @@ async fn a_node_whose_address_was_wrong_joins_as_soon_as_it_is_mended() {
 /// Caught: a bare 404, so that a key that was there looked absent.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_looks_for_its_region_calls_nothing_absent() {
-    let region = Region::new().await;
+    let region = Region::new();
     let starting = tokio::spawn(region.start(0, 3, 0));
     let health = region.url(0) + "/healthz";
     until(async || {

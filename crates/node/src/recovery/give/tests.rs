@@ -5,11 +5,11 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use reqwest::{Client, StatusCode};
-use tokio::net::TcpListener;
 
 use atoll_api::http::RegionSettings;
 use atoll_api::manifest::{ByteSize, TimeSpan};
 use atoll_store::engine::MemoryEngine;
+use atoll_testkit::Port;
 
 use super::*;
 use crate::{Node, NodeConfig, Running, Surroundings};
@@ -47,20 +47,14 @@ fn give_at(node: &Node, bytes_a_second: u64) {
 }
 
 async fn until(what: &str, is_so: impl Fn() -> bool) {
-    let waiting = async {
-        while !is_so() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let waited = tokio::time::timeout(PATIENCE, waiting).await;
-    assert!(waited.is_ok(), "never: {what}");
+    atoll_testkit::until(what, PATIENCE, async || is_so().then_some(())).await;
 }
 
 /// At the first rate the copy would take minutes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_checkpoint_is_given_up_when_the_disk_is_full_and_the_copy_goes_on_later() {
-    let listener = async || TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let at = [listener().await, listener().await].map(|one| one.local_addr().unwrap());
+    let ports = [Port::take(), Port::take()];
+    let at = ports.each_ref().map(|port| port.address);
     let data = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let (eu, disk) = start(0, at, data[0].path()).await;
     let (us, _) = start(1, at, data[1].path()).await;

@@ -1,0 +1,199 @@
+//! A node whose wall clock jumps refuses the very next write, and takes writes again when the time can be trusted.
+#![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
+
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::time::Duration;
+
+use atoll_api::http::{ClockState, RegionSettings};
+use atoll_api::manifest::TimeSpan;
+use atoll_core::MemberState;
+use atoll_node::{Node, NodeConfig, Running, Surroundings};
+use atoll_testkit::Port;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const HOUR_MS: i64 = 3_600_000;
+
+/// How far each node's clock is shifted; no two nodes share one.
+static SHIFTS_MS: [AtomicI64; 8] = [const { AtomicI64::new(0) }; 8];
+
+struct Region<const CLOCK: usize> {
+    running: Running,
+    _data: TempDir,
+}
+
+impl<const CLOCK: usize> Region<CLOCK> {
+    async fn start(name: &str, listen: SocketAddr, peer: Option<(&str, SocketAddr)>) -> Self {
+        let links = |peer: &str| ("links", json!([{"from": peer, "carries": "OwnEntries"}]));
+        Self::start_linked(name, listen, peer, links).await
+    }
+
+    /// Only a topology lets regions go.
+    async fn start_in_topology(name: &str, listen: SocketAddr, peer: (&str, SocketAddr)) -> Self {
+        let topology = |_: &str| {
+            (
+                "topology",
+                json!({"type": "AllToAll", "regions": ["eu", "us"]}),
+            )
+        };
+        Self::start_linked(name, listen, Some(peer), topology).await
+    }
+
+    async fn start_linked(
+        name: &str,
+        listen: SocketAddr,
+        peer: Option<(&str, SocketAddr)>,
+        linking: fn(&str) -> (&'static str, serde_json::Value),
+    ) -> Self {
+        let data = tempfile::tempdir().unwrap();
+        let mut config = json!({
+            "store": {"name": "shop", "id": "00000000000000aa"},
+            "region": name, "listen": listen, "data": data.path(),
+            "collections": [{"name": "pages", "type": "Register"}],
+        });
+        if let Some((peer, address)) = peer {
+            config["peers"] = json!([{"region": peer, "endpoint": format!("http://{address}")}]);
+            let (setting, value) = linking(peer);
+            config[setting] = value;
+        }
+        let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
+        let surroundings = Surroundings {
+            wall_ms: Self::wall_ms,
+            ..Surroundings::default()
+        };
+        let running = Box::pin(Node::start_in(config, surroundings))
+            .await
+            .unwrap();
+        Region {
+            running,
+            _data: data,
+        }
+    }
+
+    fn wall_ms() -> u64 {
+        let shift_ms = SHIFTS_MS[CLOCK].load(Ordering::SeqCst);
+        (Surroundings::default().wall_ms)().saturating_add_signed(shift_ms)
+    }
+
+    /// Shifts the clock and writes; answers the reason of a refusal.
+    async fn write_at(&self, shift_ms: i64) -> Option<String> {
+        SHIFTS_MS[CLOCK].store(shift_ms, Ordering::SeqCst);
+        let url = format!(
+            "http://{}/v1/collections/pages/keys/k",
+            self.running.address()
+        );
+        let answer = reqwest::Client::new().put(url).json(&1).send().await;
+        let answer: Value = answer.unwrap().json().await.unwrap();
+        answer["reason"].as_str().map(str::to_owned)
+    }
+
+    /// Waits for less than a region does whose new time nobody confirms.
+    async fn clock_becomes(&self, state: ClockState) {
+        for _ in 0..600 {
+            if self.running.node().status().clock.state == state {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        panic!("never {state:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_region_that_is_cut_off_refuses_writes_until_its_clock_is_back() {
+    let (here, nobody) = (Port::take(), Port::take());
+    let eu = Region::<0>::start("eu", here.address, Some(("us", nobody.address))).await;
+    for shift_ms in [HOUR_MS, -HOUR_MS] {
+        assert_eq!(eu.write_at(shift_ms).await.unwrap(), "ClockSkew");
+        assert!(eu.running.node().status().clock.offset_seconds["eu"].abs() > 3590.0);
+        assert_eq!(eu.write_at(0).await, None);
+    }
+    eu.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clock_that_jumps_ahead_expires_nothing() {
+    let (here, there) = (Port::take(), Port::take());
+    let eu = Region::<4>::start("eu", here.address, Some(("us", there.address))).await;
+    let us = Region::<5>::start("us", there.address, Some(("eu", here.address))).await;
+    let url = format!(
+        "http://{}/v1/collections/pages/keys/k",
+        eu.running.address()
+    );
+    for _ in 0..600 {
+        let put = reqwest::Client::new()
+            .put(&url)
+            .header("atoll-expires-after", "30m")
+            .json(&1)
+            .send()
+            .await;
+        if put.unwrap().status().is_success() {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    for shift_ms in [HOUR_MS, 0] {
+        SHIFTS_MS[4].store(shift_ms, Ordering::SeqCst);
+        // Long enough for a sweep, if there were one.
+        for _ in 0..30 {
+            assert_eq!(reqwest::get(&url).await.unwrap().status(), 200);
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    }
+    tokio::join!(eu.running.stop(), us.running.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_clock_that_jumps_ahead_drops_no_entry_and_lets_no_region_go() {
+    /// Longer than the pause between two truncations, and than a region listens before it lets another go.
+    const LOOKED_AT_WITHIN: Duration = Duration::from_secs(12);
+    let (here, there) = (Port::take(), Port::take());
+    let eu = Region::<6>::start_in_topology("eu", here.address, ("us", there.address)).await;
+    let us = Region::<7>::start_in_topology("us", there.address, ("eu", here.address)).await;
+    let (node, mut settings) = (eu.running.node(), RegionSettings::default());
+    (settings.changes, settings.max_age) = (
+        Some(TimeSpan::from_secs(600)),
+        Some(TimeSpan::from_secs(1800)),
+    );
+    node.set_settings(&settings).unwrap();
+    eu.clock_becomes(ClockState::Good).await;
+    tokio::time::sleep(LOOKED_AT_WITHIN).await;
+    us.running.stop().await;
+    SHIFTS_MS[6].store(HOUR_MS, Ordering::SeqCst);
+    tokio::time::sleep(LOOKED_AT_WITHIN).await;
+    let states = Vec::from_iter(node.catalog().regions.members().map(|member| member.state));
+    let entries = node.status().log.unwrap().entries;
+    assert_eq!(
+        (states, entries),
+        (vec![MemberState::Active; 2], node.vector().total())
+    );
+    eu.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lone_region_goes_on_with_the_new_time() {
+    let here = Port::take();
+    let eu = Region::<1>::start("eu", here.address, None).await;
+    assert_eq!(eu.write_at(HOUR_MS).await.unwrap(), "ClockSkew");
+    eu.clock_becomes(ClockState::Unknown).await;
+    assert_eq!(eu.write_at(HOUR_MS).await, None);
+    eu.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_new_time_is_taken_once_another_region_has_it_too() {
+    let (at_eu, at_us) = (Port::take(), Port::take());
+    let eu = Region::<2>::start("eu", at_eu.address, Some(("us", at_us.address))).await;
+    let us = Region::<3>::start("us", at_us.address, Some(("eu", at_eu.address))).await;
+    eu.clock_becomes(ClockState::Good).await;
+    assert_eq!(
+        eu.write_at(HOUR_MS).await.unwrap(),
+        "ClockSkew",
+        "us agreed with the old time"
+    );
+    us.write_at(HOUR_MS).await;
+    eu.clock_becomes(ClockState::Good).await;
+    assert_eq!(eu.write_at(HOUR_MS).await, None);
+    tokio::join!(eu.running.stop(), us.running.stop());
+}

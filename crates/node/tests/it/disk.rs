@@ -1,0 +1,84 @@
+//! A region whose disk is full takes on nothing new, of clients or of other regions, until there is room. A node whose
+//! disk is broken says so.
+#![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use atoll_core::Value;
+use atoll_core::intent::Action;
+use atoll_node::{Node, NodeConfig, Running, Surroundings, WriteError};
+use atoll_store::Written;
+use atoll_store::engine::MemoryEngine;
+use atoll_testkit::Port;
+
+use crate::support::request;
+
+const PATIENCE: Duration = Duration::from_secs(20);
+
+async fn start(
+    region: &str,
+    at: SocketAddr,
+    other: (&str, SocketAddr),
+) -> (Running, Arc<MemoryEngine>) {
+    let (name, address) = other;
+    let text = format!(
+        "store: {{name: shop, id: 00000000000000aa}}\nregion: {region}\nlisten: {at}\ndata: /nowhere\n\
+         peers: [{{region: {name}, endpoint: \"http://{address}\"}}]\n\
+         topology: {{type: AllToAll, regions: [eu, us]}}\ncollections: [{{name: pages, type: Register}}]\n"
+    );
+    let engine = Arc::new(MemoryEngine::new());
+    let surroundings = Surroundings {
+        engine: Some(engine.clone()),
+        ..Surroundings::default()
+    };
+    let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
+    let running = Box::pin(Node::start_in(config, surroundings)).await;
+    (running.unwrap(), engine)
+}
+
+async fn write(running: &Running) -> Result<Written, WriteError> {
+    let request = request("pages", "k", Action::Put(Value::json("1")));
+    running.node().write(request).await
+}
+
+/// Caught: only clients were refused, and entries of other regions went on until nothing could be flushed any more.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn entries_of_other_regions_wait_until_there_is_room() {
+    let ports = [Port::take(), Port::take()];
+    let [at_eu, at_us] = ports.each_ref().map(|port| port.address);
+    let (eu, disk) = start("eu", at_eu, ("us", at_us)).await;
+    let (us, _) = start("us", at_us, ("eu", at_eu)).await;
+    let first = write(&us).await.unwrap().session;
+    eu.node().reach(&first, PATIENCE).await.unwrap();
+
+    disk.set_free_bytes(0);
+    while !matches!(write(&eu).await, Err(WriteError::DiskFull(_))) {
+        tokio::time::sleep(Duration::from_millis(25)).await;
+    }
+    let second = write(&us).await.unwrap().session;
+    let soon = Duration::from_secs(1);
+    assert!(eu.node().reach(&second, soon).await.is_err());
+    disk.set_free_bytes(u64::MAX);
+    eu.node().reach(&second, PATIENCE).await.unwrap();
+    eu.stop().await;
+    us.stop().await;
+}
+
+/// Caught: only the state was watched, and not the log. The node answered for ever as of then, and called itself ready;
+/// and what others may have committed was said to have failed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_whose_log_cannot_be_written_has_failed_and_does_not_know_what_became_of_the_write()
+{
+    let ports = [Port::take(), Port::take()];
+    let [at_eu, at_us] = ports.each_ref().map(|port| port.address);
+    let (eu, disk) = start("eu", at_eu, ("us", at_us)).await;
+    write(&eu).await.unwrap();
+    assert!(eu.node().readiness().ready);
+    disk.break_log();
+    assert_eq!(write(&eu).await, Err(WriteError::Stopped));
+    let why = tokio::time::timeout(PATIENCE, eu.failed()).await.unwrap();
+    assert!(why.contains("it is broken"), "{why}");
+    assert!(!eu.node().readiness().ready);
+}

@@ -1,0 +1,308 @@
+//! The changes feed: whole entries, in order, from any cursor, and as they come.
+
+use atoll_api::http::ChangeLine;
+use futures_util::StreamExt;
+use reqwest::{Method, Response, StatusCode};
+use serde_json::json;
+
+use super::support::{Store, header, refusal};
+
+fn lines(text: &str) -> Vec<ChangeLine> {
+    text.lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
+}
+
+async fn changes(store: &Store, query: &str) -> Vec<ChangeLine> {
+    let response = store.get(&format!("/v1/changes?{query}")).await;
+    assert_eq!(response.status(), StatusCode::OK, "{query}");
+    assert_eq!(header(&response, "content-type"), "application/x-ndjson");
+    lines(&response.text().await.unwrap())
+}
+
+fn keys(lines: &[ChangeLine]) -> Vec<&str> {
+    lines.iter().map(|line| line.key.as_str()).collect()
+}
+
+async fn write(store: &Store) {
+    store
+        .done(Method::PUT, "/v1/collections/pages/keys/a", &json!(1))
+        .await;
+    let pair = json!({"operations": [
+        {"collection": "pages", "key": "b", "put": 1},
+        {"collection": "users", "key": "c", "put": {"x": 1, "y": 2}},
+    ]});
+    store.done(Method::POST, "/v1/batch", &pair).await;
+    store
+        .done(
+            Method::PATCH,
+            "/v1/collections/users/keys/c",
+            &json!({"x": null}),
+        )
+        .await;
+    for path in [
+        "/v1/collections/users/keys/c",
+        "/v1/collections/pages/keys/a",
+    ] {
+        store.ask(Method::DELETE, path).send().await.unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_resume_after_any_line_and_entries_stay_whole() {
+    let store = Store::start().await;
+    write(&store).await;
+    let all = changes(&store, "").await;
+    assert_eq!(keys(&all), ["a", "b", "c", "c", "c", "a"]);
+    let deleted: Vec<bool> = all.iter().map(|line| line.deleted).collect();
+    assert_eq!(
+        deleted,
+        [false, false, false, false, true, true],
+        "a field deleted is no key deleted"
+    );
+    assert_eq!(all[1].dot, all[2].dot);
+    assert!(all.iter().all(|line| line.region == "eu"));
+
+    for (index, expected) in [(0, 5), (1, 5), (2, 3), (3, 2), (5, 0)] {
+        let rest = changes(&store, &format!("since={}", all[index].cursor)).await;
+        assert_eq!(rest.len(), expected, "after line {index}");
+    }
+    assert_eq!(
+        keys(&changes(&store, "collection=pages").await),
+        ["a", "b", "a"]
+    );
+    assert_eq!(
+        keys(&changes(&store, "limit=2").await),
+        ["a"],
+        "half an entry is never shown"
+    );
+    assert_eq!(keys(&changes(&store, "limit=3").await), ["a", "b", "c"]);
+    let pair = format!("limit=1&since={}", all[0].cursor);
+    assert_eq!(
+        keys(&changes(&store, &pair).await),
+        ["b", "c"],
+        "one entry at least"
+    );
+    let unknown = store.get("/v1/changes?collection=nope").await;
+    assert_eq!(refusal(unknown).await, (404, "UnknownCollection".into()));
+    store.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_field_deleted_is_no_key_deleted() {
+    let store = Store::start().await;
+    store
+        .done(
+            Method::PUT,
+            "/v1/collections/users/keys/c",
+            &json!({"x": 1, "y": 2}),
+        )
+        .await;
+    store
+        .done(
+            Method::PATCH,
+            "/v1/collections/users/keys/c",
+            &json!({"x": null}),
+        )
+        .await;
+    store
+        .done(
+            Method::POST,
+            "/v1/collections/tags/keys/t/ops",
+            &json!({"add": [1, 2]}),
+        )
+        .await;
+    store
+        .done(
+            Method::POST,
+            "/v1/collections/tags/keys/t/ops",
+            &json!({"remove": [1]}),
+        )
+        .await;
+    let all = changes(&store, "").await;
+    assert!(all.iter().all(|line| !line.deleted), "{all:?}");
+    store
+        .done(
+            Method::POST,
+            "/v1/collections/tags/keys/t/ops",
+            &json!({"remove": [2]}),
+        )
+        .await;
+    let last = changes(&store, &format!("since={}", all[3].cursor)).await;
+    assert!(last[0].deleted, "the last element went");
+    store.running.stop().await;
+}
+
+/// Caught: the end after a hundred lines, which looked like the end of the log.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_without_a_limit_go_to_the_end_of_the_log() {
+    let store = Store::start().await;
+    let put = |i: u32| json!({"collection": "pages", "key": format!("k{i}"), "put": i});
+    for batch in 0..3 {
+        let operations: Vec<_> = (batch * 100..batch * 100 + 100).map(put).collect();
+        let batch = json!({"operations": operations});
+        store.done(Method::POST, "/v1/batch", &batch).await;
+    }
+    assert_eq!(changes(&store, "").await.len(), 300);
+    store.running.stop().await;
+}
+
+async fn next_line(
+    stream: &mut (impl StreamExt<Item = reqwest::Result<bytes::Bytes>> + Unpin),
+) -> Vec<ChangeLine> {
+    let chunk = tokio::time::timeout(std::time::Duration::from_secs(10), stream.next());
+    let chunk = chunk
+        .await
+        .expect("a change comes")
+        .expect("the stream goes on")
+        .unwrap();
+    lines(std::str::from_utf8(&chunk).unwrap())
+}
+
+async fn follow(store: &Store, query: &str) -> Response {
+    let response = store.get(&format!("/v1/changes?follow=true&{query}")).await;
+    assert_eq!(response.status(), StatusCode::OK);
+    response
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_sees_changes_as_they_come_until_the_node_stops() {
+    let store = Store::start().await;
+    let put = async |key: &str| {
+        let path = format!("/v1/collections/pages/keys/{key}");
+        store.done(Method::PUT, &path, &json!(1)).await;
+    };
+    put("a").await;
+    let mut stream = follow(&store, "").await.bytes_stream();
+    let first = next_line(&mut stream).await;
+    assert_eq!(keys(&first), ["a"]);
+    for key in ["b", "c"] {
+        put(key).await;
+        assert_eq!(keys(&next_line(&mut stream).await), [key]);
+    }
+    let from_b = follow(&store, &format!("limit=1&since={}", first[0].cursor)).await;
+    assert_eq!(
+        keys(&lines(&from_b.text().await.unwrap())),
+        ["b"],
+        "a limit ends it"
+    );
+    let (rest, ()) = tokio::join!(stream.collect::<Vec<_>>(), store.running.stop());
+    assert!(
+        rest.iter().all(Result::is_ok),
+        "it ends, it does not break off"
+    );
+}
+
+/// Caught: nothing at all, for as long as nothing changed: neither side learned that the other one was gone.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_hears_that_the_node_is_there_though_nothing_changes() {
+    let store = Store::start().await;
+    let mut stream = follow(&store, "").await.bytes_stream();
+    let heard = tokio::time::timeout(std::time::Duration::from_secs(30), stream.next());
+    assert_eq!(heard.await.unwrap().unwrap().unwrap(), "\n");
+    store.running.stop().await;
+}
+
+/// Keeps changes for a moment only, and waits until the log is empty.
+async fn forget(store: &Store) {
+    store
+        .done(
+            Method::PUT,
+            "/v1/admin/settings",
+            &json!({"changes": "1ms"}),
+        )
+        .await;
+    for _ in 0..1200 {
+        if store.json("/v1/status").await["log"]["entries"] == 0 {
+            store
+                .done(Method::PUT, "/v1/admin/settings", &json!({}))
+                .await;
+            return;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+    panic!("the log never ended");
+}
+
+#[tokio::test]
+async fn what_has_left_the_log_is_told_in_one_line_a_key() {
+    let store = Store::start().await;
+    let put = async |key: &str| {
+        store
+            .done(
+                Method::PUT,
+                &format!("/v1/collections/pages/keys/{key}"),
+                &json!(1),
+            )
+            .await
+    };
+    for key in ["c", "a", "b", "a"] {
+        put(key).await;
+    }
+    let after_c = changes(&store, "limit=1").await.remove(0).cursor;
+    forget(&store).await;
+    assert_eq!(keys(&changes(&store, "").await), ["a", "b", "c"]);
+    assert_eq!(
+        keys(&changes(&store, &format!("since={after_c}")).await),
+        ["a", "b"]
+    );
+
+    let page = changes(&store, "limit=2").await;
+    assert_eq!(keys(&page), ["a", "b"]);
+    put("a").await;
+    let rest = changes(&store, &format!("since={}", page[1].cursor)).await;
+    assert_eq!(
+        keys(&rest),
+        ["c", "a"],
+        "the listing goes on, and then the log"
+    );
+    assert!(
+        changes(&store, &format!("since={}", rest[1].cursor))
+            .await
+            .is_empty()
+    );
+}
+
+#[tokio::test]
+async fn a_cursor_expires_when_a_delete_that_it_has_not_seen_is_forgotten() {
+    let store = Store::start().await;
+    write(&store).await;
+    let all = changes(&store, "").await;
+    let (first, last) = (&all[0].cursor, &all[all.len() - 1].cursor);
+    forget(&store).await;
+    for follow in [false, true] {
+        let answer = store
+            .get(&format!("/v1/changes?since={first}&follow={follow}"))
+            .await;
+        assert_eq!(refusal(answer).await, (410, "CursorExpired".into()));
+    }
+    assert!(
+        changes(&store, &format!("since={first}&collection=kept"))
+            .await
+            .is_empty()
+    );
+    assert!(changes(&store, &format!("since={last}")).await.is_empty());
+    assert_eq!(keys(&changes(&store, "").await), ["b"]);
+}
+
+#[tokio::test]
+async fn a_retention_that_keeps_nothing_or_contradicts_itself_is_refused() {
+    let store = Store::start().await;
+    for settings in [
+        json!({"catchUpRate": "0"}),
+        json!({"changes": "0s"}),
+        json!({"changes": "2h", "maxAge": "1h"}),
+    ] {
+        let answer = store
+            .send(Method::PUT, "/v1/admin/settings", &settings)
+            .await;
+        assert_eq!(refusal(answer).await, (400, "InvalidValue".into()));
+    }
+    store
+        .done(Method::PUT, "/v1/admin/settings", &json!({"maxAge": "30m"}))
+        .await;
+    assert_eq!(
+        store.json("/v1/status").await["retention"]["changes"],
+        "30m"
+    );
+}

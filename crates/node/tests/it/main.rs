@@ -1,0 +1,15 @@
+//! Nodes in this process, over loopback.
+
+mod clock_jump;
+mod disk;
+mod followers;
+mod http;
+mod one_region;
+mod region_of_three;
+mod region_of_two;
+mod rolled_back;
+mod support;
+mod three_regions;
+mod tls;
+mod traces;
+mod upgrade;

@@ -1,0 +1,394 @@
+//! A region of three nodes in one process, whose disks are in memory and do as the test says.
+#![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
+
+use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use atoll_api::http::NodeRole;
+use atoll_core::Value;
+use atoll_core::intent::Action;
+use atoll_node::{Node, NodeConfig, Running, Surroundings, WriteError};
+use atoll_store::Written;
+use atoll_store::engine::{
+    Batch, Direction, Disk, Engine, EngineError, Family, MemoryEngine, Read, Visit,
+};
+use atoll_testkit::Port;
+use bytes::Bytes;
+use tempfile::TempDir;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
+
+use crate::support::{request, until};
+
+/// Commands that stay in the log, and those that pass while a state is read.
+const KEPT: u64 = 20;
+const PASSING: u64 = 10 * KEPT;
+
+/// A disk from which a copy of the state is read slowly, and the state itself not before it is let go.
+#[derive(Default)]
+struct Slow {
+    inner: MemoryEngine,
+    appends: Arc<AtomicU64>,
+    copies: AtomicU64,
+    is_held: AtomicBool,
+    /// Reads that wait, and those that waited in vain.
+    waiting: AtomicU64,
+    in_vain: AtomicU64,
+}
+
+impl Slow {
+    fn wait(&self) {
+        if !self.is_held.load(Ordering::Relaxed) {
+            return;
+        }
+        self.waiting.fetch_add(1, Ordering::Relaxed);
+        if !passes(|| !self.is_held.load(Ordering::Relaxed)) {
+            self.in_vain.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Blocks its thread until something is so, or for long enough to see that it never will be.
+fn passes(is_so: impl Fn() -> bool) -> bool {
+    let began = Instant::now();
+    while !is_so() && began.elapsed() < Duration::from_secs(5) {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+    is_so()
+}
+
+/// A copy of the state: is not read to its end before so many more commands were logged.
+struct SlowCopy {
+    inner: Arc<dyn Read>,
+    appends: Arc<AtomicU64>,
+    until: u64,
+}
+
+impl Read for SlowCopy {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.inner.get(family, key)
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        passes(|| self.appends.load(Ordering::Relaxed) >= self.until);
+        self.inner.scan(family, from, to, direction, visit)
+    }
+}
+
+impl Read for Slow {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.inner.get(family, key)
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        if family == Family::State {
+            self.wait();
+        }
+        self.inner.scan(family, from, to, direction, visit)
+    }
+}
+
+impl Engine for Slow {
+    fn with_snapshot(&self, read: &mut dyn FnMut(&dyn Read)) {
+        self.inner.with_snapshot(read);
+    }
+
+    fn commit(&self, batch: &Batch) -> Result<(), EngineError> {
+        self.inner.commit(batch)
+    }
+
+    fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError> {
+        if !batch.is_empty() {
+            self.appends.fetch_add(1, Ordering::Relaxed);
+        }
+        self.inner.append(batch, sync)
+    }
+
+    fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
+        self.copies.fetch_add(1, Ordering::Relaxed);
+        Ok(Arc::new(SlowCopy {
+            inner: self.inner.checkpoint()?,
+            appends: Arc::clone(&self.appends),
+            until: self.appends.load(Ordering::Relaxed) + PASSING,
+        }))
+    }
+
+    fn flush(&self) -> Result<(), EngineError> {
+        self.inner.flush()
+    }
+
+    fn unflushed_bytes(&self) -> Result<u64, EngineError> {
+        self.inner.unflushed_bytes()
+    }
+
+    fn disk(&self) -> Result<Disk, EngineError> {
+        self.inner.disk()
+    }
+
+    fn writable(&self) -> Result<(), EngineError> {
+        self.inner.writable()
+    }
+}
+
+struct Region {
+    /// What arrives is put into files all the same.
+    places: [TempDir; 3],
+    ports: [Port; 3],
+    disks: [Arc<Slow>; 3],
+}
+
+impl Region {
+    fn new() -> Region {
+        Region {
+            places: std::array::from_fn(|_| tempfile::tempdir().unwrap()),
+            ports: std::array::from_fn(|_| Port::take()),
+            disks: Default::default(),
+        }
+    }
+
+    async fn start(&self, node: usize) -> Running {
+        let address = |node: usize| format!("http://{}", self.ports[node].address);
+        let nodes = [0, 1, 2].map(|i| format!("{{name: eu-{i}, address: \"{}\"}}", address(i)));
+        let text = format!(
+            "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: {}\ndata: {}\n\
+             node: {{name: eu-{node}, address: \"{}\"}}\nnodes: [{}]\n\
+             collections: [{{name: pages, type: Register}}, {{name: tags, type: Set}}]\ntesting: {{commandsKept: {KEPT}}}\n",
+            self.ports[node].address,
+            self.places[node].path().display(),
+            address(node),
+            nodes.join(", "),
+        );
+        let surroundings = Surroundings {
+            engine: Some(self.disks[node].clone()),
+            ..Surroundings::default()
+        };
+        let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
+        let running = Box::pin(Node::start_in(config, surroundings)).await;
+        running.unwrap()
+    }
+
+    /// All three, the leader first.
+    async fn started(&self) -> [(usize, Running); 3] {
+        let (a, b, c) = tokio::join!(self.start(0), self.start(1), self.start(2));
+        let mut nodes = [(0, a), (1, b), (2, c)];
+        until("a node leads", async || {
+            nodes.iter().any(|(_, node)| leads(node))
+        })
+        .await;
+        nodes.sort_by_key(|(_, node)| !leads(node));
+        nodes
+    }
+}
+
+fn leads(running: &Running) -> bool {
+    let me = &running.node().config().node.as_ref().unwrap().name;
+    let mut nodes = running.node().nodes().into_iter();
+    nodes.any(|node| node.role == NodeRole::Leader && node.name == *me)
+}
+
+async fn write(node: &Node) -> Result<Written, WriteError> {
+    change(node, "pages", Action::Put(Value::json("1"))).await
+}
+
+async fn change(node: &Node, collection: &str, action: Action) -> Result<Written, WriteError> {
+    node.write(request(collection, "k", action)).await
+}
+
+/// A region of which one node is away, while the others write so much that it has to be sent the state.
+struct OneAway {
+    region: Region,
+    first: usize,
+    away: usize,
+    leader: Running,
+    other: Running,
+    writer: JoinHandle<()>,
+}
+
+impl OneAway {
+    async fn new() -> OneAway {
+        let region = Region::new();
+        let [(first, leader), (away, follower), (_, other)] = region.started().await;
+        until("a write is taken", async || {
+            write(leader.node()).await.is_ok()
+        })
+        .await;
+        follower.stop().await;
+        let node = leader.node().clone();
+        let writer = tokio::spawn(async move { while write(&node).await.is_ok() {} });
+        let away = OneAway {
+            region,
+            first,
+            away,
+            leader,
+            other,
+            writer,
+        };
+        // The leader offers it the state as soon as the log has nothing of what it lacks any more.
+        let before = away.copies();
+        until("the state is copied", async || away.copies() > before).await;
+        away
+    }
+
+    /// What the node that is away lacks.
+    fn behind(&self) -> u64 {
+        let name = format!("eu-{}", self.away);
+        let mut nodes = self.leader.node().nodes().into_iter();
+        let node = nodes.find(|node| node.name == name);
+        node.and_then(|node| node.commands_behind).unwrap_or(0)
+    }
+
+    /// How often the leader copied its state.
+    fn copies(&self) -> u64 {
+        self.region.disks[self.first].copies.load(Ordering::Relaxed)
+    }
+
+    /// Starts the node, which catches up; meanwhile `happens`.
+    async fn back(self, happens: impl AsyncFn(&OneAway)) {
+        let follower = self.region.start(self.away).await;
+        happens(&self).await;
+        until("it has caught up", async || self.behind() < KEPT).await;
+        self.writer.abort();
+        for node in [follower, self.other, self.leader] {
+            node.stop().await;
+        }
+    }
+}
+
+/// Caught: what followed the state was purged while it was sent, so the node was sent the next one, for as long as
+/// there were writes.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_is_sent_the_state_catches_up_under_writes() {
+    OneAway::new().await.back(async |_| ()).await;
+}
+
+/// Caught: a copy of the state five times a second, for as long as the node was away.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_is_away_is_offered_the_state_now_and_then() {
+    let one_away = OneAway::new().await;
+    let (before, began) = (one_away.copies(), Instant::now());
+    until("the state is copied again", async || {
+        one_away.copies() > before
+    })
+    .await;
+    assert!(began.elapsed() > Duration::from_secs(4));
+    one_away.back(async |_| ()).await;
+}
+
+/// Caught: a node that had no room for the state ended when it had arrived.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_without_room_for_the_state_waits_for_some() {
+    let one_away = OneAway::new().await;
+    let disk = Arc::clone(&one_away.region.disks[one_away.away]);
+    disk.inner.set_free_bytes(0);
+    let refuses = async |one_away: &OneAway| {
+        let before = one_away.copies();
+        // The second copy is made when the first was refused.
+        until("the state is copied again", async || {
+            one_away.copies() > before + 1
+        })
+        .await;
+        disk.inner.set_free_bytes(u64::MAX);
+    };
+    one_away.back(refuses).await;
+}
+
+/// Caught: only the leader's own disk was asked. The followers' ran out of room, and the region stood still.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn writes_are_refused_when_a_majority_has_no_room_for_them() {
+    let region = Region::new();
+    let [(_, leader), (one, a), (another, b)] = region.started().await;
+    until("a write is taken", async || {
+        write(leader.node()).await.is_ok()
+    })
+    .await;
+    for follower in [one, another] {
+        region.disks[follower].inner.set_free_bytes(0);
+    }
+    until("a write is refused", async || {
+        match write(leader.node()).await {
+            Err(WriteError::DiskFull(why)) => {
+                why.contains(&format!("eu-{one}: ")) && why.contains(&format!("eu-{another}: "))
+            }
+            _ => false,
+        }
+    })
+    .await;
+    region.disks[one].inner.set_free_bytes(u64::MAX);
+    until("a write is taken", async || {
+        write(leader.node()).await.is_ok()
+    })
+    .await;
+    for node in [a, b, leader] {
+        node.stop().await;
+    }
+}
+
+/// Caught: it was applied on the thread that serves everything, where there is one. Nobody heard of the leader
+/// meanwhile, and another one was elected, which applied the same.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_command_that_takes_long_keeps_nobody_waiting() {
+    let region = Region::new();
+    let [(first, leader), (_, a), (_, b)] = region.started().await;
+    until("a write is taken", async || {
+        write(leader.node()).await.is_ok()
+    })
+    .await;
+    let disk = &region.disks[first];
+    disk.is_held.store(true, Ordering::Relaxed);
+    let node = leader.node().clone();
+    let deleting = tokio::spawn(async move { change(&node, "tags", Action::Delete).await });
+    until("a read waits", async || {
+        disk.waiting.load(Ordering::Relaxed) > 0
+    })
+    .await;
+    disk.is_held.store(false, Ordering::Relaxed);
+    deleting.await.unwrap().unwrap();
+    assert_eq!(disk.in_vain.load(Ordering::Relaxed), 0);
+    for node in [a, b, leader] {
+        node.stop().await;
+    }
+}
+
+/// Caught: a leader that refused connections from the first signal on, while Services still sent them to it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_leaves_hands_over_at_once_and_hands_on_what_still_comes() {
+    let region = Region::new();
+    let [(first, leader), (_, a), (_, b)] = region.started().await;
+    until("a write is taken", async || {
+        write(leader.node()).await.is_ok()
+    })
+    .await;
+    let key = format!(
+        "http://{}/v1/collections/pages/keys/k",
+        region.addresses[first]
+    );
+    let (forget, forgotten) = oneshot::channel::<()>();
+    let leaving = tokio::spawn(leader.leave(async { drop(forgotten.await) }));
+    until("another node leads", async || leads(&a) || leads(&b)).await;
+    for _ in 0..20 {
+        // Each by a connection of its own.
+        let put = reqwest::Client::new().put(&key).json("still here");
+        assert_eq!(put.send().await.unwrap().status(), 200);
+    }
+    forget.send(()).unwrap();
+    leaving.await.unwrap();
+    for node in [a, b] {
+        node.stop().await;
+    }
+}
