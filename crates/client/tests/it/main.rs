@@ -1,0 +1,8 @@
+//! The client against servers that play their part badly.
+
+mod credentials;
+mod endless;
+mod link;
+mod proxies;
+mod retries;
+mod turned_away;

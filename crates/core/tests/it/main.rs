@@ -1,0 +1,5 @@
+//! The laws of merging, and the bytes on the wire.
+
+mod laws;
+mod support;
+mod wire;

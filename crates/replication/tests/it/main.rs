@@ -1,0 +1,6 @@
+//! Sources, inboxes and whole networks of regions, without I/O.
+
+mod golden;
+mod inbox;
+mod network;
+mod source;

@@ -1,0 +1,143 @@
+//! What level 4 stores, and what becomes of it when a region copies the state. The simulator has the invariants.
+
+use atoll_core::collection::Rules;
+use atoll_core::field::Field;
+use atoll_core::generated::Ids;
+use atoll_core::home::{HomeBy, Homes};
+use atoll_core::intent::Action;
+use atoll_core::{Level, Path, Policy, UpdateDelete};
+use atoll_store::{Command, Outcome, Request, Upkeep, violations};
+
+use super::commands::{all_types, at, configure, intent, ops, put, request};
+use super::engines::Kind;
+use super::recovery::{bytes, come_back};
+use super::regions::Regions;
+
+fn with_rules() -> Regions {
+    let (mut regions, mut collections) = (
+        Regions::at_level_three(2),
+        all_types(&Policy::LastWriterWins, UpdateDelete::UpdateWins),
+    );
+    let field = Field {
+        path: Path::from_pointer("/a").unwrap(),
+        is_unique: true,
+        references: None,
+        is_enforced: true,
+    };
+    collections[0].rules.merge = Some("source".into());
+    collections[1].rules = Rules {
+        fields: vec![field],
+        has_soft_deletes: true,
+        ids: Ids::Region,
+        ..Rules::default()
+    };
+    collections[2].rules = Rules {
+        homes: Some(Homes {
+            by: HomeBy::Prefix("-".into()),
+            regions: Vec::new(),
+        }),
+        writes_when_away: true,
+        ..Rules::default()
+    };
+    for place in 0..2 {
+        regions.apply(
+            place,
+            Command::Level {
+                now: at(1),
+                level: Level::FOURTH,
+            },
+        );
+        regions.apply(place, configure(collections.clone()));
+        regions.apply(
+            place,
+            Command::Upkeep(Upkeep::Declare {
+                now: at(2),
+                is_read_only: false,
+            }),
+        );
+    }
+    regions.rest(&[0, 1]);
+    regions
+}
+
+/// Answers with the generated key.
+fn create(regions: &mut Regions, place: usize, value: u8) -> String {
+    let request = Request {
+        generates_key: true,
+        idempotency: format!("{place}-{value}").parse().ok(),
+        ..request(&[intent("d", "drawn", put(&format!(r#"{{"a": {value}}}"#)))])
+    };
+    match regions
+        .apply(
+            place,
+            Command::Write {
+                now: at(10),
+                requests: vec![request],
+            },
+        )
+        .outcomes
+        .remove(0)
+    {
+        Outcome::Written(mut all) => all.remove(0).unwrap().key.unwrap().to_string(),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_region_that_comes_back_goes_on_counting_and_has_the_same_rows() {
+    let mut regions = with_rules();
+    create(&mut regions, 1, 1);
+    regions.settle();
+    create(&mut regions, 0, 2);
+    create(&mut regions, 1, 2);
+    let third = create(&mut regions, 1, 3);
+    regions.change(1, 11, ("d", &third), ops(r#"{"purge": true}"#));
+    come_back(&mut regions);
+    regions.upkeep(1, &Upkeep::Index);
+    assert!(create(&mut regions, 1, 4).ends_with("-4"));
+    let [first, second] = [0, 1].map(|place| {
+        let (region, mut rows) = (regions.seats[place].region(), Vec::new());
+        violations::of_index(
+            &**region.engine(),
+            region.catalog(),
+            &region.catalog().indexes[0],
+            Default::default(),
+            &mut |row| {
+                rows.push((row.id, row.detected));
+                true
+            },
+        )
+        .unwrap();
+        (rows, region.catalog().claims.clone())
+    });
+    assert_eq!((first.0.len(), &first), (1, &second));
+    regions.check_follower(1, Kind::Rocks);
+}
+
+#[test]
+fn level_four_keeps_its_bytes() {
+    let mut regions = with_rules();
+    let key = create(&mut regions, 0, 1);
+    create(&mut regions, 1, 1);
+    regions.change(0, 11, ("d", &key), Action::Delete);
+    regions.change(0, 12, ("r", "k"), put("1"));
+    regions.change(0, 13, ("r", "k"), put("2"));
+    let away = Request {
+        is_away: true,
+        idempotency: "once".parse().ok(),
+        ..request(&[intent("c", "k", ops(r#"{"increment": 1}"#))])
+    };
+    regions.apply(
+        1,
+        Command::Write {
+            now: at(14),
+            requests: vec![away],
+        },
+    );
+    regions.upkeep(1, &Upkeep::Index);
+    regions.settle();
+    insta::assert_snapshot!(bytes(&regions, |command| !matches!(
+        command,
+        Command::Remote { .. }
+    )));
+}
