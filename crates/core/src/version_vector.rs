@@ -185,7 +185,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(10_000) })]
+        #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(atoll_dice::cases(10_000)) })]
 
         /// Vectors are a lattice: merge is the least vector above two, meet the greatest below.
         #[test]

@@ -3,7 +3,11 @@
 //! `SplitMix64` (Steele et al., "Fast Splittable Pseudorandom Number Generators", 2014), written out here so
 //! that a seed means the same schedule whatever a library does to its generators.
 
+mod cases;
+
 use std::time::Duration;
+
+pub use cases::cases;
 
 /// A seeded generator of random numbers.
 #[derive(Debug, Clone)]

@@ -312,7 +312,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(2000))]
+        #![proptest_config(ProptestConfig::with_cases(atoll_dice::cases(2000)))]
 
         /// Fails when `Row::promote` takes every announcement at once.
         #[test]

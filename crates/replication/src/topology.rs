@@ -271,7 +271,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig::with_cases(600))]
+        #![proptest_config(ProptestConfig::with_cases(atoll_dice::cases(600)))]
 
         /// Seen to fail: with the chains of `usable` left out of `planned`, a ring with one cut is open.
         #[test]

@@ -23,7 +23,7 @@ use prost::Message;
 fn cases() -> ProptestConfig {
     ProptestConfig {
         failure_persistence: None,
-        ..ProptestConfig::with_cases(10_000)
+        ..ProptestConfig::with_cases(atoll_dice::cases(10_000))
     }
 }
 

@@ -85,7 +85,7 @@ pub(crate) fn holds<S: Strategy>(
 ) {
     let config = ProptestConfig {
         failure_persistence: None,
-        ..ProptestConfig::with_cases(CASES)
+        ..ProptestConfig::with_cases(atoll_dice::cases(CASES))
     };
     if let Err(failure) = TestRunner::new(config).run(strategy, fact) {
         panic!("{failure}");

@@ -12,7 +12,7 @@ use MemberState::{Active, Draining, Joining, Retired};
 fn cases() -> ProptestConfig {
     ProptestConfig {
         failure_persistence: None,
-        ..ProptestConfig::with_cases(10_000)
+        ..ProptestConfig::with_cases(atoll_dice::cases(10_000))
     }
 }
 

@@ -41,7 +41,7 @@ pub(crate) fn check<S: Strategy>(strategy: &S, fact: impl Fn(S::Value) -> TestCa
     let config = ProptestConfig {
         failure_persistence: None,
         max_shrink_iters: 100_000,
-        ..ProptestConfig::with_cases(CASES)
+        ..ProptestConfig::with_cases(atoll_dice::cases(CASES))
     };
     if let Err(failure) = TestRunner::new(config).run(strategy, fact) {
         panic!("{failure}");

@@ -101,7 +101,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: atoll_dice::cases(48), ..ProptestConfig::default() })]
     #[test]
     fn both_engines_look_the_same_after_any_history(
         steps in proptest::collection::vec(step(), 1..30),

@@ -115,7 +115,7 @@ pub(crate) fn holds(cases: u32, mix: Mix, law: impl Fn(&History) -> Result<(), T
             RngSeed::Random => RngSeed::Fixed(1),
             given @ RngSeed::Fixed(_) => given,
         },
-        ..ProptestConfig::with_cases(cases)
+        ..ProptestConfig::with_cases(atoll_dice::cases(cases))
     };
     let most = match mix {
         Mix::Everything => 24,

@@ -289,7 +289,7 @@ fn a_counter_counts_a_request_once_whatever_came_first() {
     let config = ProptestConfig {
         failure_persistence: None,
         max_shrink_iters: 50_000,
-        ..ProptestConfig::with_cases(4_000)
+        ..ProptestConfig::with_cases(atoll_dice::cases(4_000))
     };
     let steps = prop::collection::vec(any::<[u8; 4]>(), 2..=24);
     let outcome = TestRunner::new(config).run(&steps, |steps| {

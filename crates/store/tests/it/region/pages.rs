@@ -153,7 +153,7 @@ fn pages_are_what_is_there(kind: Kind, cases: u32) {
     let there = COLLECTIONS.map(|collection| present(&seat, collection));
     let config = ProptestConfig {
         failure_persistence: None,
-        ..ProptestConfig::with_cases(cases)
+        ..ProptestConfig::with_cases(atoll_dice::cases(cases))
     };
     let sizes = (
         1..8_usize,

@@ -153,7 +153,7 @@ fn any_order_of_arrival_ends_in_the_same_state() {
     let picks = prop::collection::vec(prop::collection::vec(any::<Index>(), 1..12), 1..12);
     let config = ProptestConfig {
         failure_persistence: None,
-        ..ProptestConfig::with_cases(500)
+        ..ProptestConfig::with_cases(atoll_dice::cases(500))
     };
     TestRunner::new(config)
         .run(&picks, |picks| {
