@@ -40,7 +40,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as temporary:
         top = arguments.keep or pathlib.Path(temporary)
         counts = [list(measure(p, top / str(i), arguments.writes)) for i, p in enumerate(arguments.programs)]
-    for name, row in zip(LOADS, zip(*counts)):
+    for name, row in zip(LOADS, zip(*counts, strict=True), strict=True):
         print(f"{name:32}", *(f"{count:12,} ({count / row[0]:.3f})" for count in row))
 
 
@@ -48,7 +48,7 @@ def measure(program: str, directory: pathlib.Path, writes: int) -> Iterator[int]
     """Instructions a write, for each load."""
     directory.mkdir(parents=True)
     with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
-        ports = dict(zip(REGIONS, (one.getsockname()[1], other.getsockname()[1])))
+        ports = dict(zip(REGIONS, (one.getsockname()[1], other.getsockname()[1]), strict=True))
     with contextlib.ExitStack() as stack:
         pids = [stack.enter_context(node(program, directory, region, ports)) for region in REGIONS]
         for port in ports.values():

@@ -2,7 +2,7 @@
 # Checks for what a build needs beside Rust, and installs what is missing on Debian and Ubuntu.
 #
 # Needed: clang and clang++ (RocksDB), libclang with its headers (bindgen), cc (Rust's linker).
-# Wanted: python3 (`make verify`), Node.js with npm (`make clients`, `make test`), iso-codes (the demo's data; it falls back on a small sample).
+# Wanted: python3 with venv, shellcheck (`make verify`), Node.js with npm (`make verify`, `make test`), iso-codes (the demo's data; it falls back on a small sample).
 # Near-instant when everything is there. `--verbose` says so, and tries wanted packages again.
 set -eu
 
@@ -39,6 +39,8 @@ needs() {
 # What is missing and only wanted: names of Debian packages.
 wants() {
     has python3 || echo python3
+    python3 -c 'import ensurepip' 2>/dev/null || echo python3-venv
+    has shellcheck || echo shellcheck
     has node || echo nodejs
     has npm || echo npm
     [ -r "$iso_codes" ] || [ "$(uname)" = Darwin ] || echo iso-codes
@@ -83,7 +85,7 @@ check_rust() {
     }
 }
 
-already_tried() { [ -z "$verbose" ] && [ -e "$tried" ]; }
+already_tried() { [ -z "$verbose" ] && [ "$(cat "$tried" 2>/dev/null)" = "$(wants)" ]; }
 
 report_wants() {
     missing=$(wants | tr '\n' ' ')
@@ -118,7 +120,7 @@ install_missing() {
     # shellcheck disable=SC2046,SC2086 # one word a package
     apt_get install -y --no-install-recommends $needed $(wants) ||
         { [ -n "$needed" ] && apt_get install -y --no-install-recommends $needed; } || true
-    mkdir -p "$(dirname "$tried")" && touch "$tried"
+    mkdir -p "$(dirname "$tried")" && wants >"$tried"
 }
 
 # clang, and the library and headers of the version that it stands for here.
@@ -132,11 +134,11 @@ advise() {
     needs | sed 's/^/  - /'
     cat <<'END'
 Install it, then run the same command again:
-  Debian, Ubuntu   sudo apt-get install clang libclang-dev python3 nodejs npm iso-codes
-  Fedora           sudo dnf install gcc-c++ clang clang-devel python3 nodejs npm iso-codes
+  Debian, Ubuntu   sudo apt-get install clang libclang-dev python3 python3-venv shellcheck nodejs npm iso-codes
+  Fedora           sudo dnf install gcc-c++ clang clang-devel python3 ShellCheck nodejs npm iso-codes
   macOS            xcode-select --install
 Elsewhere: clang, clang++ and libclang of one version. When libclang is in an unusual place, set
-LIBCLANG_PATH to its directory. python3 serves `make verify`, Node.js `make test`; iso-codes is the demo's data set.
+LIBCLANG_PATH to its directory. python3, shellcheck and Node.js serve `make verify` and `make test`; iso-codes is the demo's data set.
 END
 }
 

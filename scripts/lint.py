@@ -1,0 +1,81 @@
+#!/usr/bin/env python3
+"""Lints the project's Python, shell and JavaScript, and checks the types of Python that is no test.
+
+Every such file is checked, known by its name or its first line, unless scripts/lint/exempt.txt has it. The Python and JavaScript
+linters come from their package registries into ~/.cache/atoll/lint, in the versions that are named here.
+"""
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0"]
+OXLINT = "oxlint@1.99.0"
+SETTINGS = Path("scripts/lint")
+CACHE = Path.home() / ".cache/atoll/lint"
+NOT_OURS = {".git", "node_modules", "target", "__pycache__"}
+TESTS = ("e2e/", "clients/", "crates/")
+BY_SUFFIX = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript"}
+BY_INTERPRETER = {"python3": "python", "sh": "shell", "bash": "shell", "node": "javascript"}
+
+
+def main() -> None:
+    exempt = {line for line in (SETTINGS / "exempt.txt").read_text(encoding="utf-8").splitlines() if not line.startswith("#")}
+    if gone := sorted(name for name in exempt if not Path(name).exists()):
+        sys.exit(f"lint: take these out of {SETTINGS}/exempt.txt, they are gone: {', '.join(gone)}")
+    languages = {str(path): language_of(path) for path in files() if str(path) not in exempt}
+    python, shell, javascript = (
+        sorted(name for name, its in languages.items() if its == language) for language in ("python", "shell", "javascript")
+    )
+    typed = [name for name in python if not name.startswith(TESTS)]
+    tools = python_tools()
+    passed = [
+        check([tools / "ruff", "check", "--quiet", "--no-cache", "--config", SETTINGS / "ruff.toml"], python),
+        check([tools / "mypy", "--config-file", SETTINGS / "mypy.ini", "--cache-dir", CACHE / "mypy"], typed),
+        check(["shellcheck", "--external-sources", "--source-path=SCRIPTDIR"], shell),
+        check(["npx", "--yes", "--prefer-offline", "--cache", CACHE / "npm", OXLINT, "--deny-warnings"], javascript),
+    ]
+    if not all(passed):
+        sys.exit(1)
+    print(f"lint: no fault in {len(python)} Python files ({len(typed)} by type too), {len(shell)} of shell, {len(javascript)} of JavaScript")
+
+
+def files() -> Iterator[Path]:
+    for directory, below, names in os.walk("."):
+        below[:] = [name for name in below if name not in NOT_OURS and not Path(directory, name, "pyvenv.cfg").exists()]
+        yield from (Path(directory, name) for name in names)
+
+
+def language_of(path: Path) -> str | None:
+    if path.suffix or not path.is_file():
+        return BY_SUFFIX.get(path.suffix)
+    with path.open(errors="replace") as file:
+        first = file.readline(200)
+    words = first.replace("/", " ").split() if first.startswith("#!") else []
+    return next((BY_INTERPRETER[word] for word in words if word in BY_INTERPRETER), None)
+
+
+def python_tools() -> Path:
+    """The directory that has their programs."""
+    environment = CACHE / "-".join(PYTHON_TOOLS).replace("==", "-")
+    if not (environment / ".complete").exists():
+        subprocess.run([sys.executable, "-m", "venv", "--clear", environment], check=True)
+        subprocess.run([environment / "bin/pip", "install", "--quiet", "--disable-pip-version-check", *PYTHON_TOOLS], check=True)
+        (environment / ".complete").touch()
+    return environment / "bin"
+
+
+def check(command: list[str | Path], names: list[str]) -> bool:
+    if not names:
+        return True
+    if not shutil.which(command[0]):
+        print(f"lint: {command[0]} is missing: `make setup` installs it on Debian and Ubuntu")
+        return False
+    return subprocess.run([*command, *names], check=False).returncode == 0
+
+
+if __name__ == "__main__":
+    main()
