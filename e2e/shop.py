@@ -9,6 +9,8 @@ from load import Load
 
 REGIONS = ("eu", "us", "ap")
 SERVER = "https://shop-{}:7400"
+# The template of a store whose image does not exist: no machine asks a registry for it.
+NEVER_PULLS = {"storage": {"size": "1Gi"}, "imagePullPolicy": "Never"}
 
 
 def geostore(regions=REGIONS, topology=None, on_own_machines=True, **spec):

@@ -1,8 +1,8 @@
 #!/bin/bash
-# Builds what the clusters are made of into $TOOLS/bin, from the Go modules that `versions` names: no checkout
-# and no download but Go's own. About ten minutes on two cores; nothing to do when all is there.
+# Puts what the clusters are made of into $TOOLS/bin; nothing to do when all is there. What `prebuilt` names is taken from
+# conda-forge where that can be had (scripts/prebuilt.sh). The rest is built from the Go modules that `versions` names.
 #
-#   build.sh [NAME...]      all, or only those (`build.sh helm`)
+#   build.sh [--prebuilt] [NAME...]      all, or only those (`build.sh helm`); with --prebuilt, nothing is compiled
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/paths.sh"
@@ -11,11 +11,12 @@ main() {
     mkdir -p "$TOOLS/bin"
     exec 9>"$TOOLS/lock"
     flock -n 9 || { echo "build: waiting for another build in $TOOLS"; flock -w 3600 9; }
-    local missing
+    local missing compiles=yes
+    [ "${1:-}" != --prebuilt ] || { compiles= && shift; }
     missing=$(programs "$@" | while read -r name package module version; do
-        is_built "$name" "$module" "$version" || echo "$name $package $module $version"
+        take_prebuilt "$name" || is_built "$name" "$module" "$version" || echo "$name $package $module $version"
     done)
-    [ -n "$missing" ] || return 0
+    [ -n "$missing" ] && [ -n "$compiles" ] || return 0
     local module version
     while read -r module version; do
         build_module "$module" "$version" "$(awk -v m="$module" '$3 == m' <<<"$missing")"
@@ -25,6 +26,14 @@ main() {
 # The lines of the table, all or those that are asked for.
 programs() {
     grep -v '^#' "$here/versions" | awk -v wanted=" $* " 'wanted == "  " || index(wanted, " " $1 " ")'
+}
+
+# The programs are static, so a copy needs nothing else of its package.
+take_prebuilt() {
+    local package directory
+    package=$(awk -v name="$1" '$1 == name { print $2 }' "$here/prebuilt")
+    [ -n "$package" ] && directory=$("$here/../../scripts/prebuilt.sh" "$package") && [ -n "$directory" ] || return 1
+    cmp -s "$directory/bin/$1" "$TOOLS/bin/$1" || install "$directory/bin/$1" "$TOOLS/bin/$1"
 }
 
 # A program says itself which version of which module it was made from.
@@ -42,11 +51,17 @@ build_module() {
     if [ "$module" = k8s.io/kubernetes ]; then
         require_kubernetes "$version"
     fi
-    # shellcheck disable=SC2046 # one word a package
-    go get -tool $(awk -v v="$version" '{ print $2 "@" v }' <<<"$lines")
     local name package
+    read -r _ package _ <<<"$lines"
+    if [ -f "$here/programs/$package" ]; then
+        cp "$here/programs/$package" .
+        go get "$module@$version" .
+    else
+        # shellcheck disable=SC2046 # one word a package
+        go get -tool $(awk -v v="$version" '{ print $2 "@" v }' <<<"$lines")
+    fi
     while read -r name package _; do
-        CGO_ENABLED=0 go build -trimpath -p 2 -ldflags "$(stamps "$module" "$version")" -o "$TOOLS/bin/$name" "$package"
+        CGO_ENABLED=0 go build -trimpath -p 2 -gcflags=all=-dwarf=false -ldflags "$(stamps "$module" "$version")" -o "$TOOLS/bin/$name" "$package"
     done <<<"$lines"
 }
 

@@ -53,8 +53,9 @@ docker_answers() { timeout 10 docker info >/dev/null 2>&1; }
 build() {
     "$here/build.sh" kind kubectl helm
     ! docker_answers || return 0
-    "$here/local.sh" build
-    "$here/build.sh" kubeadm
+    # The node's image has the version that `versions` names.
+    PREBUILT=no "$here/local.sh" build
+    PREBUILT=no "$here/build.sh" kubeadm
     "$here/kind/docker.sh" start
     DOCKER_HOST="unix://$SOCKET" "$here/kind/node.sh" "$NODE_IMAGE"
 }

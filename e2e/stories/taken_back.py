@@ -4,22 +4,22 @@ the matter, no second node is touched, and once the manifest is corrected, all i
 import shop
 
 PATIENCE = 480
-REGIONS = [{"name": "eu", "replicas": 3}, "us"]
+STORE = {"regions": [{"name": "eu", "replicas": 3}, "us"], "on_own_machines": False, "template": shop.NEVER_PULLS}
 
 
 def tell(story):
-    story.apply(shop.geostore(regions=REGIONS, on_own_machines=False, version="typo"))
+    story.apply(shop.geostore(**STORE, version="typo"))
     told = story.eventually("a new store says that its image is not there", lambda: trouble(story, "Forming"), 90)
     story.figure(f"a new store of a version that does not exist: {told}")
-    shop.opens(story, regions=REGIONS, on_own_machines=False)
+    shop.opens(story, **STORE)
     shop.put(story, "eu", "kept", "by those that run")
     before = nodes(story)
-    story.apply(shop.geostore(regions=REGIONS, on_own_machines=False, version="typo", updateStrategy={"canary": "eu"}))
+    story.apply(shop.geostore(**STORE, version="typo", updateStrategy={"canary": "eu"}))
     told = story.eventually("one that runs says it, too", lambda: trouble(story, "RollingUpdate"), 90)
     story.figure(f"one that runs: {told}")
     story.expect("one node was touched", len(before.items() - nodes(story).items()) == 1)
     shop.put(story, "eu", "written", "meanwhile", pod="shop-us-0")
-    story.apply(shop.geostore(regions=REGIONS, on_own_machines=False))
+    story.apply(shop.geostore(**STORE))
     seconds = story.wait("Ready", "geostore/shop", 180)
     story.figure(f"taken back: Ready after {seconds:.0f} s")
     story.expect("no other node was touched", len(before.items() - nodes(story).items()) == 1)

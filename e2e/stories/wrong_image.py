@@ -9,7 +9,7 @@ REGIONS = ("eu", "us")
 
 
 def tell(story: Story) -> None:
-    story.apply(shop.geostore(regions=REGIONS, version="typo", deletionPolicy="Retain"))
+    story.apply(shop.geostore(regions=REGIONS, version="typo", template=shop.NEVER_PULLS, deletionPolicy="Retain"))
     story.eventually("it gets its volumes", lambda: phases(story) == ["Bound", "Bound"], 120)
     story.kubectl("delete", "geostore", "shop", "--timeout=60s")
     story.expect("the volumes are left", phases(story) == ["Bound", "Bound"])
