@@ -19,6 +19,7 @@
 //!   `pacing`: bounds what attachments take of memory
 //! - `live`: Yjs over WebSockets; `ephemeral`: messages that are never stored; `subscribers`: who listens to either
 //! - `http`: the routes; `telemetry`: the instruments, `gauge_values`: their values; [`limits`]: what the storage can do at best
+//! - `probe`: the inside of a node, for integration tests
 
 mod access;
 mod backup;
@@ -46,6 +47,8 @@ mod nodes;
 mod on_leading;
 mod overview;
 mod pacing;
+#[doc(hidden)]
+pub mod probe;
 mod proposer;
 mod published;
 mod raft;

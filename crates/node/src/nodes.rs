@@ -8,8 +8,6 @@
 
 pub(crate) mod change;
 mod choice;
-#[cfg(test)]
-mod tests;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -10,7 +10,7 @@ use atoll_client::tls::{
     CertificateName, ClientCertificates, Credentials, Expected, TlsFaultKind, TlsPem,
 };
 use atoll_client::{Client, ClientError, Dial, Dialer, Dialing, Duplex, Network, Settings};
-use atoll_testkit::authority::{Authority, Leaf, STORE, node};
+use atoll_testkit::authority::{self, Authority, Leaf, STORE, node};
 use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 use tokio::task::JoinHandle;
 use tokio_rustls::TlsAcceptor;

@@ -28,25 +28,26 @@ pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// One node's bounds.
 #[derive(Debug, Clone)]
-pub(crate) struct Bounds {
+pub struct Bounds {
     /// Connections at once.
-    pub(crate) connections: usize,
+    pub connections: usize,
     /// Requests at once.
-    pub(crate) requests: usize,
+    pub requests: usize,
     /// Bytes of request bodies held at once.
-    pub(crate) body_memory_bytes: usize,
+    pub body_memory_bytes: usize,
     /// Bytes of answers held at once for clients that have not taken them yet.
-    pub(crate) answer_memory_bytes: usize,
+    pub answer_memory_bytes: usize,
     /// From a request's first byte to the end of its headers.
-    pub(crate) header_timeout: Duration,
+    pub header_timeout: Duration,
     /// From the end of the headers to the end of the body.
-    pub(crate) body_timeout: Duration,
+    pub body_timeout: Duration,
     /// How long a connection may do nothing, or leave an answer lying there.
-    pub(crate) idle_timeout: Duration,
+    pub idle_timeout: Duration,
 }
 
 impl Bounds {
-    pub(crate) fn of(config: &NodeConfig) -> Bounds {
+    /// Those of a node with this configuration.
+    pub fn of(config: &NodeConfig) -> Bounds {
         let limits = &config.limits;
         Bounds {
             connections: limits.connections,

@@ -50,8 +50,6 @@ mod sending;
 mod server;
 mod session;
 mod shown;
-#[cfg(test)]
-mod slow_clients;
 mod state;
 mod status;
 mod text;
@@ -66,14 +64,14 @@ use axum::response::Response;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use self::bounds::Bounds;
 use crate::data::Data;
 use crate::node::Node;
 
 pub(crate) use self::body::UNCOUNTED_BYTES;
 pub(crate) use self::bounds::BODY_TIMEOUT;
+pub use self::bounds::Bounds;
 pub(crate) use self::problem::Refused;
-pub(crate) use self::server::{answer_while_starting, serve};
+pub(crate) use self::server::{answer_while_starting, serve, serve_within};
 pub(crate) use self::upgrade::Upgrade;
 
 /// What a handler ends in.

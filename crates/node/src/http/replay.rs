@@ -165,11 +165,13 @@ mod tests {
     use std::sync::Arc;
 
     use atoll_client::{Network, NodeClient};
+    use axum::body::Body;
+    use futures_util::stream;
     use http::Version;
+    use tokio::net::TcpListener;
 
     use super::super::{activity::Activity, sending};
     use super::*;
-    use crate::{Node, NodeConfig};
 
     /// Caught: a write that was to wait for five minutes, given up after 90 seconds.
     #[test]
@@ -204,17 +206,13 @@ mod tests {
     /// Caught: changes that were followed through another node, cut off when nothing changed for 75 seconds.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn an_answer_that_is_handed_on_is_under_way_until_its_end() {
-        let data = tempfile::tempdir().unwrap();
-        let text = format!(
-            "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: 127.0.0.1:0\ndata: {}\n",
-            data.path().display()
-        );
-        let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
-        let leader = Node::start(config).await.unwrap();
-        let (address, within) = (
-            format!("http://{}", leader.address()),
-            Duration::from_secs(20),
-        );
+        // A leader at which nothing changes: it answers, and then says nothing.
+        let quiet = async || Body::from_stream(stream::pending::<std::io::Result<Bytes>>());
+        let leader = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = format!("http://{}", leader.local_addr().unwrap());
+        let routes = axum::Router::new().fallback(quiet);
+        tokio::spawn(axum::serve(leader, routes).into_future());
+        let within = Duration::from_secs(20);
         let (path, headers) = ("/v1/changes?follow=true", HeaderMap::new());
         let peers = NodeClient::new(Network::Tcp, within);
         let answer = peers.hand_on(Method::GET, &address, path, headers, Bytes::new(), within);
@@ -226,6 +224,5 @@ mod tests {
         assert!(!activity.is_overdue(Duration::ZERO, Duration::ZERO));
         drop(response);
         assert!(activity.is_overdue(Duration::ZERO, Duration::ZERO));
-        leader.stop().await;
     }
 }

@@ -54,7 +54,7 @@ pub(crate) async fn serve(
 }
 
 /// The same, within other bounds than the configuration's.
-pub(super) async fn serve_within(
+pub(crate) async fn serve_within(
     bounds: Bounds,
     node: Node,
     listener: Listener,

@@ -17,11 +17,11 @@ use crate::write_error::WriteError;
 const TURN_WITHIN: Duration = Duration::from_secs(5);
 
 /// Whoever has it may change the nodes.
-pub(super) type Turn = OwnedMutexGuard<()>;
+pub(crate) type Turn = OwnedMutexGuard<()>;
 
 impl Inner {
     /// Waits for the change that is under way, for a while.
-    pub(super) async fn turn(&self) -> Result<Turn, NotChanged> {
+    pub(crate) async fn turn(&self) -> Result<Turn, NotChanged> {
         let turn = Arc::clone(&self.membership).lock_owned();
         let turn = tokio::time::timeout(TURN_WITHIN, turn).await;
         match turn {
@@ -32,7 +32,7 @@ impl Inner {
     }
 
     /// Changes the nodes, in a task of its own: whoever asked may go away.
-    pub(super) async fn change(&self, turn: Turn, change: Change) -> Result<(), NotChanged> {
+    pub(crate) async fn change(&self, turn: Turn, change: Change) -> Result<(), NotChanged> {
         let (tell, told) = oneshot::channel();
         let group = self.group.clone();
         self.tasks.spawn_until_stopped(async move {

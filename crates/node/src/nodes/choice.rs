@@ -11,7 +11,7 @@ use crate::raft::member::RegionNode;
 /// A learner this close behind gets its vote.
 const CAUGHT_UP: u64 = 100;
 
-pub(super) type Change = ChangeMembers<u64, RegionNode>;
+pub(crate) type Change = ChangeMembers<u64, RegionNode>;
 
 /// What is next for a node that asks to be one of the region's.
 #[derive(Debug, PartialEq, Eq)]

@@ -49,6 +49,10 @@ struct Kept {
 }
 
 impl Checkpoints {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.kept().is_empty()
+    }
+
     fn kept(&self) -> MutexGuard<'_, BTreeMap<ReplicaId, Kept>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -209,6 +213,3 @@ impl Inner {
         done.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
     }
 }
-
-#[cfg(test)]
-mod tests;

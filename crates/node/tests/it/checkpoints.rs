@@ -1,21 +1,23 @@
-//! Two regions in one process, whose disks are in memory.
+//! A region gives its state to another: two regions in one process, whose disks are in memory.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 use std::net::SocketAddr;
 use std::path::Path;
+use std::sync::Arc;
 
 use reqwest::{Client, StatusCode};
 
 use atoll_api::http::RegionSettings;
 use atoll_api::manifest::{ByteSize, TimeSpan};
+use atoll_core::Level;
+use atoll_node::probe::Probe;
+use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use atoll_store::engine::MemoryEngine;
 use atoll_testkit::Port;
 
-use super::*;
-use crate::{Node, NodeConfig, Running, Surroundings};
+use crate::support::until;
 
 const REGIONS: [&str; 2] = ["eu", "us"];
-const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Starts one of the regions with an empty disk.
 async fn start(place: usize, at: [SocketAddr; 2], data: &Path) -> (Running, Arc<MemoryEngine>) {
@@ -46,10 +48,6 @@ fn give_at(node: &Node, bytes_a_second: u64) {
     node.set_settings(&settings).unwrap();
 }
 
-async fn until(what: &str, is_so: impl Fn() -> bool) {
-    atoll_testkit::until(what, PATIENCE, async || is_so().then_some(())).await;
-}
-
 /// At the first rate the copy would take minutes.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_checkpoint_is_given_up_when_the_disk_is_full_and_the_copy_goes_on_later() {
@@ -58,9 +56,9 @@ async fn a_checkpoint_is_given_up_when_the_disk_is_full_and_the_copy_goes_on_lat
     let data = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let (eu, disk) = start(0, at, data[0].path()).await;
     let (us, _) = start(1, at, data[1].path()).await;
-    let source = &eu.node().0;
-    until("the level rises", || {
-        source.published.catalog().level == Level::NEWEST
+    let source = Probe(eu.node());
+    until("the level rises", async || {
+        eu.node().catalog().level == Level::NEWEST
     })
     .await;
     give_at(eu.node(), 1 << 10);
@@ -70,23 +68,25 @@ async fn a_checkpoint_is_given_up_when_the_disk_is_full_and_the_copy_goes_on_lat
         let answer = put.json(&"x".repeat(1000)).send().await.unwrap();
         assert_eq!(answer.status(), StatusCode::OK);
     }
-    let written = source.published.vector();
-    until("the log is truncated", || {
-        source.published.retained().gone.covers_all(&written)
+    let written = eu.node().vector();
+    until("the log is truncated", async || {
+        source.has_truncated(&written)
     })
     .await;
 
     us.stop().await;
     let (us, _) = start(1, at, data[2].path()).await;
-    let is_kept = || !source.checkpoints.kept().is_empty();
-    until("a checkpoint is kept", is_kept).await;
+    until("a checkpoint is kept", async || source.keeps_checkpoint()).await;
     disk.set_free_bytes(0);
-    until("the checkpoint is given up", || !is_kept()).await;
-    assert!(us.node().0.published.incarnation().is_copying);
+    until("the checkpoint is given up", async || {
+        !source.keeps_checkpoint()
+    })
+    .await;
+    assert!(Probe(us.node()).is_copying());
 
     disk.set_free_bytes(u64::MAX);
     give_at(eu.node(), 1 << 20);
-    until("the copy is whole", || {
+    until("the copy is whole", async || {
         us.node().vector().covers_all(&written)
     })
     .await;

@@ -1,9 +1,11 @@
 //! Nodes in this process, over loopback.
 
+mod checkpoints;
 mod clock_jump;
 mod disk;
 mod followers;
 mod http;
+mod nodes;
 mod one_region;
 mod region_of_three;
 mod region_of_two;

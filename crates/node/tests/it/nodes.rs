@@ -1,22 +1,20 @@
-//! Nodes of one region in one process, whose disks are in memory.
+//! Nodes that come to a region and leave it, in one process, whose disks are in memory.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use futures_util::future::join_all;
-use openraft::rt::WatchReceiver as _;
-use openraft::{EntryPayload, Membership};
 use reqwest::{Client, Method, Response, StatusCode};
 use tempfile::TempDir;
 
-use atoll_api::http::{Problem, Readiness};
+use atoll_api::http::{NodeList, NodeRole, NodesChanging, Problem, Readiness, Reason};
+use atoll_node::probe::Probe;
+use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use atoll_store::engine::MemoryEngine;
 use atoll_testkit::Port;
 
-use super::*;
-use crate::{NodeConfig, Running, Surroundings};
+use crate::support::{PATIENCE, until};
 
-const PATIENCE: Duration = Duration::from_secs(60);
 const KEY: &str = "/v1/collections/pages/keys/k";
 /// Where nobody listens.
 const NOWHERE: usize = 3;
@@ -72,7 +70,7 @@ impl Region {
     /// All three, the leader first.
     async fn started(&self) -> Vec<Running> {
         let mut nodes = join_all((0..3).map(|node| self.start(node, 3, node))).await;
-        until(async || nodes.iter().any(has_taken_over)).await;
+        until("a node leads", async || nodes.iter().any(has_taken_over)).await;
         nodes.sort_by_key(|node| !has_taken_over(node));
         nodes
     }
@@ -96,12 +94,7 @@ impl Region {
 }
 
 fn has_taken_over(running: &Running) -> bool {
-    running.node().0.group.has_taken_over()
-}
-
-async fn until(is_so: impl AsyncFn() -> bool) {
-    let look = async || is_so().await.then_some(());
-    atoll_testkit::until("it is so", PATIENCE, look).await;
+    Probe(running.node()).has_taken_over()
 }
 
 async fn stop(nodes: Vec<Running>) {
@@ -109,13 +102,13 @@ async fn stop(nodes: Vec<Running>) {
 }
 
 fn id_of(running: &Running) -> u64 {
-    running.node().0.group.me
+    Probe(running.node()).id()
 }
 
 /// Whether the region's leader has ended every change, and counts on a node or not.
 fn knows(nodes: &[Running], id: u64) -> Option<bool> {
     let leader = nodes.iter().find(|node| has_taken_over(node))?;
-    let list = leader.node().node_list();
+    let list = Probe(leader.node()).node_list();
     let id = id.to_string();
     list.changing
         .is_none()
@@ -127,9 +120,9 @@ fn knows(nodes: &[Running], id: u64) -> Option<bool> {
 async fn a_change_goes_on_when_whoever_asked_is_gone() {
     let region = Region::new();
     let nodes = region.started().await;
-    let (leader, leaver) = (nodes[0].node(), id_of(&nodes[2]));
+    let (leader, leaver) = (Probe(nodes[0].node()), id_of(&nodes[2]));
     let called = leaver.to_string();
-    let mut removing = Box::pin(leader.remove_node(&called));
+    let mut removing = leader.remove_node(&called);
     let first_step = async {
         while leader.node_list().changing.is_none() {
             let done = futures_util::poll!(&mut removing);
@@ -139,7 +132,7 @@ async fn a_change_goes_on_when_whoever_asked_is_gone() {
     };
     tokio::time::timeout(PATIENCE, first_step).await.unwrap();
     drop(removing);
-    until(async || knows(&nodes, leaver) == Some(false)).await;
+    until("it has left", async || knows(&nodes, leaver) == Some(false)).await;
     stop(nodes).await;
 }
 
@@ -149,10 +142,10 @@ async fn a_change_goes_on_when_whoever_asked_is_gone() {
 async fn a_change_that_a_leader_left_half_way_is_ended_by_the_next() {
     let region = Region::new();
     let nodes = region.started().await;
-    let (leader, leaver) = (&nodes[0].node().0, id_of(&nodes[2]));
+    let (leader, leaver) = (Probe(nodes[0].node()), id_of(&nodes[2]));
     // As it has between the steps of a change of its own.
-    let turn = Arc::clone(&leader.membership).lock_owned().await;
-    first_step(leader, leaver).await;
+    let turn = leader.hold_changes().await;
+    leader.begin_removal(leaver).await.unwrap();
     let list = reqwest::get(format!("http://{}/v1/nodes", nodes[0].address()));
     let list: NodeList = list.await.unwrap().json().await.unwrap();
     let changing = NodesChanging {
@@ -160,23 +153,10 @@ async fn a_change_that_a_leader_left_half_way_is_ended_by_the_next() {
         leaving: vec![leaver.to_string()],
     };
     assert_eq!(list.changing, Some(changing));
-    until(async || leader.group.hand_over().await).await;
-    until(async || knows(&nodes, leaver) == Some(false)).await;
+    until("another node leads", async || leader.hand_over().await).await;
+    until("it has left", async || knows(&nodes, leaver) == Some(false)).await;
     drop(turn);
     stop(nodes).await;
-}
-
-/// The first of the two steps by which a node leaves.
-async fn first_step(leader: &Inner, leaver: u64) {
-    let metrics = leader.group.raft.server_metrics().borrow_watched().clone();
-    let membership = metrics.membership_config.membership();
-    let old = membership.get_joint_config()[0].clone();
-    let new = &old - &BTreeSet::from([leaver]);
-    let nodes = membership.nodes().map(|(id, node)| (*id, node.clone()));
-    let joint = Membership::new(vec![old, new], nodes.collect::<BTreeMap<_, _>>()).unwrap();
-    let raft = &leader.group.raft;
-    let appended = raft.append_membership(joint, EntryPayload::Blank, []).await;
-    appended.unwrap();
 }
 
 /// Caught: whichever came first by its id, once the live one.
@@ -184,16 +164,11 @@ async fn first_step(leader: &Inner, leaver: u64) {
 async fn of_two_nodes_of_one_name_the_one_that_is_gone_is_removed() {
     let region = Region::new();
     let nodes = region.started().await;
-    let (leader, live) = (nodes[0].node(), id_of(&nodes[1]));
-    let name = nodes[1].node().0.me.name.clone();
+    let (leader, live) = (Probe(nodes[0].node()), id_of(&nodes[1]));
+    let name = nodes[1].node().config().node_name();
     let gone = u64::MAX; // after the live one
-    let member = RegionNode {
-        name: name.clone(),
-        address: region.url(NOWHERE),
-    };
-    let known = ChangeMembers::SetNodes(BTreeMap::from([(gone, member)]));
-    let turn = leader.0.turn().await.unwrap();
-    leader.0.change(turn, known).await.unwrap();
+    let known = leader.make_known(gone, name.clone(), region.url(NOWHERE));
+    known.await.unwrap();
     assert_eq!(knows(&nodes, gone), Some(true));
     leader.remove_node(&name).await.unwrap();
     assert_eq!(knows(&nodes, gone), Some(false));
@@ -208,11 +183,13 @@ async fn a_node_whose_address_was_wrong_joins_as_soon_as_it_is_mended() {
     let first = region.start(0, 1, 0).await;
     let wrong = region.start(1, 2, NOWHERE).await;
     let part = |id: u64| {
-        let mut nodes = first.node().0.group.standings().into_iter();
-        nodes.find(|node| node.id == id).map(|node| node.part)
+        let mut nodes = first.node().nodes().into_iter();
+        nodes
+            .find(|node| node.id == id.to_string())
+            .map(|node| node.role)
     };
     let id = id_of(&wrong);
-    until(async || part(id) == Some(Part::Learner)).await;
+    until("it is known", async || part(id) == Some(NodeRole::Learner)).await;
     // It has nothing yet, and knows of nobody who has.
     tokio::join!(
         region.does_not_know(1, Method::GET, KEY, "any"),
@@ -220,12 +197,18 @@ async fn a_node_whose_address_was_wrong_joins_as_soon_as_it_is_mended() {
     );
     // Others come and go meanwhile, and the region does not count on it.
     let other = region.start(2, 3, 2).await;
-    until(async || part(id_of(&other)) == Some(Part::Follower)).await;
-    assert_eq!(part(id), Some(Part::Learner));
+    until("it has a vote", async || {
+        part(id_of(&other)) == Some(NodeRole::Follower)
+    })
+    .await;
+    assert_eq!(part(id), Some(NodeRole::Learner));
     wrong.stop().await;
     let mended = region.start(1, 2, 1).await;
     assert_eq!(id_of(&mended), id);
-    until(async || part(id) == Some(Part::Follower)).await;
+    until("it has a vote", async || {
+        part(id) == Some(NodeRole::Follower)
+    })
+    .await;
     stop(vec![first, other, mended]).await;
 }
 
@@ -235,7 +218,7 @@ async fn a_node_that_looks_for_its_region_calls_nothing_absent() {
     let region = Region::new();
     let starting = tokio::spawn(region.start(0, 3, 0));
     let health = region.url(0) + "/healthz";
-    until(async || {
+    until("it listens", async || {
         reqwest::get(&health)
             .await
             .is_ok_and(|answer| answer.status() == 200)

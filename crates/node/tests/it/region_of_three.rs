@@ -376,7 +376,7 @@ async fn a_leader_that_leaves_hands_over_at_once_and_hands_on_what_still_comes()
     .await;
     let key = format!(
         "http://{}/v1/collections/pages/keys/k",
-        region.addresses[first]
+        region.ports[first].address
     );
     let (forget, forgotten) = oneshot::channel::<()>();
     let leaving = tokio::spawn(leader.leave(async { drop(forgotten.await) }));

@@ -1,7 +1,6 @@
 //! Regions of several nodes, each a real process.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use atoll_api::http::{ChangeLine, NodeRole, NodeStatus};
@@ -26,7 +25,7 @@ pub(crate) struct Nodes {
     pub(crate) nodes: Vec<Process>,
     /// Where each is reached by the others of its region.
     neighbours: Vec<Port>,
-    directory: TempDir,
+    _directory: TempDir,
 }
 
 /// A proxy for each direction between any two nodes of a region: (from, to), by place.
@@ -118,7 +117,7 @@ impl Nodes {
             region: region.to_owned(),
             nodes: (0..count).map(node).collect(),
             neighbours: (0..count).map(|_| Port::take()).collect(),
-            directory,
+            _directory: directory,
         }
     }
 
@@ -152,11 +151,6 @@ impl Nodes {
         for node in &mut self.nodes {
             node.ready().await;
         }
-    }
-
-    /// Where all of it lies.
-    pub(crate) fn directory(&self) -> &Path {
-        self.directory.path()
     }
 
     /// The nodes' addresses for clients.

@@ -13,10 +13,11 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::process::Process;
-use super::{LOOK_AGAIN_AFTER, PATIENCE, until};
+use super::{PATIENCE, until};
 
 /// The id of every store here.
 pub(crate) const STORE: StoreId = StoreId(0xaa);
+const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(10);
 
 /// What regions are to be like, before they are started.
 pub(crate) struct Plan {
@@ -115,7 +116,8 @@ impl Plan {
         store
     }
 
-    fn lay_down(self) -> Store {
+    /// Writes all configurations, and starts nothing.
+    pub(crate) fn lay_down(self) -> Store {
         let configs: Vec<Value> = self.regions.iter().map(|r| self.config_of(r)).collect();
         let directory = self.directory;
         let mut regions = Vec::new();

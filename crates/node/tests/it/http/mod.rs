@@ -9,5 +9,6 @@ mod proxies;
 mod regions;
 mod routes;
 mod server;
+mod slow_clients;
 mod support;
 mod types;

@@ -4,6 +4,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use atoll_node::probe::{Bounds, Probe};
+use atoll_node::{Node, NodeConfig, Running};
 use bytes::Bytes;
 use http::{Method, Request, StatusCode};
 use http_body_util::Empty;
@@ -13,12 +15,6 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
-
-use super::bounds::Bounds;
-use super::server::serve_within;
-use crate::access::Door;
-use crate::surroundings::Listener;
-use crate::{Node, NodeConfig, Running};
 
 const LONG: Duration = Duration::from_secs(600);
 const SHORT: Duration = Duration::from_millis(200);
@@ -54,19 +50,8 @@ impl Store {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let stop = CancellationToken::new();
-        let (node, stopped) = (running.node().clone(), stop.clone());
-        let serving = tokio::spawn(async move {
-            serve_within(
-                bounds,
-                node,
-                Listener::Tcp(listener),
-                Door::Open {
-                    takes_region_nodes: true,
-                },
-                stopped.cancelled(),
-            )
-            .await;
-        });
+        let serving = Probe(running.node()).serve_within(bounds, listener, stop.clone());
+        let serving = tokio::spawn(serving);
         Store {
             running,
             address,

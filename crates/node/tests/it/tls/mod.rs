@@ -10,6 +10,7 @@ mod sockets;
 
 use atoll_api::http::LinkState;
 use atoll_client::{Content, ReadOptions, WriteOptions};
+use atoll_testkit::authority;
 use site::{PATIENCE, Site, json};
 
 use crate::support::until;

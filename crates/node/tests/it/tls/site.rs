@@ -1,6 +1,5 @@
 //! Regions of nodes with certificates, in this process.
 
-use std::future::Future;
 use std::path::PathBuf;
 use std::time::Duration;
 

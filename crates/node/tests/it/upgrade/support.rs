@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use atoll_api::http::LevelStatus;
 use atoll_node::{Node, NodeConfig, Running};
@@ -12,6 +12,8 @@ use atoll_testkit::{Port, copy_directory};
 use tempfile::TempDir;
 
 pub(crate) const REGIONS: [&str; 2] = ["eu", "us"];
+/// A day after the fixtures were made. By the real clock their ledger rows would age, and be dropped.
+const A_DAY_LATER_MS: i64 = 1_798_247_600_000;
 
 pub(crate) fn fixture(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -22,6 +24,7 @@ pub(crate) fn fixture(name: &str) -> PathBuf {
 pub(crate) struct Store {
     root: TempDir,
     ports: [Port; 2],
+    clock_shift_ms: i64,
 }
 
 impl Store {
@@ -29,11 +32,16 @@ impl Store {
         Store {
             root: tempfile::tempdir().unwrap(),
             ports: REGIONS.map(|_| Port::take()),
+            clock_shift_ms: 0,
         }
     }
 
     pub(crate) fn of_the_first_release() -> Store {
-        let store = Store::empty();
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap();
+        let store = Store {
+            clock_shift_ms: A_DAY_LATER_MS - i64::try_from(now.as_millis()).unwrap(),
+            ..Store::empty()
+        };
         for region in REGIONS {
             copy_directory(&fixture(region), &store.data(region)).unwrap();
         }
@@ -50,6 +58,7 @@ impl Store {
             "data": self.data(region),
             "peers": [{"region": REGIONS[peer], "endpoint": format!("http://{}", address(peer))}],
             "topology": {"type": "AllToAll", "regions": REGIONS},
+            "testing": {"clockShiftMs": self.clock_shift_ms},
         });
         let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
         Box::pin(Node::start(config)).await.unwrap()

@@ -1,0 +1,122 @@
+//! What this crate's integration tests see of a node, and do to it, beyond its API. Nothing else uses it.
+//!
+//! Unit tests start no node: their program would hold all of the node again, and take as long to compile as the crate.
+//! For the same reason futures are boxed here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use openraft::rt::WatchReceiver as _;
+use openraft::{ChangeMembers, EntryPayload, Membership};
+use tokio::net::TcpListener;
+use tokio::sync::OwnedMutexGuard;
+use tokio_util::sync::CancellationToken;
+
+use atoll_api::http::NodeList;
+use atoll_core::VersionVector;
+
+use crate::Node;
+use crate::access::Door;
+pub use crate::http::Bounds;
+use crate::raft::member::RegionNode;
+use crate::surroundings::Listener;
+
+/// An error is only told.
+pub type Outcome = Result<(), String>;
+
+/// The inside of a node.
+#[derive(Clone, Copy)]
+pub struct Probe<'a>(pub &'a Node);
+
+impl<'a> Probe<'a> {
+    /// Its id in its region's Raft group.
+    pub fn id(self) -> u64 {
+        self.0.0.group.me
+    }
+
+    /// Whether it leads, and has applied all that earlier leaders committed.
+    pub fn has_taken_over(self) -> bool {
+        self.0.0.group.has_taken_over()
+    }
+
+    /// The region's nodes, and whether they are being changed.
+    pub fn node_list(self) -> NodeList {
+        self.0.node_list()
+    }
+
+    /// Has another node lead; answers whether one does.
+    pub fn hand_over(self) -> BoxFuture<'a, bool> {
+        Box::pin(self.0.0.group.hand_over())
+    }
+
+    /// As the request does, and it stops with its future as that does.
+    pub fn remove_node(self, called: &'a str) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move { told(self.0.remove_node(called).await) })
+    }
+
+    /// Keeps this node from changing the region's nodes, as a change of its own does between its steps.
+    pub fn hold_changes(self) -> BoxFuture<'a, OwnedMutexGuard<()>> {
+        Box::pin(Arc::clone(&self.0.0.membership).lock_owned())
+    }
+
+    /// The first of the two steps by which a node leaves.
+    pub fn begin_removal(self, leaver: u64) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let raft = &self.0.0.group.raft;
+            let metrics = raft.server_metrics().borrow_watched().clone();
+            let membership = metrics.membership_config.membership();
+            let old = membership.get_joint_config()[0].clone();
+            let new = &old - &BTreeSet::from([leaver]);
+            let nodes = membership.nodes().map(|(id, node)| (*id, node.clone()));
+            let joint = Membership::new(vec![old, new], BTreeMap::from_iter(nodes));
+            let joint = joint.map_err(|error| error.to_string())?;
+            told(raft.append_membership(joint, EntryPayload::Blank, []).await)
+        })
+    }
+
+    /// Has the region know of a node, which is not asked whether it is there.
+    pub fn make_known(self, id: u64, name: String, address: String) -> BoxFuture<'a, Outcome> {
+        Box::pin(async move {
+            let known = BTreeMap::from([(id, RegionNode { name, address })]);
+            let turn = self.0.0.turn().await.map_err(|error| error.to_string())?;
+            told(self.0.0.change(turn, ChangeMembers::SetNodes(known)).await)
+        })
+    }
+
+    /// Whether these entries have left the log.
+    pub fn has_truncated(self, entries: &VersionVector) -> bool {
+        self.0.0.published.retained().gone.covers_all(entries)
+    }
+
+    /// Whether it keeps its state as it was, for a region that copies it.
+    pub fn keeps_checkpoint(self) -> bool {
+        !self.0.0.checkpoints.is_empty()
+    }
+
+    /// Whether its region is copying the state of another.
+    pub fn is_copying(self) -> bool {
+        self.0.0.published.incarnation().is_copying
+    }
+
+    /// Serves the node a second time, within other bounds, until `stop` is cancelled.
+    pub fn serve_within(
+        self,
+        bounds: Bounds,
+        listener: TcpListener,
+        stop: CancellationToken,
+    ) -> BoxFuture<'static, ()> {
+        let (node, listener) = (self.0.clone(), Listener::Tcp(listener));
+        let door = Door::Open {
+            takes_region_nodes: true,
+        };
+        let stopped = stop.cancelled_owned();
+        Box::pin(crate::http::serve_within(
+            bounds, node, listener, door, stopped,
+        ))
+    }
+}
+
+fn told<T>(outcome: Result<T, impl ToString>) -> Outcome {
+    outcome.map(drop).map_err(|error| error.to_string())
+}
