@@ -2,12 +2,26 @@
 # Each target first does what it needs, so each works alone on a fresh machine that has Rust.
 
 .DEFAULT_GOAL := help
-.PHONY: help setup build demo test sim torture verify fix bench crds print-bin image e2e e2e-kind e2e-short telemetry-test proxies mixed clients
+.PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
+.PHONY: verify fix crds bench image e2e e2e-kind e2e-short mixed proxies telemetry-test
 
-# One directory outside the tree for every target: RocksDB is compiled once for demo, test and verify.
-# It is keyed by the compiler; set CARGO_TARGET_DIR to use another one.
+# One directory outside the tree for every target, keyed by the compiler. Dev builds link RocksDB as conda-forge has it, if that is
+# the version of Cargo.lock. They need a flag for it, and so have a directory of their own. RocksDB is compiled where there is no
+# micromamba, with PREBUILT=no, and for those who set CARGO_TARGET_DIR or RUSTFLAGS themselves.
+ROCKSDB_VERSION := 11.8.1
+ROCKSDB_BUILD := h5280e37_1_default
+LINK_FLAGS := CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUSTFLAGS
 ifeq ($(strip $(CARGO_TARGET_DIR)),)
 CARGO_TARGET_DIR := $(HOME)/.cache/atoll/target-$(word 2,$(shell rustc --version 2>/dev/null))
+ifeq ($(RUSTFLAGS)$($(LINK_FLAGS))$(ROCKSDB_LIB_DIR)$(word 2,$(HOME)),)
+ROCKSDB := $(shell grep -A1 '^name = "librocksdb-sys"' Cargo.lock | grep -qF '+$(ROCKSDB_VERSION)"' && \
+	PREBUILT=$(PREBUILT) scripts/prebuilt.sh rocksdb=$(ROCKSDB_VERSION)=$(ROCKSDB_BUILD))
+ifneq ($(ROCKSDB),)
+CARGO_TARGET_DIR := $(CARGO_TARGET_DIR)-$(notdir $(ROCKSDB))
+export ROCKSDB_LIB_DIR := $(ROCKSDB)/lib
+export $(LINK_FLAGS) := -C link-arg=-Wl,-rpath,$(ROCKSDB)/lib
+endif
+endif
 endif
 export CARGO_TARGET_DIR
 
@@ -15,14 +29,18 @@ export CARGO_TARGET_DIR
 INSTA_UPDATE ?= no
 export INSTA_UPDATE
 
-# `--workspace` with one binary, not `--package`: the same features as the tests, so nothing is built twice.
+# Dev builds select the workspace, or crates/features beside some crates: both give the same features, so nothing is built twice.
 CARGO_BUILD := cargo build --locked --workspace
+CARGO_TEST := cargo test --locked --no-fail-fast
+# What is shipped or measured has a RocksDB that was compiled for it, and no feature that only tests need.
+PLAIN_CARGO := env -u ROCKSDB_LIB_DIR -u $(LINK_FLAGS) cargo
+CARGO_RELEASE := $(PLAIN_CARGO) build --locked --release --package atoll
 SCHEDULES := 2000
 # bench/ is a workspace of its own.
 IN_BENCH := --locked --manifest-path bench/Cargo.toml --target-dir "$(CARGO_TARGET_DIR)/bench"
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-9s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
 	@echo
 	@echo "  Build directory: $(CARGO_TARGET_DIR)"
 
@@ -36,19 +54,43 @@ build: setup ## build the atoll binary, also as kubectl's plugin (dev profile)
 print-bin: ## the directory that `make build` puts the binary in
 	@echo "$(CARGO_TARGET_DIR)/debug"
 
+env: ## what cargo needs to share these builds: eval "$(make -s env)"
+	@$(foreach name,CARGO_TARGET_DIR ROCKSDB_LIB_DIR $(LINK_FLAGS),$(if $($(name)),echo "export $(name)='$($(name))'";))
+
 demo: build ## run a three-region store here and check every claim; DEMO_ARGS="…"
 	"$(CARGO_TARGET_DIR)/debug/atoll" demo $(DEMO_ARGS)
 
-# Stories on Kubernetes are told where root and Go
-# are at hand, in half an hour at most: most of it the first time, when Kubernetes is built. `E2E=no` leaves them out.
-E2E_SECONDS := 1800
-test: setup ## all tests, stock clients, simulated schedules, the short stories on Kubernetes
-	cargo test --locked --workspace --no-fail-fast --lib --bins --tests
-	cargo test $(IN_BENCH)
+# Tests of these packages run real nodes and sockets, and fail when those get no CPU for seconds.
+WAITING := atoll atoll-node atoll-client atoll-archive atoll-testkit
+
+PACKAGE = $(shell sed -n 's/^name = "\(.*\)"/\1/p' crates/$(CRATE)/Cargo.toml 2>/dev/null | head -n 1)
+check: setup ## lints and tests of one crate, with a tenth of the property tests' cases; CRATE=store ONLY=name
+	$(if $(PACKAGE),,$(error say CRATE=…, one of: $(notdir $(wildcard crates/*))))
+	cargo clippy --locked --package $(PACKAGE) --package atoll-features --all-targets -- -D warnings
+	ATOLL_CASES_PERCENT=10 $(CARGO_TEST) --package $(PACKAGE) --package atoll-features -- $(ONLY)
+
+test: test-programs ## all tests, stock clients and simulated schedules, in two lanes at once
+	@python3 scripts/lanes.py $(MAKE) lane-waits lane-computes
+
+test-programs: setup
+	$(CARGO_TEST) --workspace --no-run
 	$(CARGO_BUILD) --bin atoll --bin atoll-sim
-	@clients/run "$(CARGO_TARGET_DIR)/debug/atoll"
-	"$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES)
-	@$(if $(filter no,$(E2E)),echo "e2e: LEFT OUT: E2E=no",OPTIONAL=1 SHORT=1 WITHIN=$(E2E_SECONDS) KEEP= e2e/run local)
+	$(PLAIN_CARGO) test $(IN_BENCH) --no-run
+
+# In either lane, a failure does not keep the rest from running.
+lane-waits:
+	@failed=0; \
+	$(CARGO_TEST) $(addprefix --package ,$(WAITING) atoll-features) || failed=1; \
+	clients/run "$(CARGO_TARGET_DIR)/debug/atoll" || failed=1; \
+	exit $$failed
+
+# In the time that the other lane leaves.
+lane-computes:
+	@failed=0; \
+	nice -n 19 $(CARGO_TEST) --workspace $(addprefix --exclude ,$(WAITING)) || failed=1; \
+	nice -n 19 $(PLAIN_CARGO) test $(IN_BENCH) || failed=1; \
+	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES) || failed=1; \
+	exit $$failed
 
 clients: build ## PouchDB and Yjs against each region of a store on this machine; ONLY=couch|live HISTORIES=…
 	@clients/run "$(CARGO_TARGET_DIR)/debug/atoll" $(ONLY)
@@ -66,16 +108,18 @@ torture: setup ## kill, freeze and cut real nodes for MINUTES=…; SEED=… REGI
 verify: setup ## format, lints, docs, purity, licences, crds/, charts, dashboards and alerts; writes nothing
 	cargo fmt --all --check
 	cargo fmt --manifest-path bench/Cargo.toml --check
+	python3 scripts/lint.py
 	python3 scripts/forbidden.py
 	python3 scripts/purity.py
 	python3 scripts/built_once.py
 	python3 scripts/licences.py
 	python3 scripts/watching.py
+	e2e/cluster/build.sh --prebuilt helm
 	python3 scripts/charts.py
 	python3 scripts/argocd.py
 	python3 scripts/links.py
 	cargo clippy --locked --workspace --all-targets -- -D warnings
-	cargo clippy $(IN_BENCH) --all-targets -- -D warnings
+	$(PLAIN_CARGO) clippy $(IN_BENCH) --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --locked --workspace --no-deps --document-private-items
 	$(CARGO_BUILD) --bin atoll
 	"$(CARGO_TARGET_DIR)/debug/atoll" crds --directory crds --check
@@ -96,14 +140,14 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
 bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts|recovery|rules|couch|copies|live BENCH_ARGS="…"
-	$(CARGO_BUILD) --release --bin atoll
+	$(CARGO_RELEASE)
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
 else ifeq ($(PART),live)
 	@clients/install live
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node --expose-gc clients/live/bench.mjs
 else
-	cargo build $(IN_BENCH) --release
+	$(PLAIN_CARGO) build $(IN_BENCH) --release
 	"$(CARGO_TARGET_DIR)/bench/release/atoll-bench" $(or $(PART),writes) "atoll=$(CARGO_TARGET_DIR)/release/atoll" \
 		$(if $(AGAINST),"other=$(AGAINST)") $(WITH_PEERS) $(BENCH_ARGS)
 endif
@@ -111,12 +155,12 @@ endif
 # An OCI archive without daemon or registry: the same binary gives the same bytes. `PROFILE=dev` takes the binary of
 # `make build`. Its path is the last line of output.
 PROFILE ?= release
-PROFILE_DIR := $(CARGO_TARGET_DIR)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
+PROFILE_DIR := $(CARGO_TARGET_DIR)/$(if $(filter dev,$(PROFILE)),debug,release)
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 IMAGE := $(PROFILE_DIR)/atoll-$(VERSION).tar
 
 image: setup ## the container image as an archive; PROFILE=dev for the dev profile
-	$(CARGO_BUILD) --profile $(PROFILE) --bin atoll
+	$(if $(filter dev,$(PROFILE)),$(CARGO_BUILD) --bin atoll,$(CARGO_RELEASE))
 	@python3 scripts/image.py atoll:$(VERSION) "$(IMAGE)" --program "$(PROFILE_DIR)/atoll=/usr/local/bin/atoll"
 	@echo "$(IMAGE)"
 
@@ -129,10 +173,17 @@ e2e-short: ## the stories that tell most in the least time
 e2e-kind: ## the same stories on kind
 	@e2e/run kind $(STORIES)
 
-RELEASED := 33ac2a2
-mixed: build ## upgrade a store of the last release under load, roll it back, upgrade it again
-	@old=$$(e2e/mixed/build.sh $(RELEASED)) && python3 e2e/mixed/run.py "$$old" "$(CARGO_TARGET_DIR)/debug/atoll" && clients/install live && \
-		OLD_ATOLL="$$old" ATOLL="$(CARGO_TARGET_DIR)/debug/atoll" node --test-reporter=spec --test-name-pattern=earlier clients/live/regions.test.mjs
+# The released commits, with the newest level that each knows.
+FROM := 33ac2a2 4954846
+LEVEL_33ac2a2 := 1
+LEVEL_4954846 := 7
+mixed: $(addprefix mixed-,$(FROM)) ## upgrade a store of each release under load, kill leaders, roll back, upgrade again; FROM=commit
+
+mixed-%: build
+	$(if $(LEVEL_$*),,$(error $* is no released commit: docs/upgrades.md lists them))
+	@old=$$(e2e/mixed/build.sh $*) && python3 e2e/mixed/run.py "$$old" $(LEVEL_$*) "$(CARGO_TARGET_DIR)/debug/atoll"
+	@if [ $(LEVEL_$*) = 1 ]; then clients/install live && OLD_ATOLL="$$(e2e/mixed/build.sh $*)" ATOLL="$(CARGO_TARGET_DIR)/debug/atoll" \
+		node --test-reporter=spec --test-name-pattern=earlier clients/live/regions.test.mjs; fi
 
 proxies: build ## a region behind nginx, Apache and Varnish; what is not installed is left out
 	@python3 e2e/proxies/run.py "$(CARGO_TARGET_DIR)/debug/atoll"

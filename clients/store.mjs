@@ -1,5 +1,6 @@
 // Stores on loopback for tests: `atoll dev`, or a process for each region. ATOLL names the program.
 import { execFile, spawn } from "node:child_process";
+import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
@@ -10,6 +11,7 @@ import { promisify } from "node:util";
 
 export const REGIONS = ["eu", "us", "ap"];
 const PROGRAM = process.env.ATOLL ?? "atoll";
+const PORTS = { first: 30_000, count: 2768 };
 
 /** Asks until `check` neither throws nor answers `false`. */
 export async function until(what, check, seconds = 60) {
@@ -43,6 +45,24 @@ export async function call(method, url, body, headers) {
   const answer = await ask(method, url, body, headers);
   if (answer.status >= 300) throw new Error(`${method} ${url}: ${answer.status} ${answer.bytes}`);
   return answer.json;
+}
+
+/** A port that no other test takes while this process lives, also when its node is down: as in crates/testkit/src/ports.rs. */
+async function takePort() {
+  for (let tries = 0; tries < PORTS.count; tries++) {
+    const port = PORTS.first + Math.floor(Math.random() * PORTS.count);
+    const held = createSocket("udp4").unref();
+    try {
+      await once(held.bind(port, "127.0.0.1"), "listening");
+      const probe = createServer().listen(port, "127.0.0.1");
+      await once(probe, "listening");
+      await once(probe.close(), "close");
+      return port;
+    } catch {
+      held.close();
+    }
+  }
+  throw new Error("no port is free");
 }
 
 class Store {
@@ -130,10 +150,7 @@ export async function dev(manifest = "store.yaml", ...flags) {
  */
 export async function processes({ nodes = REGIONS, topology = "AllToAll", programs = {}, ...settings } = {}) {
   const store = new Store();
-  const listeners = nodes.map(() => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(listeners.map((listener) => once(listener, "listening")));
-  nodes.forEach((node, n) => { store.servers[node] = `http://127.0.0.1:${listeners[n].address().port}`; });
-  await Promise.all(listeners.map((listener) => once(listener.close(), "close")));
+  for (const node of nodes) store.servers[node] = `http://127.0.0.1:${await takePort()}`;
   const regionOf = (node) => node.split("-")[0];
   const nodesOf = (region) => nodes.filter((node) => regionOf(node) === region);
   for (const node of nodes) {

@@ -17,6 +17,9 @@ jobs:
   check:
     runs-on: ubuntu-latest
     timeout-minutes: 90
+    env:
+      # The tests run with the RocksDB that is shipped.
+      PREBUILT: "no"
     steps:
       - uses: actions/checkout@v4
 
