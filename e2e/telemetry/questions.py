@@ -21,11 +21,11 @@ EXEMPT = {
     ),
     **dict.fromkeys(
         ["atoll_backup_age_seconds", "atoll_backup_failing", "atoll_keys_expired_total"],
-        "nothing is archived or expires here; crates/cli/tests/copies reads them from a node",
+        "nothing is archived or expires here; crates/cli/tests/it/copies reads them from a node",
     ),
     **dict.fromkeys(
         ["atoll_constraints_broken", "atoll_rules_pending", "atoll_writes_sent_total", "atoll_merge_failures_total"],
-        "no collection here has rules; crates/cli/tests/rules reads them from a node",
+        "no collection here has rules; crates/cli/tests/it/rules reads them from a node",
     ),
 }
 
