@@ -2,7 +2,7 @@
 # Builds a released commit from this repository's history, once, and prints the path of its program.
 # usage: CARGO_TARGET_DIR=… build.sh COMMIT
 #
-# Dependencies, RocksDB among them, come from the current build directory. The old crates of Atoll have the names and
+# Dependencies, RocksDB among them, come from the current build directory. The old crates of Atoll may have the names and
 # versions of today's, so they get a profile setting of their own: cargo then keeps their artifacts apart.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -16,6 +16,8 @@ if [ ! -x "$cache/atoll" ]; then
     }
     mkdir -p "$cache/source"
     git archive "$commit" | tar -x -C "$cache/source"
+    # Both releases call their crates 0.1.0. With the times of its commit, cargo would take those of the other for these.
+    find "$cache/source/crates" -type f -exec touch {} +
     folders=crates
     git diff --quiet "$commit" -- patches || folders="crates patches"
     for folder in $folders; do

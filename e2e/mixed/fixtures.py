@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Has a released program make the fixtures of crates/node/tests/upgrade.
+"""Has version 0.1.0 make the fixtures of crates/node/tests/released.
 
 They are the data directories of two regions with their whole Raft logs, what eu answered to reads, and what was said over
 the link from eu to us.
@@ -10,6 +10,7 @@ import json
 import shutil
 import tempfile
 import threading
+from collections.abc import Callable
 from pathlib import Path
 
 from nodes import COLLECTIONS, Node, key_path, settle, until
@@ -77,8 +78,8 @@ def write_history(eu: Node, us: Node, passing: threading.Event) -> None:
     settle([eu, us])
 
 
-def make(program: Path, eu: Node, us: Node, out: Path) -> None:
-    passing = threading.Event()
+def start_tapped(program: Path, eu: Node, us: Node, passing: threading.Event) -> dict[str, Tap]:
+    """The regions hear each other while `passing` is set."""
     passing.set()
     taps = {node.region: Tap(node.port, passing) for node in (eu, us)}
     for node in eu, us:
@@ -86,21 +87,31 @@ def make(program: Path, eu: Node, us: Node, out: Path) -> None:
         node.start(program)
     eu.ready()
     us.ready()
+    return taps
+
+
+def keep_directories(nodes: list[Node], out: Path) -> None:
+    for node in nodes:
+        node.stop()
+        # RocksDB needs none of these to open a directory.
+        shutil.copytree(node.data, out / node.name, ignore=shutil.ignore_patterns("LOG*", "LOCK", "OPTIONS-*"))
+
+
+def make(program: Path, eu: Node, us: Node, out: Path) -> None:
+    passing = threading.Event()
+    taps = start_tapped(program, eu, us, passing)
     write_history(eu, us, passing)
     paths = ["/v1/conflicts", *(f"/v1/collections/{c['name']}/keys?values=true" for c in COLLECTIONS)]
     answers = {path: eu.call("GET", path) for path in paths}
     (out / "answers.json").write_text(json.dumps(answers, indent=1) + "\n")
-    for node in eu, us:
-        node.stop()
-        # RocksDB needs none of these to open a directory.
-        shutil.copytree(node.data, out / node.name, ignore=shutil.ignore_patterns("LOG*", "LOCK", "OPTIONS-*"))
+    keep_directories([eu, us], out)
     upstream, downstream = taps["eu"].link()
     (out / "link.upstream").write_bytes(upstream)
     (out / "link.downstream").write_bytes(downstream)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+def run(make: Callable[[Path, Node, Node, Path], None], description: str) -> None:
+    parser = argparse.ArgumentParser(description=description)
     parser.add_argument("program", type=Path, help="the released program, as build.sh prints it")
     parser.add_argument("out", type=Path, help="a directory that does not exist yet")
     arguments = parser.parse_args()
@@ -115,4 +126,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    run(make, __doc__)

@@ -1,4 +1,4 @@
-"""A roll-back of a node whose Raft log has blob files, which the old version never writes."""
+"""A roll-back of a node whose Raft log has blob files, which version 0.1.0 never writes."""
 
 from pathlib import Path
 

@@ -26,12 +26,13 @@ class RequestError(Exception):
     """A node did not answer, or not with success."""
 
 
-def until(what: str, is_so: Callable[[], object]) -> None:
+def until(what: str, is_so: Callable[[], Any]) -> Any:
+    """Returns the first answer that is true."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while time.monotonic() < deadline:
         with suppress(RequestError):
-            if is_so():
-                return
+            if answer := is_so():
+                return answer
         time.sleep(0.2)
     raise TimeoutError(f"waited {PATIENCE_SECONDS} s until {what}")
 
@@ -50,6 +51,7 @@ class Node:
         self._reserved.bind((HOST, 0))
         self.port: int = self._reserved.getsockname()[1]
         self.url = f"http://{HOST}:{self.port}"
+        self.program = Path()  # the one that it was last started with
         self._process: subprocess.Popen[bytes] | None = None
 
     def configure(self, region_nodes: list["Node"], endpoints: dict[str, list[str]], topology: dict[str, str] | None = None) -> None:
@@ -70,6 +72,7 @@ class Node:
         self.file.write_text(json.dumps(config))
 
     def start(self, program: Path) -> None:
+        self.program = program
         with self.log.open("ab") as log:
             self._process = subprocess.Popen([program, "node", "--config", self.file], stdout=log, stderr=log)
 

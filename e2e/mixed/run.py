@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from couch import passed_on
+from elections import elect_across_versions
 from long_commands import rolled_back
 from nodes import PATIENCE_SECONDS, Node, key_path, settle, until
 from writers import load
@@ -75,23 +76,32 @@ def replace(nodes: list[Node], program: Path) -> None:
         time.sleep(1)
 
 
-def upgrade(store: Store, old: Path, new: Path) -> None:
-    first, *others, last = store.nodes
+def there_and_back(store: Store, old: Path, new: Path, level: int) -> None:
+    """`level` is the old version's."""
     for node in store.nodes:
         node.start(old)
     for node in store.nodes:
         node.ready()
     print(ROW.format("step", "writes", "retried", "failed", "lost or twice", "verify", "level", "format"))
-    with store.step("all nodes old", level=1):
+    until(f"all nodes are at level {level}", lambda: {node.level() for node in store.nodes} == {level})
+    with store.step("all nodes old", level):
         pass
-    with store.step("one region new, one mixed, one old", level=1):
+    with store.step("one region new, one mixed, one old", level):
         replace(store.nodes[: NODES + 1], new)
-    with store.step("all new, within the window", level=1):
-        replace(store.nodes[NODES + 1 :], new)
+    with store.step("leaders killed in two mixed regions", level):
+        replace(store.regions[2][:2], new)
+        killed = elect_across_versions(store.regions[1:])
+    print(f"  {killed} leaders were killed, and each version has elected a node of the other.")
+    with store.step("all new, within the window", level):
+        replace([node for node in store.nodes if node.program == old], new)
         store.set_window("2h")
-    with store.step("all put back", level=1):
+    with store.step("all put back", level):
         replace(store.nodes, old)
-    with store.step("all but one new again, window 0s", level=1):
+
+
+def upgrade(store: Store, new: Path, level: int) -> None:
+    first, *others, last = store.nodes
+    with store.step("all but one new again, window 0s", level):
         replace([first, *others], new)
         store.set_window("0s")
     with store.step("the last one new, window 10s", level=NEWEST):
@@ -117,16 +127,20 @@ def too_late(store: Store, old: Path, new: Path) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("old", type=Path, help="the released program")
+    parser.add_argument("level", type=int, help="the newest level that it knows")
     parser.add_argument("new", type=Path, help="the current program")
     arguments = parser.parse_args()
     root = Path(tempfile.mkdtemp(prefix="atoll-mixed-"))
     print(f"Data and logs, kept if this fails: {root}\n")
-    passed_on(root, arguments.old, arguments.new)
+    if arguments.level == 1:
+        passed_on(root, arguments.old, arguments.new)
     rolled_back(root, arguments.old, arguments.new)
     store = Store(root, arguments.new)
     try:
-        upgrade(store, arguments.old, arguments.new)
-        too_late(store, arguments.old, arguments.new)
+        there_and_back(store, arguments.old, arguments.new, arguments.level)
+        upgrade(store, arguments.new, arguments.level)
+        if arguments.level < NEWEST:
+            too_late(store, arguments.old, arguments.new)
     finally:
         for node in store.nodes:
             node.kill()

@@ -11,6 +11,7 @@ mod incidents;
 mod kill_nine;
 mod membership;
 mod region_of_three;
+mod released;
 mod rules;
 mod slow_link;
 mod support;
