@@ -60,8 +60,8 @@ env: ## what cargo needs to share these builds: eval "$(make -s env)"
 demo: build ## run a three-region store here and check every claim; DEMO_ARGS="…"
 	"$(CARGO_TARGET_DIR)/debug/atoll" demo $(DEMO_ARGS)
 
-# Tests of these packages run real nodes and sockets, and fail when those get no CPU for seconds.
-WAITING := atoll atoll-node atoll-client atoll-archive atoll-testkit
+# Tests of these packages run real nodes, sockets or deadlines, and fail when they get no CPU for seconds.
+WAITING := atoll atoll-node atoll-client atoll-archive atoll-testkit atoll-operator atoll-functions atoll-telemetry
 
 PACKAGE = $(shell sed -n 's/^name = "\(.*\)"/\1/p' crates/$(CRATE)/Cargo.toml 2>/dev/null | head -n 1)
 check: setup ## lints and tests of one crate, with a tenth of the property tests' cases; CRATE=store ONLY=name
@@ -114,7 +114,7 @@ verify: setup ## format, lints, docs, purity, licences, crds/, charts, dashboard
 	python3 scripts/built_once.py
 	python3 scripts/licences.py
 	python3 scripts/watching.py
-	e2e/cluster/build.sh --prebuilt helm
+	[ "$$(uname)" != Linux ] || e2e/cluster/build.sh --prebuilt helm
 	python3 scripts/charts.py
 	python3 scripts/argocd.py
 	python3 scripts/links.py
