@@ -2,8 +2,8 @@
 # Builds a released commit from this repository's history, once, and prints the path of its program.
 # usage: CARGO_TARGET_DIR=… build.sh COMMIT
 #
-# Dependencies, RocksDB among them, come from the current build directory. The old crates of Atoll may have the names and
-# versions of today's, so they get a profile setting of their own: cargo then keeps their artifacts apart.
+# Dependencies, RocksDB among them, come from the current build directory, so the old commit gets today's profiles. Its own
+# crates may have the names and versions of today's, and get settings of their own: cargo then keeps their artifacts apart.
 set -eu
 cd "$(dirname "$0")/../.."
 commit=$1
@@ -18,12 +18,14 @@ if [ ! -x "$cache/atoll" ]; then
     git archive "$commit" | tar -x -C "$cache/source"
     # Both releases call their crates 0.1.0. With the times of its commit, cargo would take those of the other for these.
     find "$cache/source/crates" -type f -exec touch {} +
+    profiles='/^\[profile\./,$'
+    { git show "$commit:Cargo.toml" | sed "${profiles}d" && sed -n "${profiles}p" Cargo.toml; } >"$cache/source/Cargo.toml"
     folders=crates
     git diff --quiet "$commit" -- patches || folders="crates patches"
     for folder in $folders; do
         for manifest in "$cache/source/$folder"/*/Cargo.toml; do
             name=$(sed -n 's/^name = "\(.*\)"/\1/p' "$manifest" | head -n 1)
-            printf '[profile.dev.package.%s]\ncodegen-units = 15\nincremental = false\ndebug = false\n' "$name"
+            printf '[profile.dev.package.%s]\ncodegen-units = 15\nincremental = false\nopt-level = 0\n' "$name"
         done
     done >"$cache/source/apart.toml"
     CARGO_BUILD_BUILD_DIR=$CARGO_TARGET_DIR cargo build --locked --workspace --bin atoll \
