@@ -9,8 +9,7 @@
 //! - [`node`]: one region; [`clients`], [`retries`], [`commits`], [`faults`], [`members`]: what happens to it
 //! - [`links`], [`sources`], [`tending`], [`healing`]: how regions talk
 //! - [`book`]: what was seen, which the invariants ask
-//! - [`rules`]: schedules of their own for homes, indexes and constraints; [`revisions`]: for CouchDB's databases;
-//!   [`texts`]: for live text; [`expiry`]: for keys that expire; all on a [`trio`] of regions
+//! - [`together`]: rules, revisions, texts and expiry in one store, whose regions are let go and come back
 //! - [`campaign`]: many seeds on all cores
 
 mod book;
@@ -21,7 +20,6 @@ mod clock;
 mod commits;
 mod deaths;
 mod events;
-pub mod expiry;
 mod faults;
 mod healing;
 mod intents;
@@ -34,16 +32,13 @@ mod mischief_tests;
 mod node;
 mod reach;
 mod retries;
-pub mod revisions;
 mod rounds;
-pub mod rules;
 mod schedule;
 mod snapshot;
 mod sources;
 mod tending;
-pub mod texts;
+pub mod together;
 mod topology;
-mod trio;
 pub mod whole;
 mod world;
 
@@ -98,6 +93,8 @@ pub struct Report {
     pub turned_away: u64,
     /// `Stable` commands.
     pub stable: u64,
+    /// Which workloads have met which faults.
+    pub pairs: together::Pairs,
 }
 
 impl Report {
@@ -124,6 +121,7 @@ impl Report {
             stand_ins,
             turned_away,
             stable,
+            pairs,
         } = other;
         self.events += events;
         self.operations += operations;
@@ -145,6 +143,9 @@ impl Report {
         self.stand_ins += stand_ins;
         self.turned_away += turned_away;
         self.stable += stable;
+        let sums = self.pairs.as_flattened_mut().iter_mut();
+        sums.zip(pairs.as_flattened())
+            .for_each(|(sum, met)| *sum += met);
     }
 }
 

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use atoll_sim::campaign::{Campaign, Failed, Progress, Simulate, run};
+use atoll_sim::together::{self, Fault, Kind, Pairs};
 use atoll_sim::whole::{self, Mischief, Scenario, Schedule, process};
-use atoll_sim::{Report, expiry, revisions, rules, simulate, texts};
+use atoll_sim::{Report, simulate};
 use clap::Parser;
 
 /// Plays seeded schedules of faults against Atoll's core, replication and store, and some against whole nodes,
@@ -21,18 +22,9 @@ struct Arguments {
     /// Play schedules of whole nodes, Raft and HTTP included, and no others
     #[arg(long, conflicts_with = "minutes")]
     whole: bool,
-    /// Play schedules of homes, indexes and constraints, and no others
+    /// Play schedules of rules, revisions, texts and expiry in one store, and no others
     #[arg(long, conflicts_with = "whole")]
-    rules: bool,
-    /// Play schedules of CouchDB's databases and devices, and no others
-    #[arg(long, conflicts_with_all = ["whole", "rules"])]
-    revisions: bool,
-    /// Play schedules of texts that are typed, folded, deleted and restored, and no others
-    #[arg(long, conflicts_with_all = ["whole", "rules", "revisions"])]
-    texts: bool,
-    /// Play schedules of keys that expire and are renewed, and no others
-    #[arg(long, conflicts_with_all = ["whole", "rules", "revisions", "texts"])]
-    expiry: bool,
+    together: bool,
     /// A fault put in by hand, to see it caught
     #[arg(long, hide = true, requires = "whole")]
     mischief: Option<String>,
@@ -60,57 +52,15 @@ struct Arguments {
 const SCHEDULES: u64 = 2000;
 /// After so many schedules, one of whole nodes: it takes some hundred times as long.
 const WHOLE_ONE_IN: u64 = 400;
-
-/// Schedules of one subject.
-struct Kind {
-    /// Also its flag.
-    name: &'static str,
-    simulate: Simulate,
-    /// What its ledger has in the end.
-    left: &'static str,
-}
-
-const RULES: Kind = Kind {
-    name: "rules",
-    simulate: rules::simulate,
-    left: "broken constraints",
-};
-const REVISIONS: Kind = Kind {
-    name: "revisions",
-    simulate: revisions::simulate,
-    left: "documents in conflict",
-};
-const TEXTS: Kind = Kind {
-    name: "texts",
-    simulate: texts::simulate,
-    left: "deleted texts",
-};
-
-const EXPIRY: Kind = Kind {
-    name: "expiry",
-    simulate: expiry::simulate,
-    left: "conflicts",
-};
-
-impl Arguments {
-    fn kind(&self) -> Option<Kind> {
-        self.rules
-            .then_some(RULES)
-            .or(self.revisions.then_some(REVISIONS))
-            .or(self.texts.then_some(TEXTS))
-            .or(self.expiry.then_some(EXPIRY))
-    }
-}
+/// In so many schedules, every workload has to meet every fault.
+const ALL_MEET_IN: u64 = 500;
 
 fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
     match arguments.seed {
         Some(seed) if arguments.whole => replay_whole(seed, &arguments),
-        Some(seed) => Ok(replay(
-            arguments.kind().map_or(simulate, |kind| kind.simulate),
-            seed,
-            arguments.trace,
-        )),
+        Some(seed) if arguments.together => Ok(replay(together::simulate, seed, arguments.trace)),
+        Some(seed) => Ok(replay(simulate, seed, arguments.trace)),
         None if arguments.whole => play_whole(
             &arguments,
             arguments.scenario.as_deref().unwrap_or("seeded"),
@@ -257,8 +207,8 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
             .map(|minutes| Duration::from_secs(60 * minutes)),
         threads: threads(arguments)?,
     };
-    if let Some(kind) = arguments.kind() {
-        return Ok(kind.play(campaign));
+    if arguments.together {
+        return Ok(play_together(campaign));
     }
     let shows_progress = std::io::stderr().is_terminal();
     let played = run(campaign, |progress| {
@@ -273,15 +223,13 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         Ok(progress) => {
             say(&line(&progress));
             say(&summary(&progress.report));
-            let as_many = Campaign {
-                schedules: Some(progress.schedules),
+            // Each workload is in half of them.
+            let twice_as_many = Campaign {
+                schedules: Some(2 * progress.schedules),
                 time: None,
                 ..campaign
             };
-            if [RULES, REVISIONS, TEXTS, EXPIRY]
-                .iter()
-                .any(|kind| kind.play(as_many) != ExitCode::SUCCESS)
-            {
+            if play_together(twice_as_many) != ExitCode::SUCCESS {
                 return Ok(ExitCode::FAILURE);
             }
             let whole = (progress.schedules / WHOLE_ONE_IN).max(1);
@@ -299,41 +247,62 @@ fn play_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     })
 }
 
-impl Kind {
-    fn play(&self, campaign: Campaign) -> ExitCode {
-        let Kind {
-            name,
+fn play_together(campaign: Campaign) -> ExitCode {
+    let simulate = together::simulate;
+    let progress = match run(
+        Campaign {
             simulate,
-            left,
-        } = *self;
-        match run(
-            Campaign {
-                simulate,
-                ..campaign
-            },
-            |_| {},
-        ) {
-            Ok(progress) => {
-                let Report {
-                    acknowledged,
-                    refused,
-                    conflicts,
-                    ..
-                } = progress.report;
-                say(&format!(
-                    "{name}: {}\n{acknowledged} writes accepted, {refused} refused, {conflicts} {left} at rest",
-                    line(&progress)
-                ));
-                ExitCode::SUCCESS
-            }
-            Err(Failed { seed, violation }) => {
-                say(&format!(
-                    "seed {seed} of {name} breaks {violation}\nreplay it: make sim SEED={seed} SIM_ARGS='--{name} --trace'"
-                ));
-                ExitCode::FAILURE
-            }
+            ..campaign
+        },
+        |_| {},
+    ) {
+        Ok(progress) => progress,
+        Err(Failed { seed, violation }) => {
+            say(&format!(
+                "seed {seed} of features together breaks {violation}"
+            ));
+            say(&format!(
+                "replay it: make sim SEED={seed} SIM_ARGS='--together --trace'"
+            ));
+            return ExitCode::FAILURE;
         }
+    };
+    let Report {
+        acknowledged,
+        refused,
+        conflicts,
+        joined,
+        pairs,
+        ..
+    } = progress.report;
+    say(&format!("together: {}", line(&progress)));
+    say(&format!(
+        "{acknowledged} writes accepted, {refused} refused, {conflicts} conflicts at rest, {joined} regions came back"
+    ));
+    say(&table(&pairs));
+    if progress.schedules >= ALL_MEET_IN && pairs.as_flattened().contains(&0) {
+        say("a workload has never met a fault");
+        return ExitCode::FAILURE;
     }
+    ExitCode::SUCCESS
+}
+
+fn table(pairs: &Pairs) -> String {
+    let row = |name: String, cells: [String; Kind::ALL.len()]| {
+        format!(
+            "{name:16}{}",
+            cells.map(|cell| format!("{cell:>10}")).concat()
+        )
+    };
+    let mut rows = vec![row(
+        String::new(),
+        Kind::ALL.map(|kind| format!("{kind:?}")),
+    )];
+    for fault in Fault::ALL {
+        let met = pairs.map(|of_kind| of_kind[fault as usize].to_string());
+        rows.push(row(format!("{fault:?}"), met));
+    }
+    rows.join("\n")
 }
 
 /// Whoever closes the pipe has read enough.
@@ -373,6 +342,7 @@ fn summary(report: &Report) -> String {
         stand_ins,
         turned_away,
         stable,
+        pairs: _,
     } = report;
     format!(
         "{events} events: {operations} operations ({acknowledged} acknowledged, {repeated} repeated, \

@@ -1,8 +1,7 @@
-//! A schedule in which the log is kept for seconds. Regions are cut off for longer than `maxAge`, lose all disks, or start from
-//! an old copy. Nodes are killed while they come back, and nobody lends a hand.
+//! A schedule in which the log is kept for seconds, and [a region is away](super::mishaps). Nodes are killed while it comes back,
+//! and nobody lends a hand.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +11,7 @@ use atoll_api::manifest::{ByteSize, TimeSpan};
 use atoll_client::Network;
 use atoll_core::MemberState;
 use atoll_node::Node;
-use atoll_store::engine::MemoryEngine;
 
-use super::departures::place_of;
 use super::invariants::{equal, returned};
 use super::network::Card;
 use super::power::Power;
@@ -25,8 +22,6 @@ use crate::Violation;
 use crate::dice::Dice;
 
 const MAX_AGE: TimeSpan = TimeSpan::from_secs(10);
-/// Time to let two regions go, one after the other, and to sweep.
-const CUT: Duration = Duration::from_secs(24);
 /// Time for a tombstone, and then its sweep, to leave the log.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(10);
 
@@ -43,11 +38,8 @@ impl Torment<'_> {
         self.form()?;
         let tally = self.start_writers()?;
         self.go_on(Duration::from_secs(4))?;
-        match self.dice.below(6) {
-            0 => self.replace_disks(&tally, false)?,
-            1 => self.replace_disks(&tally, true)?,
-            _ => self.cut_for_long()?,
-        }
+        self.keep_a_region_away(&tally)?;
+        self.desk.done.take();
         for _ in 0..self.dice.below(5) {
             let pause = self.dice.ms(500, 4000);
             self.go_on(pause)?;
@@ -85,9 +77,13 @@ impl Torment<'_> {
             tally: Rc::clone(&tally),
         });
         let writers: RefCell<Vec<_>> = RefCell::new(writers.collect());
+        let administrator = RefCell::new(Some(self.administrator()));
         self.sim.host(CLIENTS, move || {
-            let writers = writers.take();
+            let (writers, administrator) = (writers.take(), administrator.take());
             async move {
+                if let Some(administrator) = administrator {
+                    tokio::task::spawn_local(administrator.run());
+                }
                 for writer in writers {
                     tokio::task::spawn_local(writer.run());
                 }
@@ -97,97 +93,7 @@ impl Torment<'_> {
         Ok(tally)
     }
 
-    /// Cuts the store in two halves, or in one region and two. Exactly one side must let the other go.
-    fn cut_for_long(&mut self) -> Result<(), Violation> {
-        let mut regions: Vec<usize> = (0..self.plan.regions).collect();
-        self.dice.shuffle(&mut regions);
-        let (mut away, mut stays) = regions.split_at(regions.len() / 2);
-        let first = self
-            .node_of(0)?
-            .catalog()
-            .regions
-            .members()
-            .next()
-            .and_then(place_of);
-        if away.len() == stays.len() && first.is_some_and(|first| away.contains(&first)) {
-            std::mem::swap(&mut away, &mut stays);
-        }
-        let of = |side: &[usize]| -> Vec<String> {
-            self.machines
-                .iter()
-                .filter(|m| side.contains(&m.region))
-                .map(|m| m.name.clone())
-                .collect()
-        };
-        let sides = (of(away), of(stays));
-        self.say(&format!("cut: {sides:?}"));
-        let ways = || {
-            sides
-                .0
-                .iter()
-                .flat_map(|a| sides.1.iter().map(move |b| (a.as_str(), b.as_str())))
-        };
-        ways().for_each(|(a, b)| self.sim.partition(a, b));
-        self.go_on(CUT)?;
-        for &region in &regions {
-            let catalog = self.node_of(region)?.catalog();
-            let gone: BTreeSet<_> = catalog
-                .regions
-                .members()
-                .filter(|m| m.is_retired())
-                .filter_map(place_of)
-                .collect();
-            if gone
-                != away
-                    .iter()
-                    .copied()
-                    .filter(|_| stays.contains(&region))
-                    .collect()
-            {
-                let what = format!(
-                    "{} has let {gone:?} go, in the cut {sides:?}",
-                    REGIONS[region]
-                );
-                return Err(Violation::new("one-side-lets-go", what));
-            }
-        }
-        self.report.long_cuts += 1;
-        self.report.even_cuts += u64::from(away.len() == stays.len());
-        self.say("the cut heals");
-        ways().for_each(|(a, b)| self.sim.repair(a, b));
-        Ok(())
-    }
-
-    /// All nodes of a region get empty disks, or older copies, at a moment when others have all that it wrote.
-    fn replace_disks(&mut self, tally: &Tally, with_copies: bool) -> Result<(), Violation> {
-        let region = self.dice.index(self.plan.regions);
-        let places =
-            (0..self.machines.len()).filter(|&place| self.machines[place].region == region);
-        let disk = |place: usize| {
-            if with_copies {
-                self.machines[place].durable()
-            } else {
-                MemoryEngine::default()
-            }
-        };
-        let disks: Vec<_> = places.map(|place| (place, disk(place))).collect();
-        self.go_on(Duration::from_secs(5))?;
-        self.come_to_rest(tally)?;
-        self.say(&format!(
-            "{} gets other disks; old copies: {with_copies}",
-            REGIONS[region]
-        ));
-        for (place, disk) in disks {
-            self.kill(place);
-            self.machines[place].replace_disk(disk);
-        }
-        // A region that reaches nobody when it starts cannot know what it has lost, and its writer would not find its keys.
-        self.go_on(Duration::from_secs(7))?;
-        tally.is_paused.set(false);
-        Ok(())
-    }
-
-    fn come_to_rest(&mut self, tally: &Tally) -> Result<(), Violation> {
+    pub(super) fn come_to_rest(&mut self, tally: &Tally) -> Result<(), Violation> {
         tally.is_paused.set(true);
         let until = self.sim.elapsed() + SETTLED_WITHIN;
         let is_active = |node: Node| {
@@ -212,7 +118,7 @@ impl Torment<'_> {
         Ok(())
     }
 
-    fn node_of(&self, region: usize) -> Result<Node, Violation> {
+    pub(super) fn node_of(&self, region: usize) -> Result<Node, Violation> {
         let mut its = self
             .machines
             .iter()

@@ -215,6 +215,10 @@ impl Machine {
         *self.disk.borrow_mut() = Arc::new(disk);
     }
 
+    pub(super) fn set_free_bytes(&self, bytes: u64) {
+        self.disk.borrow().set_free_bytes(bytes);
+    }
+
     /// What a crash now would leave at worst.
     pub(super) fn durable(&self) -> MemoryEngine {
         self.disk.borrow().crash(usize::MAX)

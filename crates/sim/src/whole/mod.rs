@@ -25,6 +25,7 @@ mod faults;
 mod history;
 mod invariants;
 mod machine;
+mod mishaps;
 mod network;
 mod power;
 pub mod process;

@@ -268,6 +268,16 @@ impl<'a> Torment<'a> {
         }
     }
 
+    pub(super) fn administrator(&mut self) -> Administrator {
+        Administrator {
+            desk: Rc::clone(&self.desk),
+            network: Network::Other(Arc::new(Card(Power::on()))),
+            dice: Dice::new(self.dice.draw()),
+            history: Rc::clone(&self.history),
+            stop: Rc::clone(&self.stop),
+        }
+    }
+
     fn start_clients(&mut self) {
         let mut clients = Vec::new();
         let each = 2 + self.dice.index(3);
@@ -290,13 +300,7 @@ impl<'a> Torment<'a> {
                 });
             }
         }
-        let administrator = Administrator {
-            desk: Rc::clone(&self.desk),
-            network: Network::Other(Arc::new(Card(Power::on()))),
-            dice: Dice::new(self.dice.draw()),
-            history: Rc::clone(&self.history),
-            stop: Rc::clone(&self.stop),
-        };
+        let administrator = self.administrator();
         let people = RefCell::new(Some((clients, administrator)));
         self.sim.host(CLIENTS, move || {
             let people = people.take();

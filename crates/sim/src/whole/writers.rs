@@ -28,6 +28,8 @@ pub(super) struct Tally {
     pub(super) leaves: RefCell<BTreeSet<(String, String)>>,
     /// What was typed into `pads/all`.
     pub(super) typed: RefCell<Vec<String>>,
+    /// The region that has written on an old copy. It lacked some of its names there, and has used dots again.
+    pub(super) on_a_copy: Cell<Option<&'static str>>,
     pub(super) is_paused: Cell<bool>,
     pub(super) under_way: Cell<usize>,
 }
@@ -60,11 +62,12 @@ impl Writer {
                 continue;
             }
             let name = format!("{}-{n}", self.region);
+            let is_on_a_copy = self.tally.on_a_copy.get() == Some(self.region);
             let (shared, deletes) = (
                 format!("shared-{}", self.dice.below(12)),
-                self.dice.one_in(3),
+                self.dice.one_in(3) || is_on_a_copy,
             );
-            let gone = (!mine.is_empty() && self.dice.one_in(2))
+            let gone = (!mine.is_empty() && !is_on_a_copy && self.dice.one_in(2))
                 .then(|| mine.swap_remove(self.dice.index(mine.len())));
             let put = |key: &str| json!({"collection": "pages", "key": key, "put": name});
             let delete = |key: &str| json!({"collection": "pages", "key": key, "delete": true});

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use atoll_core::revisions::{Body, Edit, Rev, Sequence};
 
-use super::{IDS, Revision, World, Written, checks, edits};
+use super::{IDS, Notes, Revision, Written, checks, edits};
 use crate::Violation;
+use crate::together::trio::Trio;
 
 #[derive(Default)]
 pub(super) struct Device {
@@ -21,7 +22,7 @@ impl Device {
     }
 }
 
-impl World {
+impl Notes {
     pub(super) fn edit_offline(&mut self, device: usize) {
         let (id, revisions) = (*self.dice.pick(&IDS), &mut self.devices[device].revisions);
         let ancestors = revisions
@@ -41,12 +42,17 @@ impl World {
     }
 
     /// Sends some of its revisions in one entry, in any order: ancestors too, and those that the region has.
-    pub(super) fn push(&mut self, device: usize, place: usize) -> Result<(), Violation> {
+    pub(super) fn push(
+        &mut self,
+        store: &mut Trio,
+        device: usize,
+        place: usize,
+    ) -> Result<(), Violation> {
         let mut sent = self.devices[device].revisions.clone();
         self.dice.shuffle(&mut sent);
         sent.truncate(6);
         let mut stored = BTreeSet::new();
-        if let Some(reader) = self.reader(place)? {
+        if let Some(reader) = self.reader(store, place)? {
             for id in IDS {
                 stored.extend(
                     reader
@@ -72,7 +78,7 @@ impl World {
                 edits(sent.iter().filter(|one| one.id == id).map(edit).collect()),
             )
         });
-        if let (Some(dot), _) = self.write(place, changes.into())? {
+        if let (Some(dot), _) = self.write(store, place, changes.into())? {
             sent.retain(|revision| !stored.contains(&(revision.id, revision.history[0].clone())));
             self.written
                 .extend(sent.into_iter().map(|revision| Written { dot, revision }));
@@ -83,6 +89,7 @@ impl World {
     /// Reads one short page of changes, or all of them. Answers with how many documents it was told.
     pub(super) fn pull(
         &mut self,
+        store: &Trio,
         device: usize,
         place: usize,
         is_to_the_end: bool,
@@ -93,7 +100,7 @@ impl World {
             Vec::new(),
             0,
         );
-        let Some(reader) = self.reader(place)? else {
+        let Some(reader) = self.reader(store, place)? else {
             return Ok(0);
         };
         for pages in 0.. {

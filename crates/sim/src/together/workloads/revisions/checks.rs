@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use atoll_core::revisions::{Body, Rev};
 use atoll_core::{Dot, VersionVector};
-use atoll_store::Command;
 use atoll_store::engine::Family;
 use atoll_store::records::slot_key;
 use atoll_store::revisions::{Reader, conflicts};
 
-use super::{IDS, Revision, World};
+use super::{IDS, Notes, Revision};
 use crate::Violation;
-use crate::trio::{REGIONS, equal, records};
+use crate::together::trio::{REGIONS, Trio, equal};
 
 /// The leaves of a document, the winner first. Each has its body and its attachments.
 pub(super) fn leaves(
@@ -48,13 +47,13 @@ pub(super) fn leaves(
     Ok(all)
 }
 
-impl World {
+impl Notes {
     /// At every moment, a region shows the leaves of what it has applied, without what a delete of the database has seen.
-    pub(super) fn check_region(&self, place: usize) -> Result<(), Violation> {
+    pub(super) fn check_region(&self, store: &Trio, place: usize) -> Result<(), Violation> {
         let (applied, mut emptied, shown) = (
-            self.store.applied(place),
+            store.applied(place),
             VersionVector::new(),
-            self.shown(place)?,
+            self.shown(store, place)?,
         );
         self.deletes
             .iter()
@@ -111,10 +110,10 @@ impl World {
             shown.iter().filter(|leaves| holds(leaves)).count() as u64
         };
         let counts = self
-            .reader(place)?
+            .reader(store, place)?
             .map(|reader| reader.totals.counts)
             .unwrap_or_default();
-        let open = conflicts::count(&**self.store.seats[place].region.engine(), &self.collection)?;
+        let open = conflicts::count(&**store.region(place).engine(), &self.spec.name)?;
         let expected = [
             count(|leaves| matches!(leaves, [(true, _), ..])),
             count(|leaves| matches!(leaves, [(false, _), ..])),
@@ -127,43 +126,32 @@ impl World {
         )
     }
 
-    pub(super) fn check_at_rest(&mut self) -> Result<(), Violation> {
-        let (shown, state) = (
-            self.shown(0)?,
-            records(&self.store.seats[0].region, Family::State, b"")?,
-        );
+    pub(super) fn check_all_regions(&mut self, store: &mut Trio) -> Result<(), Violation> {
+        let shown = self.shown(store, 0)?;
         for place in 0..REGIONS {
-            self.check_region(place)?;
-            equal("any-order", &shown, &self.shown(place)?)?;
-            equal(
-                "same-slots",
-                &state,
-                &records(&self.store.seats[place].region, Family::State, b"")?,
-            )?;
-            self.check_device(place, &shown)?;
+            equal("any-order", &shown, &self.shown(store, place)?)?;
+            self.check_device(store, place, &shown)?;
         }
-        let chunks = state.iter().filter(|(key, _)| {
-            slot_key::decode(key).is_ok_and(|at| at.key.as_str().starts_with('~'))
-        });
-        equal("no-chunk-left", &self.uploads_named()?, &chunks.count())?;
-        self.store.check_any_grouping(1)?;
-        self.report.conflicts +=
-            conflicts::count(&**self.store.seats[0].region.engine(), &self.collection)?;
-        self.store.apply(
-            0,
-            Command::Configure {
-                collections: Vec::new(),
-            },
-        )?;
-        self.declare(0)?;
-        equal("index-rebuilt", &shown, &self.shown(0)?)?;
-        self.check_region(0)
+        let chunks = slot_key::lower_bound(&self.spec.name, b"~");
+        let chunks = store.records(0, Family::State, &chunks)?.len();
+        equal("no-chunk-left", &self.uploads_named(store)?, &chunks)?;
+        store.report.conflicts += conflicts::count(&**store.region(0).engine(), &self.spec.name)?;
+        let specs = std::slice::from_ref(&self.spec);
+        store.undeclare(0, specs)?;
+        store.declare(0, specs)?;
+        equal("index-rebuilt", &shown, &self.shown(store, 0)?)?;
+        self.check_region(store, 0)
     }
 
     /// Wherever a device has been, one region gives it the rest, and the next one nothing more.
-    fn check_device(&mut self, device: usize, shown: &[Vec<(bool, Rev)>]) -> Result<(), Violation> {
+    fn check_device(
+        &mut self,
+        store: &Trio,
+        device: usize,
+        shown: &[Vec<(bool, Rev)>],
+    ) -> Result<(), Violation> {
         let place = self.dice.index(REGIONS);
-        self.pull(device, place, true)?;
+        self.pull(store, device, place, true)?;
         for (id, leaves) in IDS.into_iter().zip(shown) {
             if let Some((_, rev)) = leaves
                 .iter()
@@ -178,13 +166,13 @@ impl World {
         equal(
             "roaming-repeats-nothing",
             &0,
-            &self.pull(device, (place + 1) % REGIONS, true)?,
+            &self.pull(store, device, (place + 1) % REGIONS, true)?,
         )
     }
 
     /// Of each document: whether each leaf is live, and its name.
-    fn shown(&self, place: usize) -> Result<Vec<Vec<(bool, Rev)>>, Violation> {
-        let Some(reader) = self.reader(place)? else {
+    fn shown(&self, store: &Trio, place: usize) -> Result<Vec<Vec<(bool, Rev)>>, Violation> {
+        let Some(reader) = self.reader(store, place)? else {
             return Ok(vec![Vec::new(); IDS.len()]);
         };
         let named = |(mut revision, _): (Revision, Body)| {
@@ -195,9 +183,9 @@ impl World {
             .collect()
     }
 
-    fn uploads_named(&self) -> Result<usize, Violation> {
+    fn uploads_named(&self, store: &Trio) -> Result<usize, Violation> {
         let mut uploads = BTreeSet::new();
-        if let Some(reader) = self.reader(0)? {
+        if let Some(reader) = self.reader(store, 0)? {
             for id in IDS {
                 uploads.extend(
                     reader

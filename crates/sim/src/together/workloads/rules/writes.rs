@@ -4,7 +4,6 @@ use serde_json::json;
 
 use atoll_core::intent::{Action, Intent, Parsed, Precondition};
 use atoll_core::{Value, VersionVector};
-use atoll_store::Request;
 
 use super::{ACCOUNTS, PAGES, PEOPLE};
 use crate::Violation;
@@ -12,7 +11,7 @@ use crate::dice::Dice;
 
 pub(super) const KEYS: [&str; 3] = ["a-1", "a-2", "r1-1"];
 
-pub(super) fn draw(dice: &mut Dice, context: &VersionVector) -> Result<Request, Violation> {
+pub(super) fn draw(dice: &mut Dice, context: &VersionVector) -> Result<Vec<Intent>, Violation> {
     let collection = *dice.pick(&[PEOPLE, ACCOUNTS, PAGES]);
     let context = dice.one_in(8).then(|| context.clone());
     let mut intents = Vec::new();
@@ -31,13 +30,7 @@ pub(super) fn draw(dice: &mut Dice, context: &VersionVector) -> Result<Request, 
             expiry: None,
         });
     }
-    Ok(Request {
-        intents,
-        trace: None,
-        idempotency: None,
-        generates_key: false,
-        is_away: false,
-    })
+    Ok(intents)
 }
 
 fn action(dice: &mut Dice) -> Action {

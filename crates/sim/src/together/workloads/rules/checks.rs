@@ -8,18 +8,22 @@ use atoll_core::view::Answer;
 use atoll_core::{CollectionName, Entry, types};
 use atoll_store::engine::Family;
 use atoll_store::lookup::Lookup;
-use atoll_store::{Command, Region, Upkeep, query, violations};
+use atoll_store::{Region, Upkeep, query, violations};
 
 use super::writes::KEYS;
-use super::{ACCOUNTS, EMAIL, World};
+use super::{ACCOUNTS, EMAIL, People};
 use crate::Violation;
-use crate::trio::{REGIONS, Records, equal, records};
+use crate::together::trio::{REGIONS, Records, Trio, equal};
 
 type Documents = BTreeMap<&'static str, Json>;
 
-/// At every moment, in every region.
-pub(super) fn no_address_twice(region: &Region) -> Result<(), Violation> {
-    let accounts = documents(region, &ACCOUNTS.parse().map_err(Violation::broken)?, true)?;
+/// At every moment, in every region. A home that was let go has gone on deciding beside its successor.
+pub(super) fn no_address_twice(store: &Trio, place: usize) -> Result<(), Violation> {
+    if store.has_let_go {
+        return Ok(());
+    }
+    let collection = ACCOUNTS.parse().map_err(Violation::broken)?;
+    let accounts = documents(store.region(place), &collection, true)?;
     let is_unique = holders(&accounts, EMAIL)
         .values()
         .all(|keys| keys.len() == 1);
@@ -28,45 +32,27 @@ pub(super) fn no_address_twice(region: &Region) -> Result<(), Violation> {
         .ok_or_else(|| Violation::new("unique-at-home", format!("{accounts:?}")))
 }
 
-impl World {
-    pub(super) fn check_at_rest(&mut self) -> Result<(), Violation> {
-        self.never_two_homes()?;
-        let (first, indexes) = (
-            &self.store.seats[0],
-            records(&self.store.seats[0].region, Family::Meta, b"field/")?,
-        );
-        no_address_twice(&first.region)?;
-        self.report.conflicts += rows_follow_documents(&first.region)?;
-        self.store.check_any_grouping(0)?;
+impl People {
+    pub(super) fn indexes_follow_documents(&self, store: &mut Trio) -> Result<(), Violation> {
+        let indexes = |store: &Trio, place| store.records(place, Family::Meta, b"field/");
+        let first = indexes(store, 0)?;
+        store.report.conflicts += rows_follow_documents(store.region(0))?;
         for place in 1..REGIONS {
-            equal(
-                "any-order",
-                &indexes,
-                &records(&self.store.seats[place].region, Family::Meta, b"field/")?,
-            )?;
+            equal("any-order", &first, &indexes(store, place)?)?;
         }
-        self.store.apply(
-            0,
-            Command::Configure {
-                collections: Vec::new(),
-            },
-        )?;
-        self.store.apply(0, Command::Upkeep(Upkeep::Index))?;
-        equal(
-            "index-dropped",
-            &Records::new(),
-            &records(&self.store.seats[0].region, Family::Meta, b"field/")?,
-        )?;
-        self.configure(0)?;
-        equal(
-            "index-rebuilt",
-            &indexes,
-            &records(&self.store.seats[0].region, Family::Meta, b"field/")?,
-        )
+        store.undeclare(0, &self.manifest)?;
+        store.finish(0, &Upkeep::Index)?;
+        equal("index-dropped", &Records::new(), &indexes(store, 0)?)?;
+        store.declare(0, &self.manifest)?;
+        equal("index-rebuilt", &first, &indexes(store, 0)?)
     }
 
-    /// No write of a key is concurrent with one that its home has made.
-    fn never_two_homes(&self) -> Result<(), Violation> {
+    /// No write of a key is concurrent with one that its home has made, unless a region was let go.
+    pub(super) fn never_two_homes(&self, store: &Trio) -> Result<(), Violation> {
+        if store.has_let_go {
+            return Ok(());
+        }
+        let entries = || store.written_within(store.applied(0));
         let shares_key = |a: &Entry, b: &Entry| {
             a.operations.iter().any(|x| {
                 b.operations
@@ -74,12 +60,8 @@ impl World {
                     .any(|y| x.collection == y.collection && x.key == y.key)
             })
         };
-        for (home, _) in self.at_home.iter().map(|&place| &self.store.entries[place]) {
-            for (other, _) in self
-                .store
-                .entries
-                .iter()
-                .filter(|(other, _)| other.dot != home.dot && shares_key(home, other))
+        for home in entries().filter(|entry| self.at_home.contains(&entry.dot)) {
+            for other in entries().filter(|other| other.dot != home.dot && shares_key(home, other))
             {
                 if !home.dependencies.covers(other.dot) && !other.dependencies.covers(home.dot) {
                     return Err(Violation::new(

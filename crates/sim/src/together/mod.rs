@@ -1,0 +1,225 @@
+//! Features together: each seed draws about half of the [workloads] and half of the [faults], and plays them on one [`trio`] of
+//! regions. So every pair meets often.
+
+mod faults;
+mod trio;
+mod whole_keys;
+mod workloads;
+
+use atoll_core::Level;
+use atoll_store::compare::Records;
+use atoll_store::engine::Family;
+use atoll_store::{Command, Upkeep};
+
+pub use self::faults::Fault;
+use self::trio::{REGIONS, Trio, equal};
+pub use self::workloads::Kind;
+use self::workloads::Workload;
+use crate::dice::Dice;
+use crate::invariants::no_false_alarm;
+use crate::{Report, Trace, Violation};
+
+/// Longer than a key lives, and than a chunk waits for its revision.
+const HOURS_MS: u64 = 2 * 3_600_000;
+/// Rounds in which regions at rest must have cleared up.
+const ROUNDS_MAX: usize = 16;
+
+/// In how many schedules each [`Kind`] of workload has met each [`Fault`].
+pub type Pairs = [[u64; Fault::ALL.len()]; Kind::ALL.len()];
+
+struct World {
+    dice: Dice,
+    store: Trio,
+    workloads: Vec<Box<dyn Workload>>,
+    faults: Vec<Fault>,
+    /// The faults that have happened.
+    met: Vec<Fault>,
+    compared: Option<Records>,
+}
+
+/// Plays the schedule of a seed.
+///
+/// # Errors
+/// The first [`Violation`].
+pub fn simulate(seed: u64, trace: Option<Box<Trace>>) -> Result<Report, Violation> {
+    let mut dice = Dice::new(seed);
+    let first = *dice.pick(&Kind::ALL);
+    let kinds = Kind::ALL.into_iter();
+    let kinds = Vec::from_iter(kinds.filter(|kind| *kind == first || dice.one_in(3)));
+    let faults = Vec::from_iter(Fault::ALL.into_iter().filter(|_| dice.one_in(2)));
+    let workloads = kinds.iter().map(|kind| kind.draw(Dice::new(dice.draw())));
+    let workloads = workloads.collect::<Result<_, _>>()?;
+    let mut world = World::new(dice, workloads, faults, trace)?;
+    world.store.say(&format!("{kinds:?} {:?}", world.faults));
+    world.play()?;
+    let mut report = world.store.report;
+    for kind in kinds {
+        for fault in &world.met {
+            report.pairs[kind as usize][*fault as usize] = 1;
+        }
+    }
+    Ok(report)
+}
+
+impl World {
+    fn new(
+        dice: Dice,
+        workloads: Vec<Box<dyn Workload>>,
+        faults: Vec<Fault>,
+        trace: Option<Box<Trace>>,
+    ) -> Result<World, Violation> {
+        Ok(World {
+            dice,
+            store: Trio::new(trace)?,
+            workloads,
+            faults,
+            met: Vec::new(),
+            compared: None,
+        })
+    }
+
+    fn play(&mut self) -> Result<(), Violation> {
+        self.begin()?;
+        for _ in 0..self.dice.between(30, 150) * self.workloads.len() as u64 {
+            let place = self.dice.index(REGIONS);
+            self.step(place)?;
+        }
+        self.end_faults()?;
+        self.rest(HOURS_MS)?;
+        self.check_at_rest()
+    }
+
+    fn begin(&mut self) -> Result<(), Violation> {
+        let needed = self.workloads.iter().map(|workload| workload.level()).max();
+        let level = needed.filter(|_| self.faults.contains(&Fault::RisingLevel));
+        self.store.begin(level.unwrap_or(Level::NEWEST))?;
+        let is_late = self.faults.contains(&Fault::LateDeclaration);
+        self.met.extend(is_late.then_some(Fault::LateDeclaration));
+        for workload in &mut self.workloads {
+            for place in usize::from(is_late)..REGIONS {
+                workload.declare(&mut self.store, place)?;
+            }
+            workload.begin(&mut self.store)?;
+        }
+        self.store.settle()?;
+        (0..REGIONS).try_for_each(|place| self.store.tell_stable(place))
+    }
+
+    fn step(&mut self, place: usize) -> Result<(), Violation> {
+        let chosen = self.dice.index(self.workloads.len());
+        let (store, workload) = (&mut self.store, &mut self.workloads[chosen]);
+        match self.dice.below(32) {
+            0..=6 => store.deliver(self.dice.index(REGIONS), place, self.dice.index(12))?,
+            7..=9 => return store.tell_stable(place),
+            10 => workload.declare(store, place)?,
+            11..=13 => drop(workload.keep(store, place)?),
+            14..=16 => self.let_happen(place)?,
+            _ => {
+                workload.step(store, place)?;
+                return workload.check(store, place);
+            }
+        }
+        self.check(place)
+    }
+
+    fn check(&self, place: usize) -> Result<(), Violation> {
+        let mut workloads = self.workloads.iter();
+        workloads.try_for_each(|workload| workload.check(&self.store, place))
+    }
+
+    /// The store's regions exchange all that they have, and clear up, with this much time between two rounds.
+    fn rest(&mut self, pause_ms: u64) -> Result<(), Violation> {
+        for round in 0..ROUNDS_MAX {
+            self.store.settle()?;
+            self.store.now_ms += pause_ms;
+            let mut has_worked = false;
+            for place in self.store.members() {
+                self.store.tell_stable(place)?;
+                for workload in &mut self.workloads {
+                    if round == 0 {
+                        workload.declare(&mut self.store, place)?;
+                    }
+                    has_worked |= workload.keep(&mut self.store, place)?;
+                }
+                if self.faults.contains(&Fault::Truncation) {
+                    self.truncate(place)?;
+                }
+            }
+            if round > 2 && (!has_worked || self.store.away.is_some()) {
+                return self.store.settle();
+            }
+        }
+        Err(Violation::new("comes-to-rest", "the upkeep does not end"))
+    }
+
+    fn truncate(&mut self, place: usize) -> Result<(), Violation> {
+        let upkeep = Upkeep::Truncate {
+            now: self.store.now(),
+            old: self.store.applied(place).clone(),
+            bytes_max: u64::MAX,
+        };
+        self.store.finish(place, &upkeep)
+    }
+
+    fn check_at_rest(&mut self) -> Result<(), Violation> {
+        let rows = |place: usize| {
+            let rows = self.store.records(place, Family::Ledger, b"")?;
+            Ok::<_, Violation>(Vec::from_iter(rows.into_iter().map(|(key, _)| key)))
+        };
+        for place in 0..REGIONS {
+            self.check(place)?;
+            no_false_alarm::check(place, self.store.region(place), &mut self.compared)?;
+            self.store.check_same_slots(0, place)?;
+            equal("convergence", &rows(0)?, &rows(place)?)?;
+        }
+        self.store.report.conflicts += self.store.region(0).applied().ledger_rows;
+        self.store.check_any_grouping(self.dice.index(REGIONS))?;
+        for workload in &mut self.workloads {
+            workload.check_at_rest(&mut self.store)?;
+        }
+        // An empty entry is written only where clients may write.
+        for place in 0..REGIONS {
+            let (before, now) = (self.store.applied(place).total(), self.store.now());
+            let due = Vec::new();
+            self.store
+                .apply(place, Command::Upkeep(Upkeep::Expire { now, due }))?;
+            let after = self.store.applied(place).total();
+            equal("all-take-writes", &(before + 1), &after)?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::workloads::expiry::Expiry;
+    use super::*;
+
+    #[test]
+    fn every_workload_holds_under_every_fault() {
+        let mut sum = Report::default();
+        for seed in 0..600 {
+            let played = simulate(seed, None);
+            sum.add(&played.unwrap_or_else(|violation| panic!("seed {seed} breaks {violation}")));
+        }
+        assert!(
+            sum.refused > 300 && sum.acknowledged > sum.refused && sum.conflicts > 100,
+            "{sum:?}"
+        );
+        assert!(!sum.pairs.as_flattened().contains(&0), "{:?}", sum.pairs);
+    }
+
+    #[test]
+    fn a_sweep_that_does_not_wait_for_renewals_leaves_half_a_document() {
+        let play = |seed| {
+            let mut expiry = Expiry::new(Dice::new(seed));
+            expiry.awaits_barrier = false;
+            World::new(Dice::new(!seed), vec![Box::new(expiry)], Vec::new(), None)?.play()
+        };
+        let broken = (0..2000).find_map(|seed| play(seed).err());
+        assert_eq!(
+            broken.map(|violation| violation.invariant),
+            Some("renewed-whole")
+        );
+    }
+}
