@@ -23,8 +23,10 @@ impl Level {
     pub const SIXTH: Level = Level(6);
     /// Keys expire, slots have checksums and are repaired, and a store can begin from an archive.
     pub const SEVENTH: Level = Level(7);
+    /// What regions that were let go rest on is kept, numbered keys are exclusive creations, and two stores become one again.
+    pub const EIGHTH: Level = Level(8);
     /// The greatest that this program knows.
-    pub const NEWEST: Level = Level::SEVENTH;
+    pub const NEWEST: Level = Level::EIGHTH;
 
     /// The level of that number, if this program knows it.
     #[must_use]

@@ -19,6 +19,7 @@
 //! - [`piece`]: slots that never conflict; [`revisions`]: CouchDB's databases, made of them
 
 pub mod apply;
+pub mod awaited;
 pub mod collection;
 pub mod conflict;
 pub mod constraint;

@@ -21,6 +21,8 @@ const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 const GRACE_MS_MIN: u64 = 10_000;
 /// Scans go on behind what was deleted. So often they begin anew, for records that have come late.
 const RESCAN_EVERY: Duration = Duration::from_secs(30);
+/// The same while expired keys are kept for a region that was let go: each scan meets all of them.
+const RESCAN_KEPT_EVERY: Duration = Duration::from_secs(3600);
 
 #[derive(Default)]
 struct Sweeper {
@@ -45,7 +47,13 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
 
 impl Sweeper {
     async fn advance(&mut self, inner: &Inner) -> Result<(), String> {
-        if inner.clock.elapsed() >= self.rescanned_at + RESCAN_EVERY {
+        let keeps_some = !inner.published.retained().known_to_removed.is_empty();
+        let every = if keeps_some {
+            RESCAN_KEPT_EVERY
+        } else {
+            RESCAN_EVERY
+        };
+        if inner.clock.elapsed() >= self.rescanned_at + every {
             (self.places, self.rescanned_at) = (BTreeMap::new(), inner.clock.elapsed());
         }
         if let Some((barrier, before)) = self.barrier {

@@ -26,6 +26,7 @@ use crate::records::retained::{self, Retained};
 use crate::transaction::Transaction;
 use crate::transfer;
 
+mod awaiting;
 mod backfill;
 mod copying;
 mod entries;
@@ -394,6 +395,7 @@ impl Work<'_> {
                 Outcome::Configured(configured)
             }
             Command::Stable { vector } => {
+                self.note_removals();
                 self.next.stable.merge(vector);
                 Outcome::Done
             }
@@ -434,6 +436,7 @@ impl Work<'_> {
                 replica,
             } => self.begin_anew(*now, *former, *replica)?,
             Upkeep::Expire { now, due } => return self.expire(*now, due),
+            Upkeep::StopAwaiting { retired } => self.stop_awaiting(*retired),
             Upkeep::Repair(repair) => self.repair(repair)?,
             Upkeep::Restore { attempt, step } => return self.restore(*attempt, step),
             Upkeep::Index => return self.index(|_| false),

@@ -8,9 +8,9 @@ use futures_util::FutureExt;
 use futures_util::future::{Fuse, FusedFuture};
 
 use atoll_core::member::Member;
-use atoll_core::{Level, MemberState};
+use atoll_core::{Level, MemberState, RegionName};
 use atoll_replication::retention::Silence;
-use atoll_store::{Catalog, query};
+use atoll_store::{Catalog, Upkeep, query};
 
 use crate::link::declared::Declared;
 use crate::node::Inner;
@@ -35,6 +35,7 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
             continue;
         }
         silence.note(&inner.peers.knowledge().hearing(), now);
+        inner.stop_awaiting_if_due(&catalog).await;
         if removal.is_terminated()
             && let Some((member, why)) = inner.whom_to_remove(&silence, now)
         {
@@ -54,19 +55,39 @@ async fn remove(inner: &Inner, member: Member, why: &'static str) {
 }
 
 impl Inner {
-    /// Whether a member was removed in its absence, and is expected back.
+    /// The members that were removed in their absence, and are expected back.
+    pub(crate) fn let_go<'a>(&'a self, catalog: &'a Catalog) -> impl Iterator<Item = &'a Member> {
+        catalog.regions.removed_for_now().filter(|member| {
+            catalog.level >= Level::THIRD && self.is_declared(catalog, &member.region)
+        })
+    }
+
     pub(crate) fn is_let_go(&self, catalog: &Catalog, member: &Member) -> bool {
-        let is_declared = match &catalog.declared_topology {
-            Some(agreed) => agreed.declared_topology.region(&member.region).is_some(),
+        self.let_go(catalog)
+            .any(|one| one.replica == member.replica)
+    }
+
+    pub(crate) fn is_declared(&self, catalog: &Catalog, region: &RegionName) -> bool {
+        match &catalog.declared_topology {
+            Some(agreed) => agreed.declared_topology.region(region).is_some(),
             None => self
                 .config
                 .region_names()
-                .any(|name| name == member.region.as_str()),
-        };
-        is_declared
-            && catalog.level >= Level::THIRD
-            && member.removed_by.is_some()
-            && catalog.regions.replica(&member.region) == Some(member.replica)
+                .any(|name| name == region.as_str()),
+        }
+    }
+
+    /// Lets sweeps take what was kept for regions that have come back, or are not declared any more.
+    async fn stop_awaiting_if_due(&self, catalog: &Catalog) {
+        let members = &catalog.regions;
+        if !self.published.retained().known_to_removed.is_empty()
+            && !members.awaits_entries(|region| self.is_declared(catalog, region))
+        {
+            let retired = members.retired();
+            if let Err(error) = self.propose_upkeep(Upkeep::StopAwaiting { retired }).await {
+                tracing::debug!(%error, "what removed regions had is still kept");
+            }
+        }
     }
 
     fn whom_to_remove(&self, silence: &Silence, now: Duration) -> Option<(Member, &'static str)> {

@@ -110,7 +110,10 @@ impl World {
         let (store, workload) = (&mut self.store, &mut self.workloads[chosen]);
         match self.dice.below(32) {
             0..=6 => store.deliver(self.dice.index(REGIONS), place, self.dice.index(12))?,
-            7..=9 => return store.tell_stable(place),
+            7..=9 => {
+                store.tell_stable(place)?;
+                return self.stop_awaiting(place);
+            }
             10 => workload.declare(store, place)?,
             11..=13 => drop(workload.keep(store, place)?),
             14..=16 => self.let_happen(place)?,
@@ -135,6 +138,7 @@ impl World {
             let mut has_worked = false;
             for place in self.store.members() {
                 self.store.tell_stable(place)?;
+                self.stop_awaiting(place)?;
                 for workload in &mut self.workloads {
                     if round == 0 {
                         workload.declare(&mut self.store, place)?;
@@ -150,6 +154,17 @@ impl World {
             }
         }
         Err(Violation::new("comes-to-rest", "the upkeep does not end"))
+    }
+
+    /// All three regions stay declared.
+    fn stop_awaiting(&mut self, place: usize) -> Result<(), Violation> {
+        let region = self.store.region(place);
+        let members = &region.catalog().regions;
+        if region.retained().known_to_removed.is_empty() || members.awaits_entries(|_| true) {
+            return Ok(());
+        }
+        let retired = members.retired();
+        self.store.finish(place, &Upkeep::StopAwaiting { retired })
     }
 
     fn truncate(&mut self, place: usize) -> Result<(), Violation> {

@@ -78,6 +78,11 @@ pub enum Upkeep {
         /// Their [records](crate::records::expiry). Without any, an empty entry is written.
         due: Vec<Bytes>,
     },
+    /// No removed region is expected back: what was kept for them may be swept.
+    StopAwaiting {
+        /// So many members were retired when the leader saw that.
+        retired: u64,
+    },
     /// Puts the right copies in place of slots that differed.
     Repair(Repair),
     /// A step of taking the state from an archive.
@@ -96,6 +101,7 @@ impl Upkeep {
             Upkeep::Index | Upkeep::Declare { .. } => Level::FOURTH,
             Upkeep::Revisions { .. } => Level::FIFTH,
             Upkeep::Expire { .. } | Upkeep::Repair(_) | Upkeep::Restore { .. } => Level::SEVENTH,
+            Upkeep::StopAwaiting { .. } => Level::EIGHTH,
             _ => Level::THIRD,
         }
     }
@@ -139,6 +145,7 @@ impl From<&Upkeep> for UpkeepPb {
                     step: Some(step.clone()),
                 }),
             ),
+            Upkeep::StopAwaiting { retired } => (0, StepPb::StopAwaiting(*retired)),
             Upkeep::Index => (0, StepPb::Index(())),
             Upkeep::Declare { now, is_read_only } => (now.0, StepPb::Declare(*is_read_only)),
             Upkeep::Salvage {
@@ -187,6 +194,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
                     attempt,
                     step: step.ok_or_else(|| damaged(KIND, "a restore without a step"))?,
                 },
+                StepPb::StopAwaiting(retired) => Upkeep::StopAwaiting { retired },
                 StepPb::Index(()) => Upkeep::Index,
                 StepPb::Declare(is_read_only) => Upkeep::Declare { now, is_read_only },
                 StepPb::Return(retired) => Upkeep::Return { now, retired },
@@ -209,7 +217,7 @@ impl TryFrom<UpkeepPb> for Upkeep {
 pub(super) struct UpkeepPb {
     #[prost(fixed64, tag = "1")]
     now: u64,
-    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
+    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14")]
     step: Option<StepPb>,
 }
 
@@ -239,6 +247,8 @@ enum StepPb {
     Repair(Repair),
     #[prost(message, tag = "13")]
     Restore(RestorePb),
+    #[prost(uint64, tag = "14")]
+    StopAwaiting(u64),
 }
 
 #[derive(Clone, PartialEq, Message)]

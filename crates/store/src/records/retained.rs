@@ -30,6 +30,8 @@ pub struct Retained {
     pub(crate) before_raise: VersionVector,
     /// Set until that is prepared for a log that ends.
     pub backfill: Option<Backfill>,
+    /// As [`atoll_core::awaited::Awaited::known`].
+    pub known_to_removed: VersionVector,
 }
 
 /// How far the walk over the records of earlier levels has come.
@@ -62,6 +64,7 @@ pub(crate) fn encode(retained: &Retained) -> Vec<u8> {
         raised_at,
         before_raise,
         backfill,
+        known_to_removed,
     } = retained;
     super::encode(&RetainedPb {
         dropped: *dropped,
@@ -71,6 +74,7 @@ pub(crate) fn encode(retained: &Retained) -> Vec<u8> {
         raised_at: *raised_at,
         before_raise: before_raise.into(),
         backfill: backfill.clone(),
+        known_to_removed: (!known_to_removed.is_empty()).then(|| known_to_removed.into()),
     })
 }
 
@@ -84,6 +88,7 @@ pub(crate) fn decode(bytes: Bytes) -> Result<Retained, BadRecord> {
         raised_at: record.raised_at,
         before_raise: vector(KIND, record.before_raise)?,
         backfill: record.backfill,
+        known_to_removed: vector(KIND, record.known_to_removed.unwrap_or_default())?,
     })
 }
 
@@ -103,4 +108,6 @@ struct RetainedPb {
     before_raise: pb::Vector,
     #[prost(message, optional, tag = "7")]
     backfill: Option<Backfill>,
+    #[prost(message, optional, tag = "8")]
+    known_to_removed: Option<pb::Vector>,
 }

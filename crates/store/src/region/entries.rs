@@ -278,6 +278,7 @@ impl Work<'_> {
             entry.quotes = self.tx.quotes()?;
         }
         self.note_number(&entry)?;
+        self.note_remade(&entry);
         self.tx.note_forgotten(&entry)?;
         let quotes = entry.quotes.clone();
         self.add(entry, sender, frame);

@@ -38,7 +38,8 @@ impl Work<'_> {
             if self.tx.expires(&root)? == Some(expires) {
                 let (operation, swept) = expiry::sweep(&self.tx, &root, expires.at)?;
                 slots += swept;
-                operations.extend((self.tx.damage().times == damage_met).then_some(operation));
+                let goes = !self.keeps_expired(&root)? && self.tx.damage().times == damage_met;
+                operations.extend(goes.then_some(operation));
             } else if self.tx.damage().times == damage_met {
                 self.tx.set_record(record.to_vec(), None);
             }

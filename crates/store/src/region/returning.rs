@@ -8,7 +8,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use atoll_core::wire::{self, pb};
-use atoll_core::{Dot, Entry, MemberState, ReplicaId, Timestamp, returning};
+use atoll_core::{
+    Content, Dot, Entry, Level, MemberState, Operation, ReplicaId, SlotWrite, Timestamp, returning,
+};
 
 use super::{Outcome, Work};
 use crate::engine::Family;
@@ -119,6 +121,30 @@ impl Work<'_> {
             && self.tx.with_entry(dot, returning::written)? == Some(written))
     }
 
+    /// Whether the value that `old` puts under a key replaces one that has expired here: it has seen every delete that was swept.
+    fn has_only_expired(&self, old: &Entry, missing: &Operation) -> Result<bool, StoreError> {
+        if self.catalog.level < Level::EIGHTH {
+            return Ok(false);
+        }
+        let swept = self.tx.swept(&missing.collection)?;
+        let operations = old.operations.iter();
+        let mut of_key =
+            operations.filter(|one| one.collection == missing.collection && one.key == missing.key);
+        Ok(of_key.all(|one| {
+            matches!(
+                &one.writes[..],
+                [SlotWrite::Assign {
+                    content: Content::Value(_),
+                    ..
+                }]
+            ) && one
+                .context
+                .as_ref()
+                .unwrap_or(&old.dependencies)
+                .covers_all(&swept)
+        }))
+    }
+
     fn return_entry(
         &mut self,
         now: Timestamp,
@@ -140,7 +166,12 @@ impl Work<'_> {
                 .iter()
                 .any(|other| other.is_twin_of(&old, named.request));
         }
-        let operations = returning::tombstones(&self.tx, &old)?;
+        let mut operations = Vec::new();
+        for tombstones in returning::tombstones(&self.tx, &old)? {
+            if !forks.is_empty() || !self.has_only_expired(&old, &tombstones)? {
+                operations.push(tombstones);
+            }
+        }
         // Its contexts are from before the tombstones.
         let before = self.next.vector.clone();
         if !operations.is_empty() {

@@ -157,7 +157,8 @@ impl Work<'_> {
             );
             let is_swept = sweep::sweeper(&slot, &leaving.gone, &self.catalog.regions)
                 == Some(self.me())
-                && self.may_write(now).is_ok();
+                && self.may_write(now).is_ok()
+                && !self.keeps_delete(&at)?;
             // A sweep makes the slot due by itself.
             let comes_again = look == Look::Unresolved || (look == Look::Remains && !is_swept);
             self.tx

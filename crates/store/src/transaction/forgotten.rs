@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Place;
 
-use atoll_core::{CollectionName, Entry, Operation, SlotWrite, sweep};
+use atoll_core::{CollectionName, Entry, Operation, SlotWrite, VersionVector, sweep};
 
 use super::Transaction;
 use crate::engine::{Batch, Family};
@@ -40,14 +40,15 @@ impl Transaction<'_> {
         if operation.context.is_none() {
             return Ok(false);
         }
-        match self.forgotten.0.get(&operation.collection) {
-            Some(changed) => sweep::may_revive(self, operation, &changed.swept),
-            None => sweep::may_revive(
-                self,
-                operation,
-                &forgotten::read(self.base, &operation.collection)?.swept,
-            ),
-        }
+        sweep::may_revive(self, operation, &self.swept(&operation.collection)?)
+    }
+
+    /// Covers the tombstones of a collection that were swept.
+    pub(crate) fn swept(&self, collection: &CollectionName) -> Result<VersionVector, StoreError> {
+        Ok(match self.forgotten.0.get(collection) {
+            Some(changed) => changed.swept.clone(),
+            None => forgotten::read(self.base, collection)?.swept,
+        })
     }
 
     fn forgotten(&mut self, collection: &CollectionName) -> Result<&mut Forgotten, StoreError> {

@@ -60,7 +60,7 @@ async fn a_new_store_waits_for_its_declared_regions_and_for_no_window() {
     );
     let us = store.start("us").await;
     for running in [&eu, &us] {
-        until(running, |level| (level.now, level.next) == (7, None)).await;
+        until(running, |level| (level.now, level.next) == (8, None)).await;
         assert_eq!(
             running.node().vector().total(),
             3,
@@ -95,9 +95,9 @@ async fn an_upgraded_store_stays_as_it_was_until_the_longest_window_has_passed()
 
     assert_eq!(set_window(&us, "1s").await, 200);
     for running in [&eu, &us] {
-        until(running, |level| level.now == 7).await;
+        until(running, |level| level.now == 8).await;
     }
-    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 7"; 2]);
+    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 8"; 2]);
 
     // The ledger keeps its values when the first release's entries leave the log.
     let ledger = async || {

@@ -275,7 +275,8 @@ impl Work<'_> {
             && tree
                 .changes
                 .iter()
-                .all(|change| stable.covers(change.dot()));
+                .all(|change| stable.covers(change.dot()))
+            && !self.awaited().may_have(owner.dot);
         let is_mine = sweep::responsible(owner.dot.replica, &self.catalog.regions)
             == Some(self.me())
             && self.may_write(now).is_ok();
