@@ -2,9 +2,9 @@
 
 use atoll_core::expand::Failure;
 use atoll_core::generated::{Generated, Ids};
-use atoll_core::intent::{Intent, Refusal};
+use atoll_core::intent::{Intent, Precondition, Refusal};
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{Entry, Path};
+use atoll_core::{Entry, Level, Path};
 
 use super::Work;
 use crate::error::StoreError;
@@ -39,6 +39,10 @@ impl Work<'_> {
                 .and_then(|last| sequence.next(last, is_taken));
             if let Some(number) = next.map_err(Failure::State)? {
                 intent.key = sequence.key(number);
+                // A region that has lost its disk may have given the same number. The two Documents must not be mixed.
+                if self.catalog.level >= Level::EIGHTH {
+                    intent.precondition.get_or_insert(Precondition::Absent);
+                }
                 return Ok(Generated {
                     number: Some((name, number)),
                 });
