@@ -14,6 +14,8 @@ use twox_hash::XxHash3_128;
 use atoll_core::apply::EntryWrite;
 use atoll_core::content::Class;
 use atoll_core::counter::Counter;
+use atoll_core::revisions::Database;
+use atoll_core::revisions::keys::{self, Kind};
 use atoll_core::slot::{ConflictMark, Superseded, Version};
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::wire::{self, pb};
@@ -24,6 +26,7 @@ use crate::error::StoreError;
 use crate::part::{self, Part, Size};
 use crate::records::difference::Difference;
 use crate::records::{slot, slot_key};
+use crate::transaction::Transaction;
 use crate::{log, query};
 
 /// Above every slot's key.
@@ -204,6 +207,31 @@ impl Excerpt {
         self.slots
             .retain(|key, _| (&self.from..&self.to).contains(&key));
         failed.map_or(Ok(()), |error| Err(error.into()))
+    }
+
+    /// Takes out what went with one of CouchDB's databases: each node removes that at its own pace. `read` is at its vector.
+    ///
+    /// # Errors
+    /// When the databases cannot be read.
+    pub fn hide_deleted_databases(&mut self, read: &dyn Read) -> Result<(), StoreError> {
+        let (mut state, mut last) = (Transaction::new(read, 0), None);
+        state.damage().is_tolerated = true;
+        for (key, slot) in &mut self.slots {
+            let Ok(at) = slot_key::decode(key) else {
+                continue;
+            };
+            let Some((name, Kind::Document | Kind::Local)) = keys::parse(&at.key) else {
+                continue;
+            };
+            let root = SlotName::root(&at.collection, name.key());
+            let database = match last.take() {
+                Some((known, database)) if known == root => database,
+                _ => Database::read(&state, &root)?,
+            };
+            slot.siblings.retain(|version| database.keeps(version.dot));
+            last = Some((root, database));
+        }
+        Ok(())
     }
 
     /// Equal where nodes with the same entries agree.

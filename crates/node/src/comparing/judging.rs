@@ -274,6 +274,9 @@ fn at_one_vector(
             slots,
         });
     }
+    for witness in &mut witnesses {
+        witness.slots.hide_deleted_databases(read)?;
+    }
     Ok((witnesses, vector))
 }
 

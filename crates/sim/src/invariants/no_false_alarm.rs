@@ -29,11 +29,13 @@ pub(crate) fn check(
     let Some(theirs) = earlier.replace(mine.clone()) else {
         return Ok(());
     };
-    let (mine, mut theirs) = (mine.decode()?, theirs.decode()?);
+    let (mut mine, mut theirs) = (mine.decode()?, theirs.decode()?);
     match theirs.advance(read, vector) {
         Err(StoreError::Truncated) => return Ok(()),
         advanced => advanced?,
     }
+    mine.hide_deleted_databases(read)?;
+    theirs.hide_deleted_databases(read)?;
     if mine.digest() == theirs.digest() {
         return Ok(());
     }
