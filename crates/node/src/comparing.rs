@@ -17,6 +17,7 @@ use atoll_core::member::Member;
 use atoll_core::wire::pb;
 use atoll_core::{Level, MemberState, RegionName, VersionVector};
 use atoll_replication::comparing;
+use atoll_replication::stamp::Past;
 use atoll_store::compare::{self, Excerpt, Records};
 use atoll_store::copy;
 use atoll_store::engine::Read;
@@ -220,6 +221,7 @@ impl Inner {
             range: range(&mine),
             vector: mine.vector().into(),
             wants_records: false,
+            stamps: self.stamps_for(mine.vector()),
         };
         let answer: Answer = peer.ask(self, Wants::Compare(question)).await?;
         let theirs = self.reach_vector(answer.records.vector).await?;
@@ -247,10 +249,19 @@ impl Inner {
             range,
             vector,
             wants_records,
+            stamps,
         } = question;
         let incarnation = self.published.incarnation();
         if !self.can_compare() || self.reach_vector(vector).await.is_err() {
             return Err(NotGiven::NotNow("this node lacks data itself"));
+        }
+        let catalog = self.published.catalog();
+        let is_forked =
+            |member: &Member| matches!(self.past_of(member.replica, &stamps), Past::Forked(_));
+        if catalog.regions.present().any(is_forked) {
+            return Err(NotGiven::NotNow(
+                "a region has written on an old copy of its data",
+            ));
         }
         let read = self.timed(move |read| {
             let records = Records::read(read, range.from, range.to)?;

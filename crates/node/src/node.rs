@@ -373,8 +373,11 @@ impl Inner {
     }
 
     /// Below this no concurrent version can arrive any more; `None` until every configured region has
-    /// announced itself, and while this one joins.
+    /// announced itself, while this one joins, and when it is behind its own past.
     pub(crate) fn stable(&self) -> Option<VersionVector> {
+        if self.may_have_forked() {
+            return None;
+        }
         #[allow(
             clippy::redundant_closure_for_method_calls,
             reason = "the method itself is not general over the standing's lifetime"

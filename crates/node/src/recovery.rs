@@ -135,7 +135,7 @@ impl Inner {
 
     async fn begin_anew_if_told(&self) -> Result<(), String> {
         let former = self.published.incarnation();
-        for region in self.heard_regions() {
+        for region in self.regions_to_doubt_with() {
             let Some(report) = self.report_of(region.clone()).await else {
                 continue;
             };
@@ -194,6 +194,19 @@ impl Inner {
                 .then(|| standing.members.retired())
         })?;
         (self.next_state() == Some(MemberState::Active)).then_some(retired)
+    }
+
+    /// Those that are heard. A region that has written on an old copy has no link, and asks all members.
+    fn regions_to_doubt_with(&self) -> Vec<RegionName> {
+        let mut regions = self.heard_regions();
+        if self.rolled_back().is_some() {
+            for member in self.published.catalog().regions.present() {
+                if member.region != self.identity.region && !regions.contains(&member.region) {
+                    regions.push(member.region.clone());
+                }
+            }
+        }
+        regions
     }
 
     fn heard_regions(&self) -> Vec<RegionName> {

@@ -6,6 +6,8 @@
 //! have sent back what was lost. When it lacks **entries of others** that it had confirmed, it writes nothing until it
 //! has them again: write concerns were met with it, and others have forgotten what such writes would not have seen.
 //!
+//! A link begins with [stamps](atoll_replication::stamp), which show it also when the region has written that many entries again.
+//!
 //! Before its first write a node that comes to lead waits a moment for one peer, so that it knows before it is too
 //! late; a region whose peers are all gone goes on after that moment.
 
@@ -15,9 +17,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use atoll_core::ReplicaId;
 use atoll_core::intent::Rejection;
 use atoll_core::member::RolledBack;
+use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector};
+use atoll_replication::stamp::{self, Past, Stamp};
 use atoll_store::Command;
 
 use crate::node::Inner;
@@ -123,6 +126,70 @@ impl Inner {
             .store(is_known, Ordering::Relaxed);
     }
 
+    /// Whether what others have of this region's dots may be other entries. Nothing becomes stable then: it would not return.
+    pub(crate) fn may_have_forked(&self) -> bool {
+        self.rolled_back().is_some() || self.missing_of_its_own().is_some()
+    }
+
+    /// The stamps of all members, for a region that has `theirs`.
+    pub(crate) fn stamps_for(&self, theirs: &VersionVector) -> Vec<Stamp> {
+        let catalog = self.published.catalog();
+        let origins = catalog.regions.present().map(|member| member.replica);
+        stamp::show(origins, &self.published.vector(), theirs, |dot| {
+            self.time_of(dot)
+        })
+    }
+
+    /// What another region's stamps show of an origin.
+    pub(crate) fn past_of(&self, origin: ReplicaId, stamps: &[Stamp]) -> Past {
+        stamp::judge(origin, stamps, &self.published.vector(), |dot| {
+            self.time_of(dot)
+        })
+    }
+
+    /// Refuses a link whose ends mean different entries by the dots of either, and notes it if this region is the one.
+    pub(crate) fn check_stamps(&self, peer: ReplicaId, stamps: &[Stamp]) -> Result<(), String> {
+        // A leader that is new has not applied all of its log yet.
+        let (me, has_all) = (
+            self.replica(),
+            self.group.leads() && self.group.has_taken_over(),
+        );
+        let forked = match self.past_of(me, stamps) {
+            Past::Forked(found) => {
+                self.note_rolled_back(me, found);
+                Some(me)
+            }
+            Past::Longer(found) if has_all => {
+                self.note_rolled_back(me, found);
+                None
+            }
+            Past::Longer(_) | Past::Shared => None,
+        };
+        // Entries of a retired region may have returned, in carriers with other times.
+        let catalog = self.published.catalog();
+        let has_peer_forked = !catalog.regions.is_retired(peer)
+            && matches!(self.past_of(peer, stamps), Past::Forked(_));
+        let forked = forked.or(has_peer_forked.then_some(peer));
+        forked.map_or(Ok(()), |replica| {
+            let region = catalog.regions.shown(replica);
+            Err(format!(
+                "{region} has written on an old copy of its data, and has to join again"
+            ))
+        })
+    }
+
+    /// A disk that cannot be read stops the node where it applies.
+    fn time_of(&self, dot: Dot) -> Option<Timestamp> {
+        self.log.time_of(dot).ok().flatten()
+    }
+
+    fn note_rolled_back(&self, of: ReplicaId, found: RolledBack) {
+        if self.rolled_back().is_none() {
+            *self.rollback.found() = Some((of, found));
+            tracing::error!(region = %self.identity.region, "rolled back: {found}");
+        }
+    }
+
     fn missing_of_its_own(&self) -> Option<(ReplicaId, RolledBack)> {
         let knowledge = self.peers.knowledge();
         let (me, held) = (knowledge.me(), knowledge.held_elsewhere());
@@ -156,11 +223,8 @@ impl Inner {
     /// Where all that was acknowledged is applied.
     fn note_what_is_missing(&self) {
         let region = &self.identity.region;
-        if let Some((of, found)) = self.missing_of_its_own()
-            && self.rolled_back().is_none()
-        {
-            *self.rollback.found() = Some((of, found));
-            tracing::error!(%region, "rolled back: {found}");
+        if let Some((of, found)) = self.missing_of_its_own() {
+            self.note_rolled_back(of, found);
         }
         let missing = self.forgotten();
         let was_behind = self.rollback.is_behind.swap(missing > 0, Ordering::Relaxed);

@@ -145,11 +145,13 @@ pub(crate) fn pack_downstream(message: &Downstream, zstd: &mut Zstd) -> (u8, Vec
             store,
             region,
             replica,
+            stamps,
         }) => {
             let welcome = pb::Welcome {
                 store: store.0,
                 region: region.to_string(),
                 replica: replica.0,
+                stamps: stamps.clone(),
             };
             (WELCOME, welcome.encode_to_vec())
         }
@@ -202,11 +204,13 @@ pub(crate) fn unpack_downstream(
                 store,
                 region,
                 replica,
+                stamps,
             } = read(payload)?;
             Downstream::Welcome(Welcome {
                 store: StoreId(store),
                 region: unpack_region(&region)?,
                 replica: ReplicaId(replica),
+                stamps,
             })
         }
         BATCH => Downstream::Batch(unpack_batch(read(payload)?, unzstd)?),
@@ -255,6 +259,7 @@ fn pack_hello(hello: &Hello) -> Vec<u8> {
         carries,
         credit_bytes,
         pruned,
+        stamps,
     } = hello;
     pb::Hello {
         version: *version,
@@ -265,6 +270,7 @@ fn pack_hello(hello: &Hello) -> Vec<u8> {
         carries: pack_carries(*carries),
         credit_bytes: *credit_bytes,
         pruned: pruned.iter().map(|r| r.0).collect(),
+        stamps: stamps.clone(),
     }
     .encode_to_vec()
 }
@@ -279,6 +285,7 @@ fn unpack_hello(hello: pb::Hello) -> Result<Hello, BadLinkFrame> {
         carries,
         credit_bytes,
         pruned,
+        stamps,
     } = hello;
     Ok(Hello {
         version,
@@ -289,6 +296,7 @@ fn unpack_hello(hello: pb::Hello) -> Result<Hello, BadLinkFrame> {
         carries: unpack_carries(carries)?,
         credit_bytes,
         pruned: pruned.into_iter().map(ReplicaId).collect(),
+        stamps,
     })
 }
 

@@ -48,6 +48,7 @@ pub mod retention;
 mod room;
 mod routes;
 pub mod source;
+pub mod stamp;
 pub mod steps;
 pub mod topology;
 mod view;

@@ -12,6 +12,7 @@ use atoll_core::{Level, RegionName, ReplicaId, StoreId, VersionVector};
 
 use crate::ephemeral;
 use crate::hearing::Row;
+use crate::stamp::Stamp;
 
 /// Version of the conversation, named in Hello and in every frame.
 pub const LINK_VERSION: u8 = 1;
@@ -40,6 +41,8 @@ pub struct Hello {
     pub credit_bytes: u64,
     /// Origins not to send: another link brings them.
     pub pruned: Vec<ReplicaId>,
+    /// Its last entry of each member; none from earlier versions.
+    pub stamps: Vec<Stamp>,
 }
 
 /// What a target has.
@@ -112,6 +115,8 @@ pub struct Welcome {
     pub region: RegionName,
     /// The source's replica id.
     pub replica: ReplicaId,
+    /// Of its own entries and the target's; none from earlier versions.
+    pub stamps: Vec<Stamp>,
 }
 
 /// Entries.
@@ -168,7 +173,7 @@ pub enum Downstream {
 
 /// Protocol Buffers messages.
 pub(crate) mod pb {
-    use super::{Bytes, Message, Vector};
+    use super::{Bytes, Message, Stamp, Vector};
 
     #[derive(Clone, PartialEq, Message)]
     pub(crate) struct Known {
@@ -238,6 +243,8 @@ pub(crate) mod pb {
         pub(crate) credit_bytes: u64,
         #[prost(fixed64, repeated, tag = "8")]
         pub(crate) pruned: Vec<u64>,
+        #[prost(message, repeated, tag = "9")]
+        pub(crate) stamps: Vec<Stamp>,
     }
 
     #[derive(Clone, PartialEq, Message)]
@@ -294,6 +301,8 @@ pub(crate) mod pb {
         pub(crate) region: String,
         #[prost(fixed64, tag = "3")]
         pub(crate) replica: u64,
+        #[prost(message, repeated, tag = "4")]
+        pub(crate) stamps: Vec<Stamp>,
     }
 
     #[derive(Clone, PartialEq, Message)]

@@ -144,6 +144,7 @@ impl Source {
             carries,
             credit_bytes,
             pruned,
+            stamps: _,
         } = hello;
         if version != u32::from(LINK_VERSION) {
             return Err(Refused::Version(version));

@@ -155,6 +155,7 @@ impl World {
             carries,
             credit_bytes: self.schedule.credit_bytes,
             pruned: pruned.clone(),
+            stamps: Vec::new(),
         };
         let connection = self.connections.len();
         one.connection = Some(connection);
@@ -268,6 +269,7 @@ impl World {
             store: STORE,
             region: self.places[place].region.clone(),
             replica: self.places[place].replica,
+            stamps: Vec::new(),
         };
         let limits = self.schedule.source.clone();
         let Some(end) = &mut self.connections[connection].source else {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::{Dot, VersionVector};
+use atoll_core::{Dot, Timestamp, VersionVector, wire};
 
 use crate::engine::{Engine, Family, Read};
 use crate::error::StoreError;
@@ -53,6 +53,21 @@ impl LogReader {
     /// When the log cannot be read.
     pub fn entry(&self, dot: Dot) -> Result<Option<Arrival>, StoreError> {
         query::arrival_of(&*self.engine, dot)
+    }
+
+    /// The time of an entry that is in the log, or was the last of its origin to leave it.
+    ///
+    /// # Errors
+    /// When the log cannot be read.
+    pub fn time_of(&self, dot: Dot) -> Result<Option<Timestamp>, StoreError> {
+        self.engine.snapshot(|read| {
+            if let Some(arrival) = query::arrival_of(read, dot)? {
+                return Ok(Some(wire::decode_stamp(&arrival.frame)?.0));
+            }
+            let retained = retained::read(read)?;
+            let time = retained.gone_times.get(dot.replica);
+            Ok((retained.gone.get(dot.replica) == dot.seq && time > 0).then_some(Timestamp(time)))
+        })
     }
 }
 

@@ -136,6 +136,7 @@ impl Inner {
             range: range.clone(),
             vector: (&*self.published.vector()).into(),
             wants_records: true,
+            stamps: self.stamps_for(&VersionVector::new()),
         };
         let addresses = |region: &RegionName| match *region == self.identity.region {
             true => self

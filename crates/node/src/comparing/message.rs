@@ -4,6 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_core::wire::pb;
+use atoll_replication::stamp::Stamp;
 use atoll_store::compare::{self, Records};
 use atoll_store::engine::prefix_end;
 
@@ -26,6 +27,9 @@ pub(crate) struct Question {
     /// Or else only their digest.
     #[prost(bool, tag = "3")]
     pub(super) wants_records: bool,
+    /// There is no answer unless these are the same entries there.
+    #[prost(message, repeated, tag = "4")]
+    pub(super) stamps: Vec<Stamp>,
 }
 
 #[derive(Clone, PartialEq, Message)]

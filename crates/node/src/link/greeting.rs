@@ -5,7 +5,7 @@ use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use atoll_api::http::fault;
-use atoll_core::{RegionName, ReplicaId};
+use atoll_core::{RegionName, ReplicaId, VersionVector};
 use atoll_replication::Now;
 use atoll_replication::clock::PeerClock;
 use atoll_replication::delivery::LinkId;
@@ -40,6 +40,7 @@ impl Inbound {
             carries: pull.carries,
             credit_bytes: CREDIT_BYTES,
             pruned: pruned.clone(),
+            stamps: self.node.stamps_for(&VersionVector::new()),
         });
         let open = Open {
             link,
@@ -71,6 +72,9 @@ impl Inbound {
         if catalog.regions.is_retired(welcome.replica) {
             let who = catalog.regions.shown(welcome.replica);
             return self.refuse(from, format!("{who} is retired; take the link out").into());
+        }
+        if let Err(why) = self.node.check_stamps(welcome.replica, &welcome.stamps) {
+            return self.refuse(from, why.into());
         }
         let Some(carries) = self.pulls.get(from).map(|pull| pull.carries) else {
             return;

@@ -61,9 +61,18 @@ async fn converse(
                 store: node.identity.store,
                 region: node.identity.region.clone(),
                 replica: incarnation.replica,
+                stamps: node.stamps_for(&hello.vector),
             };
             check(&hello, shown, &node.published.catalog().regions)?;
-            break Source::new(hello, me, SourceLimits::default()).map_err(|e| e.to_string())?;
+            let (target, stamps) = (hello.replica, hello.stamps.clone());
+            let source = Source::new(hello, me.clone(), SourceLimits::default());
+            let source = source.map_err(|e| e.to_string())?;
+            if let Err(why) = node.check_stamps(target, &stamps) {
+                // So that the other end sees it, too.
+                let _ = frames.send(encoder.encode(&Downstream::Welcome(me))).await;
+                return Err(why);
+            }
+            break source;
         }
         push(&mut decoder, upstream.next().await)?;
     };
@@ -356,6 +365,7 @@ mod tests {
                 carries: Carries::Everything,
                 credit_bytes: 0,
                 pruned: Vec::new(),
+                stamps: Vec::new(),
             };
             check(&hello, shown.as_ref(), &regions)
         };

@@ -44,6 +44,7 @@ fn upstream() -> Vec<(Upstream, &'static str)> {
         carries: Carries::Everything,
         credit_bytes: 1 << 20,
         pruned: Vec::new(),
+        stamps: Vec::new(),
     };
     let quiet_hello = Hello {
         pruned: vec![ReplicaId(1)],
@@ -112,6 +113,7 @@ fn downstream() -> Vec<(Downstream, &'static str)> {
         store: StoreId(9),
         region: region("us"),
         replica: ReplicaId(1),
+        stamps: Vec::new(),
     };
     let batch = |entries: Bytes| Batch {
         min_reader: 1,

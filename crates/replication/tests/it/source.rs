@@ -90,6 +90,7 @@ fn welcome() -> Welcome {
         store: StoreId(7),
         region: "a".parse().unwrap(),
         replica: A,
+        stamps: Vec::new(),
     }
 }
 
@@ -103,6 +104,7 @@ fn hello(vector: VersionVector, carries: Carries, credit_bytes: u64) -> Hello {
         carries,
         credit_bytes,
         pruned: Vec::new(),
+        stamps: Vec::new(),
     }
 }
 

@@ -121,6 +121,11 @@ impl Work<'_> {
             && self.tx.with_entry(dot, returning::written)? == Some(written))
     }
 
+    /// Whether [`Work::has`] can tell. Returned dots have gaps where entries did not return.
+    fn is_at_hand(&self, dot: Dot) -> Result<bool, StoreError> {
+        Ok(self.retained.gone.covers(dot) || self.tx.with_entry(dot, |_| ())?.is_some())
+    }
+
     /// Whether the value that `old` puts under a key replaces one that has expired here: it has seen every delete that was swept.
     fn has_only_expired(&self, old: &Entry, missing: &Operation) -> Result<bool, StoreError> {
         if self.catalog.level < Level::EIGHTH {
@@ -151,13 +156,18 @@ impl Work<'_> {
         old: Entry,
         forks: &mut Vec<Dot>,
     ) -> Result<(), StoreError> {
-        if !old.changes_data() || self.has(&old)? {
+        let dot = old.version_dot();
+        // A fork may begin with an entry that does not return.
+        let may_fork = self.catalog.level >= Level::EIGHTH && self.next.vector.covers(dot);
+        if !(old.changes_data() || (may_fork && self.is_at_hand(dot)?)) || self.has(&old)? {
             return Ok(());
         }
-        let dot = old.version_dot();
         let is_free = self.catalog.regions.is_removed(dot.replica) && !self.next.vector.covers(dot);
         if !is_free && forks.iter().all(|fork| fork.replica != dot.replica) {
             forks.push(dot);
+        }
+        if !old.changes_data() {
+            return Ok(());
         }
         let mut repeats = false;
         if let Some(named) = &old.idempotency {

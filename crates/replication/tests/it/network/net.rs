@@ -336,6 +336,7 @@ impl Net {
                         store: STORE,
                         region: region.name.clone(),
                         replica: region.me,
+                        stamps: Vec::new(),
                     };
                     let limits = SourceLimits {
                         batch_bytes: 2000,
@@ -436,6 +437,7 @@ fn dial(id: LinkId, target: &Region, carries: Carries, is_quiet: bool, at: u64) 
         carries,
         credit_bytes: 5000,
         pruned: pruned.clone(),
+        stamps: Vec::new(),
     };
     let mut connection = Connection {
         id,
