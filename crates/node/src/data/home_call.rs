@@ -16,6 +16,7 @@ use atoll_core::{RegionName, VersionVector};
 use super::commit::{Receipt, Write};
 use super::leader::{ANSWER_WITHIN, CallError, WAITS};
 use super::{Data, DataError, message};
+use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
 
 pub(crate) const PATH: &str = "/internal/v1/writes";
 const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
@@ -32,6 +33,12 @@ struct CallPb {
     /// Absent: the answer is the home's vector.
     #[prost(bytes = "bytes", optional, tag = "3")]
     write: Option<Bytes>,
+    /// The region that calls; earlier versions do not say.
+    #[prost(string, tag = "4")]
+    from: String,
+    /// As in [`Visitor`].
+    #[prost(bool, tag = "5")]
+    is_paused: bool,
 }
 
 impl Data {
@@ -62,6 +69,24 @@ impl Data {
             .ok()?
             .try_into()
             .ok()
+    }
+
+    /// Turns a call away that is of no member. `shown` is the region of its certificate.
+    pub(crate) fn admit_home_call(
+        &self,
+        call: Bytes,
+        shown: Option<RegionName>,
+    ) -> Result<(), TurnedAway> {
+        let call = CallPb::decode(call).unwrap_or_default();
+        let Some(region) = shown.or_else(|| call.from.parse().ok()) else {
+            return Ok(());
+        };
+        let visitor = Visitor {
+            region,
+            replica: None,
+            is_paused: call.is_paused,
+        };
+        self.node().0.admit(&visitor, OpenTo::Members)
     }
 
     /// Answers a call, at any node of the home; `None` when it cannot be read, or is for another store or region.
@@ -112,6 +137,8 @@ impl Data {
                 store: node.identity.store.0,
                 home: home.to_string(),
                 write,
+                from: node.identity.region.to_string(),
+                is_paused: node.board.is_paused(home),
             }
             .encode_to_vec(),
         );

@@ -8,6 +8,7 @@ use atoll_api::http::{REQUEST_BYTES_MAX, Reason};
 use super::problem::Refused;
 use super::{Answer, Http, body};
 use crate::access::Caller;
+use crate::members::visitors::TurnedAway;
 use crate::recovery::give::NotGiven;
 
 pub(super) async fn give(State(http): State<Http>, request: Request) -> Answer {
@@ -18,6 +19,7 @@ pub(super) async fn give(State(http): State<Http>, request: Request) -> Answer {
         let reason = match why {
             NotGiven::Unreadable => Reason::InvalidValue,
             NotGiven::Foreign => Reason::Forbidden,
+            NotGiven::TurnedAway(why) => reason_of(why),
             NotGiven::NotLeading => Reason::NoLeader,
             NotGiven::NotNow(_) => Reason::WrongState,
             NotGiven::Storage(_) => Reason::StorageFailed,
@@ -26,4 +28,12 @@ pub(super) async fn give(State(http): State<Http>, request: Request) -> Answer {
             .leader(node.group.leader().map(|(_, leader)| leader.address))
     })?;
     Ok(Response::new(answer.into()))
+}
+
+pub(super) fn reason_of(why: TurnedAway) -> Reason {
+    match why {
+        TurnedAway::Foreign | TurnedAway::NoMember => Reason::Forbidden,
+        TurnedAway::Paused => Reason::WrongState,
+        TurnedAway::NotLeading => Reason::NoLeader,
+    }
 }

@@ -20,6 +20,7 @@ use super::head::Head;
 use super::media::Media;
 use super::problem::Refused;
 use super::{Answer, Http, body, condition, json, path, reply, session, text};
+use crate::access::Caller;
 use crate::data::{self, Receipt, Text};
 use crate::raft::network::MESSAGE_BYTES_MAX;
 
@@ -49,7 +50,10 @@ pub(crate) async fn create_key(State(http): State<Http>, request: Request) -> An
 
 /// `POST /internal/v1/writes`; no part of what is promised to people.
 pub(super) async fn at_home(State(http): State<Http>, request: Request) -> Answer {
+    let shown = request.extensions().get().and_then(Caller::region);
     let call = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
+    let admitted = http.data().admit_home_call(call.clone(), shown);
+    admitted.map_err(|why| Refused::new(super::state::reason_of(why), why.to_string()))?;
     let answer = http.data().serve_home(call.clone()).await;
     let foreign = || {
         Refused::new(

@@ -23,7 +23,12 @@ const CONNECT_WITHIN: (Duration, Duration) = (Duration::from_secs(1), Duration::
 /// A source that says nothing for this long is taken for dead; it has heartbeats to send every second.
 const SILENCE_MAX: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(15));
 const BACKOFF_FIRST: Duration = Duration::from_millis(100);
-const BACKOFF_MAX: Duration = Duration::from_secs(5);
+/// Writes for a home wait for its link, so a cut that has healed is noticed soon.
+const BACKOFF_MAX: Duration = Duration::from_millis(500);
+/// After something has answered, and was not what it should be: that does not change within moments.
+const REFUSED_PAUSE: Duration = Duration::from_secs(5);
+/// A link that stays down is logged so often.
+const LOGGED_EVERY: Duration = Duration::from_secs(5);
 
 static NEXT_LINK: AtomicU64 = AtomicU64::new(1);
 
@@ -75,7 +80,7 @@ impl Dial {
         let connect_within = failover_after.clamp(CONNECT_WITHIN.0, CONNECT_WITHIN.1);
         let board = Arc::clone(&self.node.board);
         let mut backoff = Backoff::new(BACKOFF_FIRST, BACKOFF_MAX, self.seed);
-        let mut attempt = 0;
+        let (mut attempt, mut logged) = (0, None);
         loop {
             if self.wanted.wait_for(|wanted| *wanted).await.is_err() {
                 return;
@@ -134,18 +139,21 @@ impl Dial {
                 continue;
             }
             let refused = board.take_refused(&self.from);
-            // What answers is well and is not the region: that does not change within moments.
-            let pause = refused.as_ref().map(|_| BACKOFF_MAX);
+            let pause = refused.as_ref().map(|_| REFUSED_PAUSE);
             let pause = pause.unwrap_or_else(|| backoff.failed());
             let problem: Option<Trouble> = refused.or(problem);
-            let link = board.name(&self.from);
-            let why = problem.as_ref().map(|problem| problem.detail.as_str());
-            tracing::info!(
-                link,
-                problem = why,
-                retry_ms = pause.as_millis(),
-                "link down"
-            );
+            let now = self.node.clock.elapsed();
+            if logged.is_none_or(|at| now >= at + LOGGED_EVERY) {
+                logged = Some(now);
+                let link = board.name(&self.from);
+                let why = problem.as_ref().map(|problem| problem.detail.as_str());
+                tracing::info!(
+                    link,
+                    problem = why,
+                    retry_ms = pause.as_millis(),
+                    "link down"
+                );
+            }
             board.phase(&self.from, Phase::BackingOff, problem);
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}

@@ -193,6 +193,10 @@ impl LinkBoard {
         inner.cards.get_mut(from)?.refused.take()
     }
 
+    pub(crate) fn is_paused(&self, from: &RegionName) -> bool {
+        self.inner().paused.contains(from)
+    }
+
     pub(crate) fn is_stopped(&self, from: &RegionName) -> bool {
         let inner = self.inner();
         let card = inner.cards.get(from);

@@ -17,6 +17,7 @@ use atoll_replication::message::{Batch, Downstream, Hello, Upstream, Welcome};
 use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
+use crate::members::visitors::{OpenTo, Visitor};
 use crate::node::Inner;
 use crate::telemetry::EntryResult;
 
@@ -64,6 +65,13 @@ async fn converse(
                 stamps: node.stamps_for(&hello.vector),
             };
             check(&hello, shown, &node.published.catalog().regions)?;
+            let visitor = Visitor {
+                region: hello.region.clone(),
+                replica: Some(hello.replica),
+                is_paused: false,
+            };
+            node.admit(&visitor, OpenTo::AllRegions)
+                .map_err(|e| e.to_string())?;
             let (target, stamps) = (hello.replica, hello.stamps.clone());
             let source = Source::new(hello, me.clone(), SourceLimits::default());
             let source = source.map_err(|e| e.to_string())?;

@@ -122,6 +122,7 @@ async fn find_spare(
         region: config.region.clone(),
         replica: 0,
         wants: Some(Wants::Report(())),
+        is_paused: false,
     };
     for peer in &config.peers {
         let region = peer.region.parse().ok()?;

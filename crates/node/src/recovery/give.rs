@@ -12,6 +12,7 @@ use atoll_store::copy::{self, Question};
 use atoll_store::engine::{Engine, Read};
 
 use super::message::{ReportPb, Request, Wants};
+use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
 use crate::node::Inner;
 
 /// A checkpoint is kept for so long after the last question.
@@ -22,10 +23,10 @@ const KEPT_FOR: Duration = Duration::from_secs(300);
 pub(crate) enum NotGiven {
     #[error("the request cannot be read")]
     Unreadable,
-    #[error(
-        "the request is of another store, or of another region than its certificate and replica id"
-    )]
+    #[error("the request is of another store, or of another region than its certificate")]
     Foreign,
+    #[error(transparent)]
+    TurnedAway(#[from] TurnedAway),
     #[error("this node does not lead its region")]
     NotLeading,
     #[error("{0}")]
@@ -70,21 +71,28 @@ impl Inner {
             region,
             replica,
             wants,
+            is_paused,
         } = copy::unseal(request).ok_or(NotGiven::Unreadable)?;
         let (region, target): (RegionName, _) = (
             region.parse().map_err(|_| NotGiven::Unreadable)?,
             ReplicaId(replica),
         );
         let catalog = self.published.catalog();
-        if store != self.identity.store.0
-            || shown
-                .iter()
-                .chain(catalog.regions.name(target))
-                .any(|name| *name != region)
-        {
+        if store != self.identity.store.0 || shown.is_some_and(|shown| shown != region) {
             return Err(NotGiven::Foreign);
         }
-        match wants.ok_or(NotGiven::Unreadable)? {
+        let wants = wants.ok_or(NotGiven::Unreadable)?;
+        let visitor = Visitor {
+            region: region.clone(),
+            replica: Some(target),
+            is_paused,
+        };
+        let open_to = match wants {
+            Wants::Compare(_) | Wants::Look(_) => OpenTo::Members,
+            Wants::Report(()) | Wants::Head(()) | Wants::Chunk(_) => OpenTo::AllRegions,
+        };
+        self.admit(&visitor, open_to)?;
+        match wants {
             Wants::Chunk(question) => self.give_chunk(target, question).await,
             Wants::Compare(question) => self.answer(question).await,
             Wants::Look(range) if self.group.leads() => {

@@ -31,6 +31,9 @@ pub(crate) struct Request {
     pub(super) replica: u64,
     #[prost(oneof = "Wants", tags = "4, 5, 6, 7, 8")]
     pub(super) wants: Option<Wants>,
+    /// As in [`crate::members::visitors::Visitor`].
+    #[prost(bool, tag = "15")]
+    pub(super) is_paused: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -94,6 +97,7 @@ impl Peer {
             region: node.identity.region.to_string(),
             replica: node.replica().0,
             wants: Some(wants),
+            is_paused: node.board.is_paused(&self.region),
         })
         .await
     }
