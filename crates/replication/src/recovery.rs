@@ -2,6 +2,7 @@
 
 use atoll_core::{Dot, MemberState, RegionName, ReplicaId, VersionVector};
 
+use crate::hearing::Row;
 use crate::membership::{Standing, is_admitted};
 
 /// What a member says to a region that doubts its place in the store.
@@ -58,6 +59,29 @@ impl Standing<'_> {
             .filter(|member| is_admitted(member) && member.region != *name);
         self.members.state(target) == Some(MemberState::Joining)
             && members.all(|member| self.durable(member.replica).covers(Dot::new(target, 1)))
+    }
+
+    /// Whether all members but those of the `asking` region have what this one `had`, and were heard since it knew these `rows`.
+    #[must_use]
+    pub fn all_follow(
+        &self,
+        asking: &RegionName,
+        had: &VersionVector,
+        rows: Option<&[Row]>,
+    ) -> bool {
+        let now = self.knowledge.hearing();
+        let beat = |rows: &[Row], region: &RegionName| {
+            rows.iter()
+                .find(|row| row.region == *region)
+                .map(|row| row.beat)
+        };
+        let mut members = self
+            .others()
+            .filter(|member| is_admitted(member) && member.region != *asking);
+        members.all(|member| {
+            self.durable(member.replica).covers_all(had)
+                && rows.is_none_or(|rows| beat(&now, &member.region) > beat(rows, &member.region))
+        })
     }
 
     /// Whether all that any member holds of retired regions is here. An entry that returned earlier could come twice.

@@ -164,13 +164,16 @@ fn check(hello: &Hello, shown: Option<&RegionName>, regions: &Regions) -> Result
 }
 
 /// The last arrival that `target` is sent: for one that was removed by force the entry which says so, whoever has its disk
-/// and its certificate.
+/// and its certificate. That entry would end its writes, so one that is expected back gets none: it asks why it stays behind.
 fn last_for(node: &Inner, target: ReplicaId) -> Result<u64, StoreError> {
     let catalog = node.published.catalog();
     let member = catalog.regions.member(target);
     let Some(removed_by) = member.and_then(|member| member.removed_by) else {
         return Ok(u64::MAX);
     };
+    if member.is_some_and(|member| node.is_let_go(&catalog, member)) {
+        return Ok(0);
+    }
     let arrival = node.log.entry(removed_by)?;
     Ok(arrival.map_or(0, |arrival| arrival.index))
 }

@@ -12,11 +12,15 @@ use atoll_store::copy::{self, Question};
 use atoll_store::engine::{Engine, Read};
 
 use super::message::{ReportPb, Request, Wants};
+use crate::link::declared::Declared;
 use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
 use crate::node::Inner;
 
 /// A checkpoint is kept for so long after the last question.
 const KEPT_FOR: Duration = Duration::from_secs(300);
+
+/// For members to be heard, and to take what a region had when it was asked.
+const FOLLOWED_WITHIN: Duration = Duration::from_secs(10);
 
 /// Why a request is not answered.
 #[derive(Debug, thiserror::Error)]
@@ -103,6 +107,9 @@ impl Inner {
             Wants::Head(()) => self.give_head(target, &region).await,
             Wants::Report(()) => {
                 self.check_speaks_for_the_store()?;
+                if catalog.regions.is_removed(target) {
+                    self.check_all_members_follow(&region).await?;
+                }
                 Ok(copy::seal(&ReportPb {
                     is_removed: catalog.regions.is_removed(target),
                     applied: (&*self.published.vector()).into(),
@@ -142,6 +149,22 @@ impl Inner {
             return Err(NotGiven::NotNow("this region may lack data itself"));
         }
         Ok(())
+    }
+
+    /// A region that is told of its removal gives up its state, and gets another only when all members know of it. So it is
+    /// told when each of them has just shown that it is there and takes entries.
+    async fn check_all_members_follow(&self, asking: &RegionName) -> Result<(), NotGiven> {
+        let (had, rows) = (self.published.vector(), self.peers.knowledge().hearing());
+        // Regions with fixed links send no rows.
+        let rows = (!matches!(self.declared(), Declared::Fixed(_))).then_some(&rows[..]);
+        let follow = || self.standing(|standing| standing.all_follow(asking, &had, rows));
+        let mut revision = self.peers.revision();
+        let followed = tokio::time::timeout(FOLLOWED_WITHIN, async {
+            while !follow() && revision.changed().await.is_ok() {}
+        });
+        followed.await.map_err(|_| {
+            NotGiven::NotNow("a member is silent or behind, and no state can be given without it")
+        })
     }
 
     async fn give_head(&self, target: ReplicaId, name: &RegionName) -> Result<Bytes, NotGiven> {
