@@ -13,7 +13,7 @@ use atoll_api::http::ConflictRate;
 use atoll_core::member::RolledBack;
 use atoll_core::state::ConflictId;
 use atoll_core::text::Notice;
-use atoll_core::{CollectionName, Key, ReplicaId, Timestamp, VersionVector};
+use atoll_core::{CollectionName, Key, MemberState, ReplicaId, Timestamp, VersionVector};
 use atoll_store::records::recovery::Recovery;
 use atoll_store::records::retained::Retained;
 use atoll_store::region::Resolution;
@@ -304,6 +304,12 @@ impl Published {
 
     pub(crate) fn is_recovering(&self) -> bool {
         self.is_salvaging() || self.progress.borrow().recovery.is_under_way()
+    }
+
+    /// Whether the region recovers or joins.
+    pub(crate) fn lacks_data(&self) -> bool {
+        let me = self.incarnation().replica;
+        self.is_recovering() || self.catalog().regions.state(me) == Some(MemberState::Joining)
     }
 
     /// Whether entries of a damaged directory are still to return.

@@ -153,12 +153,12 @@ impl Data {
         .await
     }
 
-    /// Refuses while this node's state is being replaced by the leader's, or another region's: keys would seem absent.
+    /// Refuses while this node's state is being replaced by the leader's, and while its region joins: keys would seem absent.
     fn check_whole(&self) -> Result<(), DataError> {
         if self.node().0.published.is_replacing() {
             return Err(DataError::Lagging);
         }
-        if self.node().0.published.is_recovering() {
+        if self.node().0.published.lacks_data() {
             return Err(DataError::Recovering);
         }
         Ok(())
