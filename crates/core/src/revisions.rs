@@ -12,7 +12,7 @@ mod tree;
 
 pub use self::ancestry::{ANCESTORS_MAX, Ancestry};
 pub use self::body::{Attachment, Body, CHUNK_BYTES, Upload};
-pub use self::change::{Answer, Change, Edit, Edits, Local, Writer};
+pub use self::change::{Answer, Change, Edit, Edits, Local, Writer, makes_room};
 pub use self::database::{Database, Order};
 pub use self::rev::Rev;
 pub use self::sequence::{Position, Sequence};

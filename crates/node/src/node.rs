@@ -9,13 +9,13 @@ use tokio_util::sync::CancellationToken;
 
 use atoll_api::http::{LinkStatus, WriteConcern};
 use atoll_client::{Dialer, NodeClient};
-use atoll_core::intent::Rejection;
+use atoll_core::intent::{Action, Intent, Rejection};
 use atoll_core::{
-    CollectionSpec, Dot, MemberState, RegionName, ReplicaId, Timestamp, VersionVector,
+    CollectionSpec, Dot, MemberState, RegionName, ReplicaId, Timestamp, VersionVector, revisions,
 };
 use atoll_replication::membership::Joining;
 use atoll_replication::topology::CheckedTopology;
-use atoll_store::engine::Engine;
+use atoll_store::engine::{Engine, EngineError};
 use atoll_store::log::LogReader;
 use atoll_store::{Catalog, Command, Identity, Outcome, Request, Upkeep, Written};
 
@@ -155,7 +155,7 @@ impl Node {
     pub async fn write(&self, request: Request) -> Result<Written, WriteError> {
         let inner = &self.0;
         inner.ask_for_the_past().await;
-        inner.may_originate()?;
+        inner.may_write(&request)?;
         if request.generates_key {
             inner.check_knows_rules("generated keys")?;
         }
@@ -292,6 +292,35 @@ impl Inner {
 
     /// Whether the region may originate entries now.
     pub(crate) fn may_originate(&self) -> Result<(), WriteError> {
+        self.may_originate_if(|| false)
+    }
+
+    /// The same for a request: one that only deletes is taken out of a full disk's reserve.
+    pub(crate) fn may_write(&self, request: &Request) -> Result<(), WriteError> {
+        self.may_originate_if(|| {
+            let catalog = self.published.catalog();
+            let deletes = |intent: &Intent| {
+                intent.action == Action::Delete
+                    || (catalog.has_revisions(&intent.collection)
+                        && revisions::makes_room(&intent.action))
+            };
+            request.intents.iter().all(deletes) && self.has_reserve()
+        })
+    }
+
+    /// Half of the reserve stays for flushing, compacting and truncating.
+    fn has_reserve(&self) -> bool {
+        match self.engine.writable() {
+            Err(EngineError::DiskFull {
+                free_bytes,
+                reserve_bytes,
+                ..
+            }) => free_bytes >= reserve_bytes / 2,
+            writable => writable.is_ok(),
+        }
+    }
+
+    fn may_originate_if(&self, takes_reserve: impl FnOnce() -> bool) -> Result<(), WriteError> {
         if self.draining.load(Ordering::Relaxed) {
             return Err(WriteError::Draining);
         }
@@ -308,7 +337,7 @@ impl Inner {
         if let Some(why) = self.published.failed() {
             return Err(WriteError::Failed(why.to_string()));
         }
-        if let Some(full) = self.full_disk() {
+        if let Some(full) = self.full_disk().filter(|_| !takes_reserve()) {
             return Err(WriteError::DiskFull(full));
         }
         match self.clock_off_by() {

@@ -9,6 +9,7 @@ use atoll_core::member::{Member, Regions};
 use atoll_core::{Dot, MemberState, RegionName, ReplicaId, VersionVector};
 
 use crate::hearing::Row;
+use crate::membership::is_admitted;
 
 /// Regions send a row every second at least.
 const HEARD_WITHIN: Duration = Duration::from_secs(3);
@@ -45,6 +46,15 @@ impl Ages {
 pub struct Silence {
     began: Duration,
     regions: BTreeMap<RegionName, Heard>,
+    stalled: BTreeMap<ReplicaId, Stalled>,
+}
+
+/// A member that lacks entries.
+#[derive(Debug)]
+struct Stalled {
+    /// How many entries of others it has.
+    taken: u64,
+    since: Duration,
 }
 
 #[derive(Debug)]
@@ -62,6 +72,7 @@ impl Silence {
         Silence {
             began: now,
             regions: BTreeMap::new(),
+            stalled: BTreeMap::new(),
         }
     }
 
@@ -83,6 +94,47 @@ impl Silence {
         }
     }
 
+    /// Notes what a member `has`, and whether that lacks any of this region's entries, `mine`.
+    pub fn note_taken(
+        &mut self,
+        member: ReplicaId,
+        has: &VersionVector,
+        mine: &VersionVector,
+        now: Duration,
+    ) {
+        let taken = has.total() - has.get(member);
+        if has.covers_all(mine) {
+            self.stalled.remove(&member);
+        } else if self
+            .stalled
+            .get(&member)
+            .is_none_or(|stalled| stalled.taken != taken)
+        {
+            self.stalled.insert(member, Stalled { taken, since: now });
+        }
+    }
+
+    /// An admitted member that has taken none of the entries that it lacks for `patience`, if those that do take them may let
+    /// it go. It may be heard: its disk is full, or its links have stopped.
+    #[must_use]
+    pub fn takes_nothing(
+        &self,
+        members: &Regions,
+        stable: &VersionVector,
+        patience: Duration,
+        now: Duration,
+    ) -> Option<ReplicaId> {
+        let stalled_for = |member: &Member| {
+            let stalled = self.stalled.get(&member.replica);
+            stalled.map_or(Duration::ZERO, |stalled| now.saturating_sub(stalled.since))
+        };
+        let mut admitted = members.present().filter(|member| is_admitted(member));
+        let stalled = admitted.find(|member| stalled_for(member) >= patience.max(SILENCE_MIN))?;
+        let counts =
+            |member: &Member| self.counts(member, now) && stalled_for(member) <= HEARD_WITHIN;
+        is_majority(members, stable, counts).then_some(stalled.replica)
+    }
+
     /// A member that nobody has heard for `patience`, if this side of a cut may let it go.
     #[must_use]
     pub fn lets_go(
@@ -92,22 +144,21 @@ impl Silence {
         patience: Duration,
         now: Duration,
     ) -> Option<ReplicaId> {
-        let silent_for = |member: &Member| {
-            now.saturating_sub(
-                self.regions
-                    .get(&member.region)
-                    .map_or(self.began, |heard| heard.last),
-            )
-        };
-        let counts = |member: &Member| {
-            let heard = self.regions.get(&member.region);
-            silent_for(member) <= HEARD_WITHIN
-                && heard.is_some_and(|heard| heard.last >= heard.since + COUNTS_AFTER)
-        };
         let silent = members
             .present()
-            .find(|member| silent_for(member) >= patience.max(SILENCE_MIN))?;
-        is_majority(members, stable, counts).then_some(silent.replica)
+            .find(|member| self.silent_for(member, now) >= patience.max(SILENCE_MIN))?;
+        is_majority(members, stable, |member| self.counts(member, now)).then_some(silent.replica)
+    }
+
+    fn silent_for(&self, member: &Member, now: Duration) -> Duration {
+        let heard = self.regions.get(&member.region);
+        now.saturating_sub(heard.map_or(self.began, |heard| heard.last))
+    }
+
+    fn counts(&self, member: &Member, now: Duration) -> bool {
+        let heard = self.regions.get(&member.region);
+        self.silent_for(member, now) <= HEARD_WITHIN
+            && heard.is_some_and(|heard| heard.last >= heard.since + COUNTS_AFTER)
     }
 }
 

@@ -107,6 +107,13 @@ pub struct Writer<'a, S> {
 }
 
 impl Change {
+    fn of(action: &Action) -> Option<Change> {
+        match action {
+            Action::Ops(bytes) => ChangePb::decode(bytes.clone()).ok()?.change,
+            Action::Put(_) | Action::Patch(_) | Action::Delete => None,
+        }
+    }
+
     /// As the region's log carries it.
     #[must_use]
     pub fn intent(self, collection: CollectionName, key: Key) -> Intent {
@@ -120,6 +127,18 @@ impl Change {
             context: None,
             parsed: Parsed::default(),
         }
+    }
+}
+
+/// Whether an action on a collection of type Revisions only deletes or compacts.
+#[must_use]
+pub fn makes_room(action: &Action) -> bool {
+    match Change::of(action) {
+        Some(Change::Order(order)) => order != i32::from(Order::Create),
+        Some(Change::Edits(Edits { edits, .. })) => edits
+            .iter()
+            .all(|edit| edit.is_deleted && edit.body.attachments.is_empty()),
+        Some(Change::Chunk(_)) | None => false,
     }
 }
 
@@ -160,13 +179,7 @@ impl<S: ReadState> Writer<'_, S> {
         extent: &Extent,
         answers: &mut Vec<Answer>,
     ) -> Result<Operation, Failure<S::Error>> {
-        let change = match action {
-            Action::Ops(bytes) => ChangePb::decode(bytes.clone())
-                .ok()
-                .and_then(|read| read.change),
-            Action::Put(_) | Action::Patch(_) | Action::Delete => None,
-        };
-        let writes = match (change, keys::parse(&self.root.key)) {
+        let writes = match (Change::of(action), keys::parse(&self.root.key)) {
             (Some(Change::Chunk(bytes)), None | Some((_, Kind::Owner))) => {
                 self.chunk(&bytes).map_err(Failure::State)?
             }

@@ -134,7 +134,7 @@ impl Data {
 
     async fn commit_there(&self, home: &RegionName, write: &Write) -> Result<Receipt, DataError> {
         let node = &self.node().0;
-        node.may_originate()?;
+        node.may_write(&write.request)?;
         // It comes after all that was written here, as a write in this region would.
         let mut sent = Write {
             is_at_home: true,

@@ -1,4 +1,4 @@
-//! Removes members without a person, from level 3 on: those that are silent for too long, and incarnations that another has
+//! Removes members without a person, from level 3 on: those that are silent or take nothing for too long, and incarnations that another has
 //! replaced. What only they have returns if their disk does ([`crate::recovery`]).
 
 use std::sync::Arc;
@@ -19,6 +19,14 @@ const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// Each attempt asks all members.
 const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(2);
 
+/// A member that is to be removed.
+struct Due {
+    member: Member,
+    why: &'static str,
+    /// It takes nothing, so it does not help that it answers.
+    may_answer: bool,
+}
+
 pub(crate) async fn drive(inner: Arc<Inner>) {
     let mut silence = Silence::new(inner.clock.elapsed());
     let mut removal = Box::pin(Fuse::terminated());
@@ -35,17 +43,33 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
             continue;
         }
         silence.note(&inner.peers.knowledge().hearing(), now);
+        let mine = inner.published.vector();
+        for member in catalog
+            .regions
+            .present()
+            .filter(|member| member.replica != inner.replica())
+        {
+            let has = inner.peers.durable(member.replica).unwrap_or_default();
+            silence.note_taken(member.replica, &has, &mine, now);
+        }
         inner.stop_awaiting_if_due(&catalog).await;
         if removal.is_terminated()
-            && let Some((member, why)) = inner.whom_to_remove(&silence, now)
+            && let Some(due) = inner.whom_to_remove(&silence, now)
         {
-            removal.set(remove(&inner, member, why).fuse());
+            removal.set(remove(&inner, due).fuse());
         }
     }
 }
 
-async fn remove(inner: &Inner, member: Member, why: &'static str) {
-    match inner.remove_if_silent(&member).await {
+async fn remove(
+    inner: &Inner,
+    Due {
+        member,
+        why,
+        may_answer,
+    }: Due,
+) {
+    match inner.remove_unasked(&member, may_answer).await {
         Some(entries_only_there) => {
             let member = inner.published.catalog().regions.shown(member.replica);
             tracing::warn!(member, why, entries_only_there, "a region was let go");
@@ -90,20 +114,30 @@ impl Inner {
         }
     }
 
-    fn whom_to_remove(&self, silence: &Silence, now: Duration) -> Option<(Member, &'static str)> {
+    fn whom_to_remove(&self, silence: &Silence, now: Duration) -> Option<Due> {
         let members = &self.published.catalog().regions;
+        let due = |replica, why, may_answer| {
+            let member = members
+                .member(replica)
+                .filter(|_| replica != self.replica())?
+                .clone();
+            Some(Due {
+                member,
+                why,
+                may_answer,
+            })
+        };
         let heard = self.peers.heard_lately(now);
         if let Some(replaced) =
             self.standing(|standing| standing.replaced(|replica| heard.contains(&replica)))
         {
-            return Some((
-                members.member(replaced)?.clone(),
-                "another incarnation has taken its place",
-            ));
+            return due(replaced, "another incarnation has taken its place", false);
         }
         let applied = query::applied(&*self.engine).ok()?;
-        // Nearly always nobody is silent, and the disk need not be asked.
-        silence.lets_go(members, &applied.stable, Duration::ZERO, now)?;
+        let stalled = |patience| silence.takes_nothing(members, &applied.stable, patience, now);
+        let silent = |patience| silence.lets_go(members, &applied.stable, patience, now);
+        // Nearly always all are well, and the disk need not be asked.
+        stalled(Duration::ZERO).or(silent(Duration::ZERO))?;
         // Regions with fixed links do not tell each other whom they hear.
         if matches!(self.declared(), Declared::Fixed(_)) {
             return None;
@@ -116,16 +150,12 @@ impl Inner {
         } else {
             (
                 self.retention().max_age.as_duration(),
-                "it was silent for retention.maxAge",
+                "it has taken nothing for retention.maxAge",
             )
         };
-        let silent = silence.lets_go(members, &applied.stable, patience, now)?;
-        Some((
-            members
-                .member(silent)
-                .filter(|_| silent != self.replica())?
-                .clone(),
-            why,
-        ))
+        match stalled(patience) {
+            Some(stalled) => due(stalled, why, true),
+            None => due(silent(patience)?, why, false),
+        }
     }
 }

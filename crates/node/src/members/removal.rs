@@ -129,12 +129,14 @@ impl Inner {
         })
     }
 
-    /// Retires a member without a person's word, unless any region hears it or any of its nodes answers. Answers with how
-    /// many of its entries are known to be nowhere else.
-    pub(super) async fn remove_if_silent(&self, member: &Member) -> Option<u64> {
+    /// Retires a member without a person's word. Unless it `may_answer`, no region must hear it, and none of its nodes answer.
+    /// Answers with how many of its entries are known to be nowhere else.
+    pub(super) async fn remove_unasked(&self, member: &Member, may_answer: bool) -> Option<u64> {
         let found = self.find_out(member).await;
         let lost = found.remains.lost();
-        if found.is_leaderless || found.check(member.region.as_str(), Some(lost)).is_err() {
+        let answers =
+            found.is_leaderless || found.check(member.region.as_str(), Some(lost)).is_err();
+        if answers && !may_answer {
             return None;
         }
         let regions = &self.published.catalog().regions;

@@ -141,3 +141,41 @@ fn entries_age_from_when_they_are_seen_to_be_stable() {
         [0, 0, 5, 5, 8]
     );
 }
+
+/// When region 0 first lets whom go, though all are heard. It writes an entry a second; `takes` says who has taken it.
+fn first_that_takes_nothing(count: u64, takes: impl Fn(u64, u64) -> bool) -> Option<(u64, u64)> {
+    let (members, mut silence) = (members(count), Silence::new(s(0)));
+    let vector = |entries| VersionVector::from_iter([(ReplicaId(0), entries)]);
+    (1..60).find_map(|now| {
+        let row = |(_, region): (_, &RegionName)| Row {
+            region: region.clone(),
+            beat: now,
+            hears: vec![],
+            silent: vec![],
+            offer: None,
+        };
+        silence.note(&Vec::from_iter(members.iter().map(row)), s(now));
+        for member in 1..count {
+            let has = (1..now).rfind(|second| takes(member, *second)).unwrap_or(0);
+            silence.note_taken(ReplicaId(member), &vector(has), &vector(now), s(now));
+        }
+        let gone = silence.takes_nothing(&members, &VersionVector::new(), MAX_AGE, s(now))?;
+        Some((now, gone.0))
+    })
+}
+
+#[test]
+fn a_member_that_takes_nothing_is_let_go_by_a_majority_that_does() {
+    let stops_at =
+        |who: &'static [u64], at| move |member, second| !who.contains(&member) || second < at;
+    assert_eq!(
+        first_that_takes_nothing(3, stops_at(&[2], 10)),
+        Some((30, 2))
+    );
+    assert_eq!(first_that_takes_nothing(3, stops_at(&[1, 2], 10)), None);
+    assert_eq!(
+        first_that_takes_nothing(3, |_, second| second % 15 == 0),
+        None,
+        "slow"
+    );
+}
