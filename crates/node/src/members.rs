@@ -7,6 +7,7 @@
 pub(crate) mod letting_go;
 pub(crate) mod removal;
 pub(crate) mod topology;
+pub(crate) mod two_stores;
 pub(crate) mod visitors;
 
 use std::sync::{Arc, MutexGuard, PoisonError};

@@ -29,6 +29,7 @@ use crate::link::Peers;
 use crate::link::declared::Declared;
 use crate::link::overview::LinkBoard;
 use crate::live::Rooms;
+use crate::members::two_stores::OtherStores;
 use crate::overview::Asking;
 use crate::proposer::Proposer;
 use crate::published::Published;
@@ -81,6 +82,7 @@ pub(crate) struct Inner {
     /// Set once the region's log was seen to have what every region's begins with.
     pub(crate) begun: OnceLock<()>,
     pub(crate) rollback: RollbackCheck,
+    pub(crate) other_stores: OtherStores,
     pub(crate) checkpoints: Checkpoints,
     pub(crate) backups: Backups,
     pub(crate) comparing: Comparing,

@@ -82,6 +82,9 @@ impl Inner {
     }
 
     async fn recover(&self, doubt: &mut Doubt) -> Result<(), String> {
+        if let Some((region, theirs)) = self.other_stores.to_join() {
+            self.join_other_store(region, theirs).await?;
+        }
         if self.has_doubts(doubt) {
             self.begin_anew_if_told().await?;
         }
@@ -163,11 +166,37 @@ impl Inner {
                     now,
                     former: former.replica,
                     replica,
+                    shared: None,
                 })
                 .await
                 .map(drop);
         }
         Ok(())
+    }
+
+    /// This side has gone on as a store of its own, so what is stable here has to return, too.
+    async fn join_other_store(
+        &self,
+        region: RegionName,
+        theirs: VersionVector,
+    ) -> Result<(), String> {
+        let former = self.replica();
+        // Once this region has begun anew, its new replica id is not removed there.
+        if !self
+            .report_of(region.clone())
+            .await
+            .is_some_and(|report| report.is_removed)
+        {
+            return Ok(());
+        }
+        tracing::warn!(%region, "this region joins the side that it had removed, by a copy of the state");
+        let anew = Upkeep::Anew {
+            now: self.trusted_time(),
+            former,
+            replica: ReplicaId(rand::random::<u64>().max(1)),
+            shared: Some(theirs),
+        };
+        self.step(anew).await.map(drop)
     }
 
     async fn report_of(&self, region: RegionName) -> Option<Report> {

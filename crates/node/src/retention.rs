@@ -38,7 +38,10 @@ pub(crate) async fn truncate(inner: Arc<Inner>) {
         // A disk that cannot be read stops the node where it applies.
         if let Ok(applied) = query::applied(&*inner.engine) {
             let old = inner.without_unarchived(ages.note(&applied.stable, changes, now));
-            inner.truncate(&old, &applied).await;
+            let is_kept = inner.is_the_smaller_side(&inner.published.catalog());
+            inner
+                .truncate(&if is_kept { VersionVector::new() } else { old }, &applied)
+                .await;
         }
     }
 }

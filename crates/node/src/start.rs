@@ -307,6 +307,7 @@ impl Node {
             draining: AtomicBool::new(false),
             begun: OnceLock::new(),
             rollback: RollbackCheck::default(),
+            other_stores: members::two_stores::OtherStores::default(),
             checkpoints: Checkpoints::default(),
             backups: Backups::default(),
             comparing: Comparing::default(),
@@ -380,6 +381,7 @@ impl Node {
         tasks.spawn_until_stopped(recovery::damage::watch(Arc::clone(&inner)));
         tasks.spawn_until_stopped(recovery::damage::clear_up(Arc::clone(&inner), set_aside));
         tasks.spawn_until_stopped(members::letting_go::drive(Arc::clone(&inner)));
+        tasks.spawn_until_stopped(members::two_stores::watch(Arc::clone(&inner)));
         tasks.spawn_until_stopped(ephemeral::exchange(Arc::clone(&inner)));
         if let Some(tls) = tls {
             inner.tasks.spawn_until_stopped(tls.watch());

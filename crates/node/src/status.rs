@@ -107,7 +107,7 @@ pub(crate) fn of(inner: &Inner) -> Status {
             })
             .collect(),
         convergence: Convergence {
-            converged: all_known && missing == 0 && all_have_mine,
+            converged: all_known && missing == 0 && all_have_mine && inner.other_stores.is_empty(),
             lag_seconds: links
                 .iter()
                 .map(|link| link.lag_seconds)

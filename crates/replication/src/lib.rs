@@ -47,6 +47,7 @@ pub mod report;
 pub mod retention;
 mod room;
 mod routes;
+pub mod sides;
 pub mod source;
 pub mod stamp;
 pub mod steps;

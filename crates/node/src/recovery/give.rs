@@ -93,7 +93,9 @@ impl Inner {
         };
         let open_to = match wants {
             Wants::Compare(_) | Wants::Look(_) => OpenTo::Members,
-            Wants::Report(()) | Wants::Head(()) | Wants::Chunk(_) => OpenTo::AllRegions,
+            Wants::Report(()) | Wants::Head(()) | Wants::Chunk(_) | Wants::Side(()) => {
+                OpenTo::AllRegions
+            }
         };
         self.admit(&visitor, open_to)?;
         match wants {
@@ -105,6 +107,10 @@ impl Inner {
             }
             Wants::Look(_) => Err(NotGiven::NotLeading),
             Wants::Head(()) => self.give_head(target, &region).await,
+            Wants::Side(()) => {
+                self.check_is_admitted_leader()?;
+                Ok(copy::seal(&self.tell_side(target)?))
+            }
             Wants::Report(()) => {
                 self.check_speaks_for_the_store()?;
                 if catalog.regions.is_removed(target) {
@@ -134,6 +140,15 @@ impl Inner {
     }
 
     fn check_speaks_for_the_store(&self) -> Result<(), NotGiven> {
+        self.check_is_admitted_leader()?;
+        let joins = self.other_stores.to_join().is_some();
+        if joins || !self.is_sure_of_its_past() || self.damaged_file().is_some() {
+            return Err(NotGiven::NotNow("this region may lack data itself"));
+        }
+        Ok(())
+    }
+
+    fn check_is_admitted_leader(&self) -> Result<(), NotGiven> {
         let catalog = self.published.catalog();
         if !self.group.leads() {
             return Err(NotGiven::NotLeading);
@@ -145,7 +160,7 @@ impl Inner {
             catalog.regions.state(self.replica()),
             Some(MemberState::Active | MemberState::Draining)
         );
-        if !is_admitted || !self.is_sure_of_its_past() || self.damaged_file().is_some() {
+        if !is_admitted {
             return Err(NotGiven::NotNow("this region may lack data itself"));
         }
         Ok(())

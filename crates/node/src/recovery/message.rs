@@ -29,7 +29,7 @@ pub(crate) struct Request {
     pub(super) region: String,
     #[prost(fixed64, tag = "3")]
     pub(super) replica: u64,
-    #[prost(oneof = "Wants", tags = "4, 5, 6, 7, 8")]
+    #[prost(oneof = "Wants", tags = "4, 5, 6, 7, 8, 9")]
     pub(super) wants: Option<Wants>,
     /// As in [`crate::members::visitors::Visitor`].
     #[prost(bool, tag = "15")]
@@ -52,6 +52,9 @@ pub(crate) enum Wants {
     /// The leader is to judge these slots.
     #[prost(message, tag = "8")]
     Look(comparing::Range),
+    /// A [`SidePb`](crate::members::two_stores::SidePb).
+    #[prost(message, tag = "9")]
+    Side(()),
 }
 
 /// As [`atoll_replication::recovery::Report`].

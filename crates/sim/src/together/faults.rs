@@ -128,6 +128,7 @@ impl World {
             now: self.store.now(),
             former: self.store.region(place).replica(),
             replica,
+            shared: None,
         };
         self.store.settle()?;
         self.store.finish(place, &anew)?;

@@ -34,6 +34,8 @@ pub enum Upkeep {
         former: ReplicaId,
         /// The one that it gets. It may be the same if the region has done nothing but announce itself.
         replica: ReplicaId,
+        /// What the store has, if that may be less than what is stable here: the two have removed each other.
+        shared: Option<VersionVector>,
     },
     /// The copy begins, or begins again, with this checkpoint.
     Copy(Box<Head>),
@@ -101,7 +103,10 @@ impl Upkeep {
             Upkeep::Index | Upkeep::Declare { .. } => Level::FOURTH,
             Upkeep::Revisions { .. } => Level::FIFTH,
             Upkeep::Expire { .. } | Upkeep::Repair(_) | Upkeep::Restore { .. } => Level::SEVENTH,
-            Upkeep::StopAwaiting { .. } => Level::EIGHTH,
+            Upkeep::StopAwaiting { .. }
+            | Upkeep::Anew {
+                shared: Some(_), ..
+            } => Level::EIGHTH,
             _ => Level::THIRD,
         }
     }
@@ -125,11 +130,13 @@ impl From<&Upkeep> for UpkeepPb {
                 now,
                 former,
                 replica,
+                shared,
             } => (
                 now.0,
                 StepPb::Anew(AnewPb {
                     former: former.0,
                     replica: replica.0,
+                    shared: shared.as_ref().map(Into::into),
                 }),
             ),
             Upkeep::Copy(head) => (0, StepPb::Copy(head.clone())),
@@ -180,10 +187,15 @@ impl TryFrom<UpkeepPb> for Upkeep {
                     old: old.try_into()?,
                     bytes_max,
                 },
-                StepPb::Anew(AnewPb { former, replica }) => Upkeep::Anew {
+                StepPb::Anew(AnewPb {
+                    former,
+                    replica,
+                    shared,
+                }) => Upkeep::Anew {
                     now,
                     former: ReplicaId(former),
                     replica: ReplicaId(replica),
+                    shared: shared.map(TryInto::try_into).transpose()?,
                 },
                 StepPb::Copy(head) => Upkeep::Copy(head),
                 StepPb::Take(chunk) => Upkeep::Take(chunk),
@@ -289,4 +301,6 @@ struct AnewPb {
     former: u64,
     #[prost(fixed64, tag = "2")]
     replica: u64,
+    #[prost(message, optional, tag = "3")]
+    shared: Option<pb::Vector>,
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use atoll_core::member::Regions;
-use atoll_core::{Dot, Level, MemberState, ReplicaId, Timestamp, wire};
+use atoll_core::{Dot, Level, MemberState, ReplicaId, Timestamp, VersionVector, wire};
 
 use super::Work;
 use crate::catalog::Catalog;
@@ -33,9 +33,17 @@ impl Work<'_> {
         now: Timestamp,
         former: ReplicaId,
         replica: ReplicaId,
+        shared: Option<&VersionVector>,
     ) -> Result<(), StoreError> {
         // Entries may have come since the leader saw nothing but the announcement. It looks again.
         if self.me() != former || (replica == former && self.next.arrival > 1) {
+            return Ok(());
+        }
+        let held = shared.map_or_else(
+            || self.next.stable.clone(),
+            |shared| shared.meet(&self.next.stable),
+        );
+        if shared.is_some() && !held.covers_all(&self.retained.gone) {
             return Ok(());
         }
         let catalog = Arc::make_mut(&mut self.catalog);
@@ -50,9 +58,9 @@ impl Work<'_> {
             return Ok(());
         }
         catalog.regions = Regions::default();
-        // Every member has what is stable. A former log that has not returned yet is gone through again.
+        // What the store holds need not return. A former log that has not returned yet is gone through again.
         if self.recovery.former.is_none() {
-            let unstable = log::start_for(self.read, &self.next.stable)?;
+            let unstable = log::start_for(self.read, &held)?;
             self.direct
                 .delete_range(Family::Arrival, b"", &arrival::key(unstable));
         }

@@ -126,6 +126,7 @@ impl Regions {
                 now,
                 former,
                 replica: ReplicaId(former.0 + 1),
+                shared: None,
             },
         );
         self.deliver(place, 0, usize::MAX);
