@@ -43,6 +43,7 @@ const PAGES: &[(&str, &str)] = pages![
     "RolledBack",
     "RulesPending",
     "TelemetryDropped",
+    "TwoStores",
     "UnknownCa",
     "VolumePending",
     "WritesStopped",

@@ -233,7 +233,9 @@ impl Node {
     /// The links into this region.
     #[must_use]
     pub fn links(&self) -> Vec<LinkStatus> {
-        self.0.board.list(self.0.clock.elapsed())
+        let mut links = self.0.board.list(self.0.clock.elapsed());
+        self.0.name_those_let_go(&mut links);
+        links
     }
 
     /// Pauses or resumes a link by name, also one that only might stand in; `None` when its source is no

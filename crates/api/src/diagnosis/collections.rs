@@ -1,8 +1,8 @@
-//! Collections that are declared differently, have broken constraints, or conflict far more often than usual.
+//! Collections that are declared differently, have no home, have broken constraints, or conflict far more often than usual.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::http::{CollectionStatus, ConflictRate, MemberState, Status};
+use crate::http::{CollectionStatus, ConflictRate, MemberState, RulesStatus, Status};
 
 use super::world::World;
 use super::{Found, Kind, PATIENCE_SECONDS, Subject, named};
@@ -15,6 +15,7 @@ pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     let mut found = declared_differently(world);
     found.extend(conflicting(world));
     found.extend(broken(world));
+    found.extend(homeless(world));
     found
 }
 
@@ -110,6 +111,33 @@ fn way(collection: &CollectionStatus) -> String {
         way.push_str(&format!(", {}", serde_json::json!(rules.definition)));
     }
     way
+}
+
+/// Homes that are no active members are left out of those that are in force.
+fn homeless(world: &World<'_>) -> Vec<Found> {
+    let is_homeless = |collection: &&CollectionStatus| {
+        let pending = collection
+            .rules
+            .as_ref()
+            .and_then(|rules| rules.pending.as_deref());
+        pending == Some(RulesStatus::NO_HOME)
+    };
+    let collections = world
+        .statuses()
+        .filter(is_settled)
+        .flat_map(|status| &status.collections);
+    let names = BTreeSet::from_iter(
+        collections
+            .filter(is_homeless)
+            .map(|collection| &collection.name),
+    );
+    let found = |name: &String| {
+        let summary = format!("no home of {name} is a member: its keys take no writes");
+        Found::new(Kind::HomeAway, Subject::Collection(name.clone()), summary).remedy(format!(
+            "bring one of its homes back, or declare other homes for {name}"
+        ))
+    };
+    names.into_iter().map(found).collect()
 }
 
 /// Every region comes to the same rows: the first that has any speaks.

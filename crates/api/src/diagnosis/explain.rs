@@ -42,9 +42,10 @@ impl Found {
         use Kind::{
             BackupBehind, CannotLeave, CertificateExpiring, CertificateUnused, ClockSkew,
             CollectionsDiffer, ConflictRateJump, ConstraintBroken, DiskFilling, EntryQuarantined,
-            FileDamaged, JoinWaits, LagAboveObjective, LeaderMissing, LinkDown, LinkPaused,
-            MajorityLost, NodeDown, RegionSilent, RegionsCutOff, RegionsDiffer, RolledBack,
-            TelemetryDropped, UnknownCa, VolumePending, WritesStopped, WrongEndpoint,
+            FileDamaged, HomeAway, JoinWaits, LagAboveObjective, LeaderMissing, LinkDown,
+            LinkPaused, MajorityLost, NodeDown, RegionLetGo, RegionSilent, RegionsCutOff,
+            RegionsDiffer, RolledBack, TelemetryDropped, TwoStores, UnknownCa, VolumePending,
+            WritesStopped, WrongEndpoint,
         };
         let is_near = || {
             let regions = self.subject.regions();
@@ -71,6 +72,16 @@ impl Found {
                 ];
                 follows.contains(&other.kind) && is_near()
             }
+            TwoStores | RegionLetGo => {
+                let follows = [
+                    TwoStores,
+                    RegionLetGo,
+                    RegionsCutOff,
+                    LinkDown,
+                    LagAboveObjective,
+                ];
+                follows.contains(&other.kind) && is_near()
+            }
             RegionsCutOff => {
                 matches!(other.kind, LinkDown | LinkPaused | LagAboveObjective) && is_near()
             }
@@ -83,7 +94,7 @@ impl Found {
             }
             WritesStopped | NodeDown | CollectionsDiffer | LagAboveObjective
             | CertificateUnused | CertificateExpiring | ConflictRateJump | ConstraintBroken
-            | TelemetryDropped | BackupBehind | RegionsDiffer => false,
+            | TelemetryDropped | BackupBehind | RegionsDiffer | HomeAway => false,
         }
     }
 }

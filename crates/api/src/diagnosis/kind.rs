@@ -26,6 +26,8 @@ macro_rules! kinds {
 }
 
 kinds! {
+    /// Two sides of a cut have removed each other.
+    TwoStores,
     /// A region that leaves waits for one that does not answer.
     CannotLeave,
     /// A region that joins waits for one that does not answer.
@@ -42,6 +44,10 @@ kinds! {
     LeaderMissing,
     /// No node of a region answers, and no other region hears it.
     RegionSilent,
+    /// A region was removed in its absence, and is still declared.
+    RegionLetGo,
+    /// No home of a collection is a member: its keys take no writes.
+    HomeAway,
     /// A region's data was put back to an older state: it takes no writes.
     RolledBack,
     /// A region's clock is off: it takes no writes.

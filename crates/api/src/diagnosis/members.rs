@@ -1,13 +1,52 @@
-//! Regions that join or leave, and wait for one that is away.
+//! Regions that were let go, and regions that join or leave and wait for one that is away.
 
-use crate::http::Status;
+use crate::http::{LinkStatus, Status, fault};
 
 use super::world::{World, life_of};
 use super::{Found, Kind, Subject, named};
 
 pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     let waiting = |status| [leaving(world, status), joining(world, status)];
-    world.statuses().flat_map(waiting).flatten().collect()
+    let mut found = Vec::from_iter(world.statuses().flat_map(waiting).flatten());
+    let mut removed = Vec::from_iter(world.links().filter(|link| is_from_removed(link)));
+    removed.sort_by_key(|link| &link.from);
+    removed.dedup_by_key(|link| (link.from.clone(), link.fault.clone()));
+    found.extend(removed.into_iter().map(let_go));
+    found
+}
+
+pub(super) fn is_from_removed(link: &LinkStatus) -> bool {
+    matches!(
+        link.fault.as_deref(),
+        Some(fault::LET_GO | fault::TWO_STORES)
+    )
+}
+
+fn let_go(link: &LinkStatus) -> Found {
+    let LinkStatus { from, to, .. } = link;
+    if link.fault.as_deref() == Some(fault::TWO_STORES) {
+        let summary = format!("{from} and {to} have removed each other: they are two stores");
+        let subject = Subject::Regions(vec![from.clone(), to.clone()]);
+        return Found::new(Kind::TwoStores, subject, summary)
+            .seen(link.detail.clone())
+            .remedy(
+                "keep all regions running, with their disks: `atoll doctor explain TwoStores`",
+            );
+    }
+    let summary =
+        format!("{from} was let go: the store goes on without it, and lacks its last writes");
+    Found::new(
+        Kind::RegionLetGo,
+        Subject::Regions(vec![from.clone()]),
+        summary,
+    )
+    .lasting(link.silent_seconds)
+    .remedy(format!(
+        "bring {from} back with its disks, and room on them: it joins again and returns its writes"
+    ))
+    .remedy(format!(
+        "{from} is gone for good: take it out of the manifest, and apply that"
+    ))
 }
 
 fn leaving(world: &World<'_>, status: &Status) -> Option<Found> {

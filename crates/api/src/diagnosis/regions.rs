@@ -5,7 +5,7 @@ use crate::http::{
 };
 
 use super::world::World;
-use super::{Found, Kind, PATIENCE_SECONDS, Subject, named};
+use super::{Found, Kind, PATIENCE_SECONDS, Subject, members, named};
 
 pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     let mut found = Vec::new();
@@ -89,14 +89,18 @@ fn silent(world: &World<'_>, region: &RegionOverview) -> Option<Found> {
     let found = Found::new(Kind::RegionSilent, of(name), summary).lasting(Some(seconds));
     let other = world.statuses().map(|status| &status.region).next();
     let at = other.map_or_else(String::new, |other| format!(" --region {other}"));
-    Some(
-        found
-            .seen(region.error.clone())
-            .remedy(format!("bring its nodes back: {}", region.server))
-            .remedy(format!(
-                "if it is gone for good: `atoll region remove {name} --force{at}`"
-            )),
-    )
+    let found = found
+        .seen(region.error.clone())
+        .remedy(format!("bring its nodes back: {}", region.server));
+    if world
+        .links()
+        .any(|link| link.from == *name && members::is_from_removed(link))
+    {
+        return Some(found);
+    }
+    Some(found.remedy(format!(
+        "if it is gone for good: `atoll region remove {name} --force{at}`"
+    )))
 }
 
 /// Whether a region has no majority of nodes any more that have its data: then it never has a leader again.

@@ -1,4 +1,4 @@
-//! Incidents written down as what regions say of them. The same with real processes: `crates/cli/tests/incidents`.
+//! Incidents written down as what regions say of them. The same with real processes: `crates/cli/tests/it/incidents`.
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 use serde_json::{Value, json};
@@ -336,4 +336,46 @@ fn collections_and_telemetry_are_told_once_for_the_store() {
         &busy,
         &["ConflictRateJump pages", "TelemetryDropped collector"],
     );
+}
+
+/// Links from a region that their target has removed.
+fn remove(overview: &mut Overview, links: &[&str], fault: &str) {
+    for name in links {
+        let link = link_of(overview, name);
+        silence(link, 30.0);
+        link.fault = Some(fault.to_owned());
+    }
+}
+
+#[test]
+fn a_region_that_was_let_go_is_named_and_not_to_be_removed_again() {
+    let mut overview = store();
+    remove(&mut overview, &["ap:eu", "ap:us"], fault::LET_GO);
+    check(&overview, &["RegionLetGo ap"]);
+    kill(&mut overview, "ap", 30.0);
+    let findings = check(&overview, &["RegionSilent ap", "RegionLetGo ap"]);
+    assert!(!format!("{findings:?}").contains("--force"), "{findings:?}");
+}
+
+#[test]
+fn sides_that_have_removed_each_other_are_one_finding() {
+    let mut overview = store();
+    remove(
+        &mut overview,
+        &["ap:eu", "ap:us", "eu:ap", "us:ap"],
+        fault::TWO_STORES,
+    );
+    check(&overview, &["TwoStores ap, eu"]);
+}
+
+#[test]
+fn a_collection_whose_homes_are_gone_is_named() {
+    let mut overview = store();
+    let rules =
+        json!({"definition": {"type": "Register"}, "pending": crate::http::RulesStatus::NO_HOME});
+    for name in REGIONS {
+        status_of(&mut overview, name).collections[0].rules =
+            serde_json::from_value(rules.clone()).unwrap();
+    }
+    check(&overview, &["HomeAway pages"]);
 }

@@ -102,6 +102,10 @@ pub mod fault {
     pub const UNKNOWN_CA: &str = "unknown-ca";
     /// A certificate that is not valid any more, or not yet.
     pub const EXPIRED: &str = "expired";
+    /// The link's source was let go or removed by force, and is still declared.
+    pub const LET_GO: &str = "let-go";
+    /// And it has removed the link's target in turn.
+    pub const TWO_STORES: &str = "two-stores";
     /// An entry that cannot be read.
     pub const QUARANTINED: &str = "quarantined";
 }

@@ -32,6 +32,11 @@ pub struct RulesStatus {
     pub constraints: Vec<ConstraintStatus>,
 }
 
+impl RulesStatus {
+    /// What `pending` says while a collection has homes, and all of them are gone.
+    pub const NO_HOME: &str = "none of its homes is an active member";
+}
+
 /// One constraint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConstraintStatus {

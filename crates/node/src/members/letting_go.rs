@@ -7,11 +7,13 @@ use std::time::Duration;
 use futures_util::FutureExt;
 use futures_util::future::{Fuse, FusedFuture};
 
+use atoll_api::http::{LinkStatus, fault};
 use atoll_core::member::Member;
 use atoll_core::{Level, MemberState, RegionName};
 use atoll_replication::retention::Silence;
 use atoll_store::{Catalog, Upkeep, query};
 
+use super::two_stores::Ending;
 use crate::link::declared::Declared;
 use crate::node::Inner;
 
@@ -89,6 +91,30 @@ impl Inner {
     pub(crate) fn is_let_go(&self, catalog: &Catalog, member: &Member) -> bool {
         self.let_go(catalog)
             .any(|one| one.replica == member.replica)
+    }
+
+    /// Has each link from a region that was let go say so, in place of what its connection met.
+    pub(crate) fn name_those_let_go(&self, links: &mut [LinkStatus]) {
+        let (catalog, me) = (self.published.catalog(), &self.identity.region);
+        for Member { region, .. } in self.let_go(&catalog) {
+            let Some(link) = links.iter_mut().find(|link| link.from == region.as_str()) else {
+                continue;
+            };
+            let ending = self.other_stores.ending(region);
+            let word = if ending.is_some() {
+                fault::TWO_STORES
+            } else {
+                fault::LET_GO
+            };
+            link.fault = Some(word.to_owned());
+            link.detail = Some(match ending {
+                None => format!("{region} was let go, and is expected back"),
+                Some(Ending::Joins(_)) => format!("{me} joins the side of {region} by itself, with its writes"),
+                Some(Ending::IsJoined) => format!("{region} joins the side of {me} by itself, with its writes"),
+                Some(Ending::Waits) => "one side joins the other once all members of each know of the removal, at level 8".to_owned(),
+                Some(Ending::ByHand) => "each side has dropped entries that the other lacks, so neither can join by itself".to_owned(),
+            });
+        }
     }
 
     pub(crate) fn is_declared(&self, catalog: &Catalog, region: &RegionName) -> bool {

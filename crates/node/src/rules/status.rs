@@ -99,7 +99,7 @@ impl Inner {
             ));
         }
         if mine.is_some_and(|homes| homes.regions.is_empty()) {
-            return Some("none of its homes is an active member".into());
+            return Some(RulesStatus::NO_HOME.into());
         }
         let active = || {
             catalog
