@@ -34,6 +34,7 @@ mod data;
 mod ephemeral;
 mod expiry;
 mod formation;
+mod founding;
 mod functions;
 mod gauge_values;
 mod http;

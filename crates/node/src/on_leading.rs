@@ -56,14 +56,24 @@ impl Node {
     /// the catalog is as this node had `found` it: whatever was declared since is newer.
     pub(crate) async fn tell_the_log(&self, joins: bool, found: &Catalog) -> Result<(), String> {
         let inner = &self.0;
+        let founds = !joins && Box::pin(inner.founds_at_the_newest_level()).await;
         let now = inner.clock.timestamp();
         let announce = Proposal::new(if joins {
             Command::Join { now }
         } else {
             Command::Announce { now }
         });
-        let announced = inner.group.propose_as_leader(&announce).await;
-        announced.map_err(|e| e.to_string())?;
+        let level = Proposal::new(Command::Level {
+            now,
+            level: Level::NEWEST,
+        });
+        // Both at once: a region is ready when it is announced.
+        let proposals = [Some(&announce), founds.then_some(&level)]
+            .into_iter()
+            .flatten();
+        let proposed =
+            future::try_join_all(proposals.map(|one| inner.group.propose_as_leader(one)));
+        proposed.await.map_err(|e| e.to_string())?;
         if !self.declare_as_configured(joins, found).await? {
             tracing::info!(
                 "the collections are declared once their types are known and the level allows their rules"

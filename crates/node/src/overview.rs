@@ -143,7 +143,7 @@ impl Inner {
         regions
     }
 
-    fn client_to(&self, region: &RegionName) -> NodeClient {
+    pub(crate) fn client_to(&self, region: &RegionName) -> NodeClient {
         if *region == self.identity.region {
             return self.region_nodes.clone();
         }

@@ -329,7 +329,7 @@ impl Node {
         if group.leads_alone() && !inner.awaits_restore() {
             let joins = Box::pin(met_at.turn_away_until(inner.joins())).await;
             let found = told.insert(node.catalog());
-            let telling = node.tell_the_log(joins, found).await;
+            let telling = Box::pin(met_at.turn_away_until(node.tell_the_log(joins, found))).await;
             telling.map_err(StartError::Raft)?;
             // A new store of one node has its level before its first write.
             Box::pin(inner.raise_level_if_due()).await;

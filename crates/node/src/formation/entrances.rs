@@ -73,6 +73,7 @@ fn without_region() -> Router {
     Router::new()
         .route("/healthz", get(async || Json(Health { alive: true })))
         .route("/readyz", get(not_ready))
+        .route(&crate::founding::starting_path(), get(async || ()))
         .fallback(not_known_yet)
 }
 

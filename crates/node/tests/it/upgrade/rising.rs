@@ -43,34 +43,20 @@ async fn answers_as_the_first_release_did(eu: &Running) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_new_store_waits_for_its_declared_regions_and_for_no_window() {
+async fn a_new_store_has_the_newest_level_before_its_other_founders_have_started() {
     let store = Store::empty();
-    store.start("eu").await.stop().await;
     let eu = store.start("eu").await;
-    assert_eq!(level(&eu).waiting_for, ["us"]);
-    assert_eq!(store.format("eu"), "format 1");
-    let refused = declare_a_field(&eu).await;
-    assert_eq!(refused["reason"], "RegionTooOld");
-    assert!(
-        refused["detail"]
-            .as_str()
-            .unwrap()
-            .ends_with("run the new version: us"),
-        "{refused}"
-    );
-    let us = store.start("us").await;
-    for running in [&eu, &us] {
-        until(running, |level| (level.now, level.next) == (8, None)).await;
-        assert_eq!(
-            running.node().vector().total(),
-            3,
-            "two announcements, one level"
-        );
-    }
+    assert_eq!((level(&eu).now, level(&eu).next), (8, None));
     assert_eq!(
         declare_a_field(&eu).await["collections"][0]["name"],
         "staff"
     );
+    let us = store.start("us").await;
+    assert_eq!(level(&us).now, 8);
+    for running in [&eu, &us] {
+        // Two announcements, and the level from each.
+        until(running, |_| running.node().vector().total() == 4).await;
+    }
     tokio::join!(eu.stop(), us.stop());
 }
 
@@ -87,6 +73,10 @@ async fn an_upgraded_store_stays_as_it_was_until_the_longest_window_has_passed()
     let eu = store.start("eu").await;
     assert_eq!(level(&eu).rollback_window.to_string(), "0s");
     assert_eq!(level(&eu).waiting_for, ["us"]);
+    let refused = declare_a_field(&eu).await;
+    assert_eq!(refused["reason"], "RegionTooOld");
+    let detail = refused["detail"].as_str().unwrap();
+    assert!(detail.ends_with("run the new version: us"), "{refused}");
     let us = store.start("us").await;
     for running in [&eu, &us] {
         until(running, |level| level.seconds_left > Some(3000.0)).await;
