@@ -57,6 +57,8 @@ async fn entries_of_other_regions_wait_until_there_is_room() {
     while !matches!(write(&eu).await, Err(WriteError::DiskFull(_))) {
         tokio::time::sleep(Duration::from_millis(25)).await;
     }
+    let delete = eu.node().write(request("pages", "k", Action::Delete)).await;
+    assert!(delete.unwrap().entry.is_some(), "users can make room");
     let second = write(&us).await.unwrap().session;
     let soon = Duration::from_secs(1);
     assert!(eu.node().reach(&second, soon).await.is_err());

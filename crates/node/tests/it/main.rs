@@ -15,3 +15,4 @@ mod three_regions;
 mod tls;
 mod traces;
 mod upgrade;
+mod visitors;

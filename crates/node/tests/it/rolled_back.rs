@@ -50,9 +50,13 @@ impl Region {
         (said("reason"), said("detail"))
     }
 
-    async fn shows(&self, key: &str) -> bool {
+    async fn get(&self, key: &str) -> Response {
         let url = format!("http://{}/v1/collections/pages/keys/{key}", self.address);
-        self.client.get(url).send().await.unwrap().status() == 200
+        self.client.get(url).send().await.unwrap()
+    }
+
+    async fn shows(&self, key: &str) -> bool {
+        self.get(key).await.status() == 200
     }
 
     async fn comes_to_show(&self, key: &str) {
@@ -180,6 +184,43 @@ async fn a_region_with_an_older_copy_of_its_data_writes_nothing_until_it_has_joi
     running_us.stop().await;
 }
 
+/// The copy lacks three entries, and the region writes so many others while it reaches nobody.
+async fn writes_on_an_old_copy_return(count: usize) {
+    let (store, running, running_us) = Store::start("newer").await;
+    let Store { eu, us, .. } = &store;
+    running.stop().await;
+    store.copy("newer", "older");
+    let running = store.start_eu("newer").await;
+    let mut keys = Vec::from_iter((0..3).map(|n| format!("before-{n}")));
+    for key in &keys {
+        assert_eq!(eu.put(key).await.status(), 200);
+        us.comes_to_show(key).await;
+    }
+    tokio::join!(running.stop(), running_us.stop());
+
+    let mut config = store.config_of_eu("older", &us.address);
+    config.testing = None;
+    let listener = TcpListener::bind(&eu.address).await.unwrap();
+    let running = Node::start_on(config, listener).await.unwrap();
+    for key in (0..count).map(|n| format!("after-{n}")) {
+        assert_eq!(eu.put(&key).await.status(), 200);
+        keys.push(key);
+    }
+    let running_us = store.start_us().await;
+    for key in &keys {
+        us.comes_to_show(key).await;
+        eu.comes_to_show(key).await;
+    }
+    tokio::join!(running.stop(), running_us.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn writes_on_an_old_copy_return_whether_they_are_fewer_or_more_than_it_lacks() {
+    let [fewer, as_many, more] =
+        [2, 3, 6].map(|count| Box::pin(writes_on_an_old_copy_return(count)));
+    tokio::join!(fewer, as_many, more);
+}
+
 /// Here us reaches eu, and eu does not reach us, so that it stays behind.
 ///
 /// Caught: its own entries alone looked at. It took writes while it lacked what it had confirmed of others.
@@ -229,7 +270,14 @@ async fn a_region_that_comes_back_with_an_empty_directory_joins_before_it_writes
     let (reason, detail) = eu.refusal("second").await;
     assert_eq!(reason, "Joining", "{detail}");
 
-    let writes = async || eu.put("second").await.status() == 200;
+    let writes = async || {
+        assert_ne!(
+            eu.get("first").await.status(),
+            404,
+            "it says that a key is absent"
+        );
+        eu.put("second").await.status() == 200
+    };
     comes_true("it writes", writes).await;
     assert!(eu.shows("first").await, "it has what the others had");
     running.stop().await;

@@ -48,6 +48,9 @@ async fn any_node_sends_a_write_home_and_says_when_that_is_away() {
         ap PUT logins/keys/ann 2
         ap PUT /v1/admin/collections {"collections": [{"name": "pages", "type": "Register"}]} => 409 WrongState silent
         heal
+        atoll dev partition us
+        ap,atoll-timeout=200ms PUT pages/keys/us-1 3 => 503 HomeAway
+        heal
     "#).await;
     assert_eq!(
         (

@@ -19,6 +19,7 @@ mod grouping;
 mod history;
 mod hot_key;
 mod idempotency;
+mod level_eight;
 mod levels;
 mod log;
 mod members;

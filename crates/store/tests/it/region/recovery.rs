@@ -15,7 +15,7 @@ use super::history::{History, Mix, REGIONS, Step, holds, play_step};
 use super::regions::Regions;
 use super::shown::shown;
 
-const ALL: usize = usize::MAX;
+pub(crate) const ALL: usize = usize::MAX;
 
 /// The values and sums of all slots that have any.
 fn live(seat: &Seat) -> BTreeMap<SlotName, (Vec<(Dot, Content)>, i128)> {
@@ -35,7 +35,7 @@ fn live(seat: &Seat) -> BTreeMap<SlotName, (Vec<(Dot, Content)>, i128)> {
         .collect()
 }
 
-fn read(regions: &Regions, (collection, at): (&str, &str)) -> Option<String> {
+pub(crate) fn read(regions: &Regions, (collection, at): (&str, &str)) -> Option<String> {
     let region = regions.seats[0].region();
     let slots = query::slots(&**region.engine(), &name(collection), &key(at)).unwrap();
     match types::answer(&region.catalog().lens(&name(collection)).unwrap(), &slots) {
@@ -44,7 +44,7 @@ fn read(regions: &Regions, (collection, at): (&str, &str)) -> Option<String> {
     }
 }
 
-fn rows(regions: &Regions) -> Vec<String> {
+pub(crate) fn rows(regions: &Regions) -> Vec<String> {
     let conflicts = shown(&**regions.seats[0].engine()).conflicts;
     conflicts
         .iter()
