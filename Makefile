@@ -160,6 +160,7 @@ VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -n 1)
 IMAGE := $(PROFILE_DIR)/atoll-$(VERSION).tar
 
 image: setup ## the container image as an archive; PROFILE=dev for the dev profile
+	$(if $(filter dev release,$(PROFILE)),,$(error there is no PROFILE=$(PROFILE): say dev or release))
 	$(if $(filter dev,$(PROFILE)),$(CARGO_BUILD) --bin atoll,$(CARGO_RELEASE))
 	@python3 scripts/image.py atoll:$(VERSION) "$(IMAGE)" --program "$(PROFILE_DIR)/atoll=/usr/local/bin/atoll"
 	@echo "$(IMAGE)"
@@ -181,9 +182,9 @@ mixed: $(addprefix mixed-,$(FROM)) ## upgrade a store of each release under load
 
 mixed-%: build
 	$(if $(LEVEL_$*),,$(error $* is no released commit: docs/upgrades.md lists them))
-	@old=$$(e2e/mixed/build.sh $*) && python3 e2e/mixed/run.py "$$old" $(LEVEL_$*) "$(CARGO_TARGET_DIR)/debug/atoll"
-	@if [ $(LEVEL_$*) = 1 ]; then clients/install live && OLD_ATOLL="$$(e2e/mixed/build.sh $*)" ATOLL="$(CARGO_TARGET_DIR)/debug/atoll" \
-		node --test-reporter=spec --test-name-pattern=earlier clients/live/regions.test.mjs; fi
+	@old=$$(e2e/mixed/build.sh $*) && python3 e2e/mixed/run.py "$$old" $(LEVEL_$*) "$(CARGO_TARGET_DIR)/debug/atoll" && \
+		if [ $(LEVEL_$*) = 1 ]; then clients/install live && OLD_ATOLL="$$old" ATOLL="$(CARGO_TARGET_DIR)/debug/atoll" \
+			node --test-reporter=spec --test-name-pattern=earlier clients/live/regions.test.mjs; fi
 
 proxies: build ## a region behind nginx, Apache and Varnish; what is not installed is left out
 	@python3 e2e/proxies/run.py "$(CARGO_TARGET_DIR)/debug/atoll"
