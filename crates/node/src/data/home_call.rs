@@ -86,7 +86,7 @@ impl Data {
             replica: None,
             is_paused: call.is_paused,
         };
-        self.node().0.admit(&visitor, OpenTo::Members)
+        self.node().0.check_visitor(&visitor, OpenTo::Members)
     }
 
     /// Answers a call, at any node of the home; `None` when it cannot be read, or is for another store or region.

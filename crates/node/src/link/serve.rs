@@ -70,7 +70,7 @@ async fn converse(
                 replica: Some(hello.replica),
                 is_paused: false,
             };
-            node.admit(&visitor, OpenTo::AllRegions)
+            node.check_visitor(&visitor, OpenTo::AllRegions)
                 .map_err(|e| e.to_string())?;
             let (target, stamps) = (hello.replica, hello.stamps.clone());
             let source = Source::new(hello, me.clone(), SourceLimits::default());

@@ -97,7 +97,7 @@ impl Inner {
                 OpenTo::AllRegions
             }
         };
-        self.admit(&visitor, open_to)?;
+        self.check_visitor(&visitor, open_to)?;
         match wants {
             Wants::Chunk(question) => self.give_chunk(target, question).await,
             Wants::Compare(question) => self.answer(question).await,
