@@ -211,7 +211,7 @@ impl EntryWrite<'_> {
         let mut slot = state.slot(at)?;
         self.supersede(state, at, &mut slot);
         let trace = Superseded {
-            dot: self.entry.dot,
+            dot: self.entry.version_dot(),
             time: self.entry.time,
             class: Class::Swept,
             creates: false,
@@ -221,7 +221,7 @@ impl EntryWrite<'_> {
                 ..Provenance::default()
             },
             digest: None,
-            by: self.entry.dot,
+            by: self.entry.version_dot(),
         };
         slot.note_history(&trace);
         state.put_history(at, &trace);

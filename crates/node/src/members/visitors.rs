@@ -37,7 +37,11 @@ pub(crate) enum TurnedAway {
 }
 
 impl Inner {
-    pub(crate) fn check_visitor(&self, visitor: &Visitor, open_to: OpenTo) -> Result<(), TurnedAway> {
+    pub(crate) fn check_visitor(
+        &self,
+        visitor: &Visitor,
+        open_to: OpenTo,
+    ) -> Result<(), TurnedAway> {
         let catalog = self.published.catalog();
         let members = &catalog.regions;
         let replica = visitor.replica.or_else(|| members.replica(&visitor.region));

@@ -123,6 +123,8 @@ impl World {
     /// The steps of a leader's recovery, one after the other.
     fn join(&mut self, place: usize, replica: ReplicaId) -> Result<(), Violation> {
         self.store.say(&format!("r{place} joins as {replica}"));
+        // Nobody compares with what a region had before it was removed.
+        self.compared = None;
         let source = (place + 1 + self.dice.index(REGIONS - 1)) % REGIONS;
         let anew = Upkeep::Anew {
             now: self.store.now(),

@@ -157,16 +157,21 @@ impl Work<'_> {
         forks: &mut Vec<Dot>,
     ) -> Result<(), StoreError> {
         let dot = old.version_dot();
+        let is_eighth = self.catalog.level >= Level::EIGHTH;
+        // Without the sweep that made way for a write, the old key would show through, or its expiry would take the new one.
+        let is_of_client = old.changes_data();
+        let returns =
+            is_of_client || (is_eighth && old.operations.iter().any(Operation::is_expiry));
         // A fork may begin with an entry that does not return.
-        let may_fork = self.catalog.level >= Level::EIGHTH && self.next.vector.covers(dot);
-        if !(old.changes_data() || (may_fork && self.is_at_hand(dot)?)) || self.has(&old)? {
+        let may_fork = is_eighth && self.next.vector.covers(dot);
+        if !(returns || (may_fork && self.is_at_hand(dot)?)) || self.has(&old)? {
             return Ok(());
         }
         let is_free = self.catalog.regions.is_removed(dot.replica) && !self.next.vector.covers(dot);
         if !is_free && forks.iter().all(|fork| fork.replica != dot.replica) {
             forks.push(dot);
         }
-        if !old.changes_data() {
+        if !returns {
             return Ok(());
         }
         let mut repeats = false;
@@ -200,7 +205,7 @@ impl Work<'_> {
         }
         let conflicts = self.originate_whole(entry)?;
         let recovery = Arc::make_mut(&mut self.recovery);
-        recovery.returned += 1;
+        recovery.returned += u64::from(is_of_client);
         recovery.conflicts += u64::from(conflicts > 0);
         Ok(())
     }
