@@ -115,6 +115,7 @@ impl EntryWrite<'_> {
                 SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
             }
         }
+        state.end_operation();
         Ok(conflicts)
     }
 

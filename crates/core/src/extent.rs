@@ -115,7 +115,7 @@ pub(crate) fn check_paths(path_bytes: usize, text: &[u8]) -> Result<(), Rejectio
 }
 
 /// About the bytes that it takes in an entry.
-fn size(operation: &Operation) -> usize {
+pub(crate) fn size(operation: &Operation) -> usize {
     let Operation {
         collection,
         key,

@@ -128,6 +128,9 @@ pub trait ReadState {
 
 /// Writes it.
 pub trait WriteState: ReadState {
+    /// No slot that was read is about to be written: a store may put away what it keeps at hand.
+    fn end_operation(&mut self) {}
+
     /// Stores a slot; an empty one is removed.
     fn put_slot(&mut self, at: &SlotName, slot: Slot);
 

@@ -4,10 +4,13 @@
 //! 0 = plain), length (4, little-endian), CRC32C of the message (4), message. A relay forwards the frame as
 //! it came; it never decodes and encodes again, so fields of newer versions survive.
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use std::mem::take;
+
+use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
 
 use crate::entry::{Entry, Operation};
+use crate::extent;
 use crate::hlc::Timestamp;
 use crate::idempotency::{Idempotency, IdempotencyKey};
 use crate::ids::{CollectionName, Dot, Key, ReplicaId};
@@ -31,6 +34,8 @@ pub const ENTRY_VERSION: u8 = Level::NEWEST.0;
 /// Bytes before the message.
 pub const FRAME_HEADER_BYTES: usize = 12;
 const MAGIC: [u8; 2] = *b"At";
+/// Of [`pb::Entry::operations`].
+const OPERATIONS_TAG: u32 = 5;
 
 /// Bytes that are not an entry of a known version. Named so that a link can stop at it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -69,18 +74,43 @@ pub enum BadFrame {
 /// An entry's frame.
 #[must_use]
 pub fn encode_entry(entry: &Entry) -> Bytes {
-    let message = pb::Entry::from(entry);
-    let length = message.encoded_len();
-    let mut out = BytesMut::with_capacity(FRAME_HEADER_BYTES + length);
+    let mut rest = without_operations(entry);
+    let header = pb::EntryHeader {
+        replica: take(&mut rest.replica),
+        seq: take(&mut rest.seq),
+        time: take(&mut rest.time),
+        dependencies: rest.dependencies.take(),
+    };
+    let operations: usize = entry.operations.iter().map(extent::size).sum();
+    let mut out = Vec::with_capacity(
+        FRAME_HEADER_BYTES + header.encoded_len() + operations + rest.encoded_len(),
+    );
     out.put_slice(&MAGIC);
     out.put_u8(entry.level.0);
-    out.put_u8(0);
-    out.put_u32_le(u32::try_from(length).expect("an entry is far below 4 GiB"));
-    out.put_u32_le(0);
-    message.encode(&mut out).expect("a BytesMut grows");
+    out.put_bytes(0, FRAME_HEADER_BYTES - out.len());
+    header.encode(&mut out).expect("a Vec grows");
+    // One by one: the messages of all would take as much memory as the entry.
+    for operation in &entry.operations {
+        prost::encoding::message::encode(OPERATIONS_TAG, &pb::Operation::from(operation), &mut out);
+    }
+    rest.encode(&mut out).expect("a Vec grows");
+    let length =
+        u32::try_from(out.len() - FRAME_HEADER_BYTES).expect("an entry is far below 4 GiB");
+    out[4..8].copy_from_slice(&length.to_le_bytes());
     let sum = crc32c::crc32c(&out[FRAME_HEADER_BYTES..]);
     out[8..FRAME_HEADER_BYTES].copy_from_slice(&sum.to_le_bytes());
-    out.freeze()
+    out.into_boxed_slice().into()
+}
+
+/// The same operation in less memory: its paths and values share one buffer.
+#[must_use]
+pub fn compact(operation: Operation) -> Operation {
+    let bytes = pb::Operation::from(&operation).encode_to_vec();
+    decode_operation(bytes.into()).unwrap_or(operation)
+}
+
+fn decode_operation(bytes: Bytes) -> Result<Operation, BadFrame> {
+    pb::Operation::decode(bytes).map_err(malformed)?.try_into()
 }
 
 /// Splits the first frame off `bytes` and checks it, without decoding the message.
@@ -292,9 +322,9 @@ pub mod pb {
         /// Dependencies.
         #[prost(message, optional, tag = "4")]
         pub dependencies: Option<Vector>,
-        /// Operations.
-        #[prost(message, repeated, tag = "5")]
-        pub operations: Vec<Operation>,
+        /// Each an [`Operation`], decoded one by one.
+        #[prost(bytes = "bytes", repeated, tag = "5")]
+        pub operations: Vec<Bytes>,
         /// Name of the region that this replica id is an incarnation of; empty but in first entries.
         #[prost(string, tag = "7")]
         pub announces: String,
@@ -416,50 +446,48 @@ impl TryFrom<pb::Vector> for VersionVector {
     }
 }
 
-impl From<&Entry> for pb::Entry {
-    fn from(entry: &Entry) -> Self {
-        let Entry {
-            dot,
-            time,
-            written,
-            level,
-            dependencies,
-            operations,
-            trace,
-            announces,
-            member,
-            declared_topology,
-            idempotency,
-            quotes,
-            returns,
-            declares,
-            generated,
-        } = entry;
-        pb::Entry {
-            replica: dot.replica.0,
-            seq: dot.seq,
-            time: time.0,
-            written: written.map(|time| time.0),
-            level: (*level > Level::FIRST).then_some(level.0.into()),
-            dependencies: Some(dependencies.into()),
-            operations: operations.iter().map(Into::into).collect(),
-            trace: trace.map(Into::into),
-            announces: announces
-                .as_ref()
-                .map(ToString::to_string)
-                .unwrap_or_default(),
-            member: member.as_ref().map(Into::into),
-            declared_topology: declared_topology.as_ref().map(Into::into),
-            idempotency: idempotency.as_ref().map(Into::into),
-            quotes: quotes.iter().map(Into::into).collect(),
-            returns: returns.map(Into::into),
-            declares: declares
-                .as_deref()
-                .map(|declares| Box::new(declares.into())),
-            generated: generated
-                .as_deref()
-                .map(|generated| Box::new(generated.into())),
-        }
+fn without_operations(entry: &Entry) -> pb::Entry {
+    let Entry {
+        dot,
+        time,
+        written,
+        level,
+        dependencies,
+        operations: _,
+        trace,
+        announces,
+        member,
+        declared_topology,
+        idempotency,
+        quotes,
+        returns,
+        declares,
+        generated,
+    } = entry;
+    pb::Entry {
+        replica: dot.replica.0,
+        seq: dot.seq,
+        time: time.0,
+        written: written.map(|time| time.0),
+        level: (*level > Level::FIRST).then_some(level.0.into()),
+        dependencies: Some(dependencies.into()),
+        operations: Vec::new(),
+        trace: trace.map(Into::into),
+        announces: announces
+            .as_ref()
+            .map(ToString::to_string)
+            .unwrap_or_default(),
+        member: member.as_ref().map(Into::into),
+        declared_topology: declared_topology.as_ref().map(Into::into),
+        idempotency: idempotency.as_ref().map(Into::into),
+        quotes: quotes.iter().map(Into::into).collect(),
+        returns: returns.map(Into::into),
+        declares: declares
+            .as_deref()
+            .map(|declares| Box::new(declares.into())),
+        generated: generated
+            .as_deref()
+            .map(|generated| Box::new(generated.into())),
     }
 }
 
@@ -557,7 +585,7 @@ impl TryFrom<pb::Entry> for Entry {
             "" => None,
             name => Some(name.parse().map_err(malformed)?),
         };
-        let operations = read_all(operations, TryInto::try_into)?;
+        let operations = read_all(operations, decode_operation)?;
         Ok(Entry {
             dot,
             time,

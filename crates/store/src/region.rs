@@ -23,7 +23,7 @@ use crate::records::identity::{self, Identity};
 use crate::records::log_index;
 use crate::records::recovery::{self, Recovery};
 use crate::records::retained::{self, Retained};
-use crate::transaction::Transaction;
+use crate::transaction::{DECODED_MAX, Transaction};
 use crate::transfer;
 
 mod awaiting;
@@ -55,6 +55,7 @@ pub struct Region {
     retained: Arc<Retained>,
     recovery: Arc<Recovery>,
     is_alone: bool,
+    decoded_max: usize,
 }
 
 /// A group being applied.
@@ -129,6 +130,7 @@ impl Region {
             applied,
             catalog: Arc::new(catalog),
             is_alone: true,
+            decoded_max: DECODED_MAX,
         }))
     }
 
@@ -147,6 +149,11 @@ impl Region {
     /// might decide otherwise than they. Alone, it refuses what clients write there, and applies the rest.
     pub fn set_alone(&mut self, is_alone: bool) {
         self.is_alone = is_alone;
+    }
+
+    /// Says how many slots a group keeps decoded, until the next [`Region::reload`]. That changes no result.
+    pub fn set_decoded_max(&mut self, slots: usize) {
+        self.decoded_max = slots;
     }
 
     /// Whose state it is.
@@ -231,7 +238,7 @@ impl Region {
     }
 
     fn commit(&mut self, prepared: Prepared) -> Result<Group, StoreError> {
-        self.engine.commit(&prepared.batch)?;
+        self.engine.commit_owned(prepared.batch)?;
         self.applied = prepared.next;
         self.catalog = prepared.catalog;
         self.retained = prepared.retained;
@@ -256,6 +263,7 @@ impl Region {
             identity: &self.identity,
             group: Group::default(),
         };
+        work.tx.decoded_max = self.decoded_max;
         work.tx.damage().is_tolerated = self.is_alone;
         if work.catalog.level >= Level::SEVENTH {
             work.tx.add_checksums();

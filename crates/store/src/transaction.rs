@@ -1,7 +1,7 @@
 //! Transaction: what one applied group changes, over what the engine holds.
 //!
 //! Slots and ledger rows are decoded once per group and encoded once, however often the group touches
-//! them. Nothing reaches the engine before [`Transaction::into_batch`]; an entry that is refused half-way
+//! them, unless it is large and has to [`spill`]. Nothing reaches the engine before [`Transaction::into_batch`]; an entry that is refused half-way
 //! is rolled back alone. What a command does depends on the commands before it and never on which of
 //! them share its group: nodes of one region group the same log differently.
 
@@ -15,6 +15,7 @@ mod prune;
 mod records;
 mod resolution;
 mod slots;
+mod spill;
 mod trim;
 
 use std::cell::RefCell;
@@ -33,6 +34,7 @@ use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 pub(crate) use self::due::{Horizon, Look};
 pub(crate) use self::index::Review;
 pub(crate) use self::slots::Damage;
+pub(crate) use self::spill::DECODED_MAX;
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
 use crate::query;
@@ -41,7 +43,11 @@ use crate::records::{slot, slot_key, superseded};
 
 /// The changes of one group.
 pub(crate) struct Transaction<'a> {
-    base: &'a dyn Read,
+    base: spill::Spill<'a>,
+    /// How many slots and versions of history may stay decoded.
+    pub(crate) decoded_max: usize,
+    /// Set once the entry at hand has spilled.
+    before_entry: Option<spill::Mark>,
     /// The leader's clock when it proposed: when new ledger rows were seen here.
     now_ms: u64,
     slots: RefCell<slots::Slots>,
@@ -79,7 +85,9 @@ enum Undo {
 impl<'a> Transaction<'a> {
     pub(crate) fn new(base: &'a dyn Read, now_ms: u64) -> Self {
         Transaction {
-            base,
+            base: spill::Spill::new(base),
+            decoded_max: DECODED_MAX,
+            before_entry: None,
             now_ms,
             slots: RefCell::default(),
             history: BTreeMap::new(),
@@ -112,13 +120,14 @@ impl<'a> Transaction<'a> {
 
     /// When the key of a root slot expires. Of a damaged one that is not known.
     pub(crate) fn expires(&mut self, root: &SlotName) -> Result<Option<Expires>, StoreError> {
-        let slot = self.slots.get_mut().get(self.base, root)?;
+        let slot = self.slots.get_mut().get(&self.base, root)?;
         Ok(slot.expires().filter(|_| !slot.is_damaged))
     }
 
     /// Starts an entry: what follows can be rolled back.
     pub(crate) fn begin(&mut self) {
         self.undo.clear();
+        self.before_entry = None;
         self.values.fresh.clear();
         self.replaced_before = self.replaced.len();
     }
@@ -127,16 +136,38 @@ impl<'a> Transaction<'a> {
     pub(crate) fn roll_back(&mut self) {
         self.values.fresh.clear();
         self.replaced.truncate(self.replaced_before);
-        let (slots, ledger) = (self.slots.get_mut(), self.ledger.get_mut());
-        for step in self.undo.drain(..).rev() {
-            match step {
-                Undo::Slot(replaced) => slots.undo(replaced),
-                Undo::Record(key, Some(before)) => drop(self.records.changes.insert(key, before)),
-                Undo::Record(key, None) => drop(self.records.changes.remove(&key)),
-                Undo::History(key, Some(before)) => drop(self.history.insert(key, *before)),
-                Undo::History(key, None) => drop(self.history.remove(&key)),
-                Undo::Ledger(id, Some(before)) => drop(ledger.insert(id, *before)),
-                Undo::Ledger(id, None) => drop(ledger.remove(&id)),
+        while let Some(mut step) = self.undo.pop() {
+            self.swap(&mut step);
+            if matches!(step, Undo::Slot(_)) {
+                self.slots.get_mut().forget_last_write();
+            }
+        }
+        self.roll_back_spill();
+    }
+
+    /// Takes a step back. The step then holds what it takes to do it again.
+    fn swap(&mut self, step: &mut Undo) {
+        match step {
+            Undo::Slot(replaced) => self.slots.get_mut().swap(replaced),
+            Undo::Record(key, other) => {
+                *other = match other.take() {
+                    Some(record) => self.records.changes.insert(key.clone(), record),
+                    None => self.records.changes.remove(key),
+                };
+            }
+            Undo::History(key, other) => {
+                let taken = match other.take() {
+                    Some(version) => self.history.insert(key.clone(), *version),
+                    None => self.history.remove(key),
+                };
+                *other = taken.map(Box::new);
+            }
+            Undo::Ledger(id, other) => {
+                let taken = match other.take() {
+                    Some(row) => self.ledger.get_mut().insert(*id, *row),
+                    None => self.ledger.get_mut().remove(id),
+                };
+                *other = taken.map(Box::new);
             }
         }
     }
@@ -187,12 +218,10 @@ impl<'a> Transaction<'a> {
 
     /// Writes the changes into `batch`.
     pub(crate) fn into_batch(self, batch: &mut Batch) {
-        self.slots.into_inner().into_batch(batch);
+        self.base.into_batch(batch);
+        self.slots.into_inner().write(batch);
         for (key, version) in self.history {
-            match version {
-                Some(version) => batch.put(Family::History, &key, &superseded::encode(&version)),
-                None => batch.delete(Family::History, &key),
-            }
+            superseded::write(&key, version.as_ref(), batch);
         }
         for (id, row) in self.ledger.into_inner() {
             let (key, id_key) = (ledger_row::key(row.detected, id), ledger_row::id_key(id));
@@ -315,14 +344,14 @@ impl<'a> Transaction<'a> {
         dot: Dot,
         read: impl FnOnce(&Entry) -> T,
     ) -> Result<Option<T>, StoreError> {
-        Ok(self.entries.borrow_mut().get(self.base, dot)?.map(read))
+        Ok(self.entries.borrow_mut().get(&self.base, dot)?.map(read))
     }
 
     fn kept_row(&self, id: ConflictId) -> Result<Option<KeptRow>, StoreError> {
         if let Some(cached) = self.ledger.borrow().get(&id) {
             return Ok(cached.kept.clone());
         }
-        let kept = query::ledger_row(self.base, id)?;
+        let kept = query::ledger_row(&self.base, id)?;
         if let Some(kept) = &kept {
             let cached = CachedRow {
                 detected: ledger_row::detected(&kept.row),
@@ -356,13 +385,13 @@ impl ReadState for Transaction<'_> {
     type Error = StoreError;
 
     fn slot(&self, at: &SlotName) -> Result<Slot, StoreError> {
-        self.slots.borrow_mut().get(self.base, at).cloned()
+        self.slots.borrow_mut().get(&self.base, at).cloned()
     }
 
     fn below(&self, at: &SlotName) -> Result<Vec<(Path, Slot)>, StoreError> {
         let prefix = slot_key::encode(at);
         let mut found: BTreeMap<&[u8], Slot> = BTreeMap::new();
-        let pairs = query::pairs(self.base, &prefix, usize::MAX)?;
+        let pairs = query::pairs(&self.base, &prefix, usize::MAX)?;
         let mut cached = self.slots.borrow_mut();
         for (key, bytes) in pairs.iter().flatten() {
             if *key == prefix {
@@ -414,6 +443,10 @@ impl ReadState for Transaction<'_> {
 }
 
 impl WriteState for Transaction<'_> {
+    fn end_operation(&mut self) {
+        self.spill_if_large();
+    }
+
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
         self.undo
             .push(Undo::Slot(self.slots.get_mut().put(at, slot)));

@@ -410,7 +410,7 @@ fn impossible_entries_are_named() {
         ..pb::Entry::default()
     };
     let operation = |operation: pb::Operation| pb::Entry {
-        operations: vec![operation],
+        operations: vec![operation.encode_to_vec().into()],
         ..good()
     };
     let member = |state, region: &str| pb::Entry {

@@ -324,7 +324,7 @@ impl Trio {
         ))
     }
 
-    /// A follower that groups a region's commands otherwise ends with the same records.
+    /// A follower that groups a region's commands otherwise, and spills all the time, ends with the same records.
     pub(super) fn check_any_grouping(&self, place: usize) -> Result<(), Violation> {
         let leader = &self.seats[place];
         let mut follower = Seat::new(place, leader.region.identity().replica)?;
@@ -334,10 +334,11 @@ impl Trio {
             .map(|command| Command::decode(&command.encode()));
         let commands = commands.collect::<Result<Vec<_>, _>>()?;
         for group in commands.chunk_by(|a, b| !a.stands_alone() && !b.stands_alone()) {
+            follower.region.set_decoded_max(1 + group.len() % 7);
             follower.region.apply(group, Bytes::new())?;
             follower.region.reload()?;
         }
-        [Family::Meta, Family::State]
+        [Family::Meta, Family::State, Family::History, Family::Ledger]
             .into_iter()
             .try_for_each(|family| {
                 equal(

@@ -57,13 +57,21 @@ impl Batch {
 
     /// Adds another batch's changes after this one's.
     pub fn extend(&mut self, other: &Self) {
-        for change in other.changes() {
-            match change {
-                Change::Put { family, key, value } => self.put(family, key, value),
-                Change::Delete { family, key } => self.delete(family, key),
-                Change::DeleteRange { family, from, to } => self.delete_range(family, from, to),
-            }
+        other.changes().for_each(|change| self.add(change));
+    }
+
+    pub(crate) fn add(&mut self, change: Change<'_>) {
+        match change {
+            Change::Put { family, key, value } => self.put(family, key, value),
+            Change::Delete { family, key } => self.delete(family, key),
+            Change::DeleteRange { family, from, to } => self.delete_range(family, from, to),
         }
+    }
+
+    /// Keeps the first changes. It goes on touching the families of the others.
+    pub(crate) fn truncate(&mut self, changes: usize) {
+        self.records.truncate(changes);
+        self.bytes.truncate(self.start_of(self.records.len()));
     }
 
     /// Forgets the changes and keeps the room.
@@ -75,21 +83,22 @@ impl Batch {
 
     /// The changes, in order.
     pub fn changes(&self) -> impl Iterator<Item = Change<'_>> {
-        let mut start = 0;
-        self.records.iter().map(move |record| {
-            let (key, value) = record.split(start);
-            start = record.end;
-            let (family, key, value) = (record.family, &self.bytes[key], &self.bytes[value]);
-            match record.kind {
-                Kind::Put => Change::Put { family, key, value },
-                Kind::Delete => Change::Delete { family, key },
-                Kind::DeleteRange => Change::DeleteRange {
-                    family,
-                    from: key,
-                    to: value,
-                },
-            }
-        })
+        (0..self.records.len()).map(|position| self.change(position))
+    }
+
+    pub(crate) fn change(&self, position: usize) -> Change<'_> {
+        let record = self.records[position];
+        let (key, value) = record.split(self.start_of(position));
+        let (family, key, value) = (record.family, &self.bytes[key], &self.bytes[value]);
+        match record.kind {
+            Kind::Put => Change::Put { family, key, value },
+            Kind::Delete => Change::Delete { family, key },
+            Kind::DeleteRange => Change::DeleteRange {
+                family,
+                from: key,
+                to: value,
+            },
+        }
     }
 
     /// How many changes.
@@ -119,6 +128,10 @@ impl Batch {
     /// Whether all changes are of this family.
     pub(super) fn touches_only(&self, family: Family) -> bool {
         self.families & !bit(family) == 0
+    }
+
+    fn start_of(&self, position: usize) -> usize {
+        self.records[..position].last().map_or(0, |last| last.end)
     }
 
     fn push(&mut self, kind: Kind, family: Family, key: &[u8], value: &[&[u8]]) {

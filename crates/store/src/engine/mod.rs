@@ -130,6 +130,14 @@ pub trait Engine: Read {
     /// [`EngineError`]; nothing of the batch is visible then.
     fn commit(&self, batch: &Batch) -> Result<(), EngineError>;
 
+    /// As [`Engine::commit`], but the batch's memory may be free before the engine takes its own.
+    ///
+    /// # Errors
+    /// As [`Engine::commit`].
+    fn commit_owned(&self, batch: Batch) -> Result<(), EngineError> {
+        self.commit(&batch)
+    }
+
     /// Writes a batch to the Raft family at once or not at all, through the write-ahead log.
     ///
     /// With `sync`, returns when it and everything appended before are on the disk; without, a process

@@ -11,6 +11,7 @@ use atoll_core::{Dot, ReplicaId, Timestamp};
 use super::provenance::{self, DigestPb, ProvenancePb};
 use super::slot::{MarkPb, class, mark_from_pb, mark_to_pb};
 use super::{BadRecord, damaged, number};
+use crate::engine::{Batch, Family};
 
 const KIND: &str = "history";
 /// Bytes after the slot's key: two zeros, class, replica id, sequence.
@@ -56,6 +57,14 @@ pub fn encode(version: &Superseded) -> Vec<u8> {
         provenance: provenance::to_pb(provenance),
         digest: digest.map(Into::into),
     })
+}
+
+/// Puts a version into a batch, or deletes the one that was there.
+pub(crate) fn write(key: &[u8], version: Option<&Superseded>, batch: &mut Batch) {
+    match version {
+        Some(version) => batch.put(Family::History, key, &encode(version)),
+        None => batch.delete(Family::History, key),
+    }
 }
 
 /// Reads a superseded version.

@@ -110,7 +110,11 @@ impl Work<'_> {
         for intent in intents.iter() {
             let operation = self.originate(&entry, intent, &mut index, &extent, answers)?;
             if !operation.writes.is_empty() {
-                entry.operations.push(operation);
+                entry.operations.push(if self.tx.has_spilled() {
+                    wire::compact(operation)
+                } else {
+                    operation
+                });
             }
         }
         if entry.settle() {

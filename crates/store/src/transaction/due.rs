@@ -56,7 +56,7 @@ impl Transaction<'_> {
         oldest: Option<Dot>,
         arrival: u64,
     ) -> Result<(), StoreError> {
-        let slot = self.slots.get_mut().get_mut(self.base, at)?;
+        let slot = self.slots.get_mut().get_mut(&self.base, at)?;
         if let ([end], Some(oldest)) = (&mut slot.history[..], oldest) {
             end.first = oldest.seq;
         }
@@ -75,8 +75,8 @@ impl Transaction<'_> {
         arrival: Option<u64>,
     ) -> Result<(), StoreError> {
         let slots = self.slots.get_mut();
-        if slots.get(self.base, at)?.is_due != arrival.is_some() {
-            slots.get_mut(self.base, at)?.is_due = arrival.is_some();
+        if slots.get(&self.base, at)?.is_due != arrival.is_some() {
+            slots.get_mut(&self.base, at)?.is_due = arrival.is_some();
         }
         if let Some(arrival) = arrival {
             self.change_due(
@@ -112,7 +112,7 @@ impl Transaction<'_> {
                 pruned => horizon.spend(pruned),
             }
         }
-        let slot = self.slots.get_mut().get(self.base, at)?;
+        let slot = self.slots.get_mut().get(&self.base, at)?;
         let mut found = if is_tidy(slot) {
             Look::Tidy
         } else {

@@ -47,14 +47,14 @@ impl Transaction<'_> {
     pub(crate) fn swept(&self, collection: &CollectionName) -> Result<VersionVector, StoreError> {
         Ok(match self.forgotten.0.get(collection) {
             Some(changed) => changed.swept.clone(),
-            None => forgotten::read(self.base, collection)?.swept,
+            None => forgotten::read(&self.base, collection)?.swept,
         })
     }
 
     fn forgotten(&mut self, collection: &CollectionName) -> Result<&mut Forgotten, StoreError> {
         Ok(match self.forgotten.0.entry(collection.clone()) {
             Place::Occupied(changed) => changed.into_mut(),
-            Place::Vacant(place) => place.insert(forgotten::read(self.base, collection)?),
+            Place::Vacant(place) => place.insert(forgotten::read(&self.base, collection)?),
         })
     }
 }

@@ -7,7 +7,7 @@ use atoll_core::idempotency::Applications;
 use atoll_core::{Dot, Entry, IdempotencyKey, Timestamp, VersionVector, apply};
 
 use super::Transaction;
-use crate::engine::{Batch, Direction, Family};
+use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
 use crate::records::{damaged, idempotency};
 

@@ -88,7 +88,7 @@ impl Transaction<'_> {
         }
         let mut slots = self.slots.borrow_mut();
         let stands = slots
-            .get(self.base, at)?
+            .get(&self.base, at)?
             .siblings
             .iter()
             .find(|v| v.dot == dot);

@@ -40,7 +40,10 @@ impl Transaction<'_> {
         stable: &VersionVector,
         due_at: Option<u64>,
     ) -> Result<(), StoreError> {
-        for Overwritten { key, times } in self.slots.get_mut().take_overwritten() {
+        let overwritten = self.slots.get_mut().take_overwritten(&self.base);
+        self.undo.clear();
+        for Overwritten { key, times } in overwritten {
+            self.spill_if_large();
             let at = slot_key::decode(&key)?;
             let mut pruned = Pruned::default();
             if !stable.is_empty() {
@@ -62,7 +65,7 @@ impl Transaction<'_> {
         stable: &VersionVector,
     ) -> Result<Pruned, StoreError> {
         let mut pruned = Pruned::default();
-        let ends = self.slots.get_mut().get(self.base, at)?.history.clone();
+        let ends = self.slots.get_mut().get(&self.base, at)?.history.clone();
         if ends
             .iter()
             .all(|end| end.first > stable.get(end.last.replica))
@@ -109,7 +112,7 @@ impl Transaction<'_> {
             }
             self.history
                 .insert(superseded::key(key, version.class, version.dot), None);
-            let slot = self.slots.get_mut().get_mut(self.base, at)?;
+            let slot = self.slots.get_mut().get_mut(&self.base, at)?;
             slot.history.retain(|end| !is_last(end));
             forget(slot, &version);
             pruned.versions += 1;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 use super::{Transaction, Undo};
-use crate::engine::{Batch, Direction, Family};
+use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
 use crate::query;
 use crate::records::index::end_of;

@@ -13,6 +13,7 @@ use atoll_core::expiry::Expires;
 use atoll_core::revisions::keys;
 use atoll_core::state::SlotName;
 
+use super::spill::Spill;
 use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
 use crate::records::{BadRecord, expiry, slot, slot_key};
@@ -25,6 +26,8 @@ pub(super) struct Slots {
     last: (Vec<u8>, usize),
     /// The place of each write of the command at hand.
     written: Vec<usize>,
+    /// Its writes that were spilled.
+    spilled: Vec<SpilledWrite>,
     /// Whether what is written from now on gets a checksum.
     pub(super) has_checksums: bool,
     pub(super) damage: Damage,
@@ -72,13 +75,26 @@ struct Cached {
 
 /// What a write replaced.
 pub(super) struct Replaced {
+    place: usize,
     slot: Option<Slot>,
     changed: Change,
 }
 
+impl Replaced {
+    pub(super) fn slot(&self) -> Option<&Slot> {
+        self.slot.as_ref()
+    }
+}
+
+struct SpilledWrite {
+    /// Of a record of its slot.
+    position: u32,
+    has_remains: bool,
+}
+
 /// A slot with history or tombstones that a command wrote.
 pub(super) struct Overwritten {
-    pub(super) key: Rc<[u8]>,
+    pub(super) key: Box<[u8]>,
     pub(super) times: usize,
 }
 
@@ -105,6 +121,7 @@ impl Slots {
         let change = self.change();
         let cached = &mut self.all[place];
         Replaced {
+            place,
             slot: cached.slot.replace(slot),
             changed: std::mem::replace(&mut cached.changed, change),
         }
@@ -117,12 +134,53 @@ impl Slots {
         cached.scanned = cached.slot.is_none().then_some(record);
     }
 
-    /// Takes back the last [`Slots::put`] that stands.
-    pub(super) fn undo(&mut self, replaced: Replaced) {
-        if let Some(place) = self.written.pop() {
-            self.all[place].slot = replaced.slot;
-            self.all[place].changed = replaced.changed;
+    /// Takes back a [`Slots::put`], or does it again.
+    pub(super) fn swap(&mut self, other: &mut Replaced) {
+        let cached = &mut self.all[other.place];
+        std::mem::swap(&mut cached.slot, &mut other.slot);
+        std::mem::swap(&mut cached.changed, &mut other.changed);
+    }
+
+    pub(super) fn forget_last_write(&mut self) {
+        self.written.pop();
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.all.len()
+    }
+
+    /// An empty slot has no record, but keeps its notes until its command ends.
+    pub(super) fn can_be_stored<'s>(&'s self, others: impl Iterator<Item = &'s Slot>) -> bool {
+        let all = self.all.iter().filter_map(|cached| cached.slot.as_ref());
+        all.chain(others)
+            .all(|slot| !slot.is_empty() || *slot == Slot::default())
+    }
+
+    /// All writes but the last `undone` are in the spill now.
+    pub(super) fn note_spilled(&mut self, spill: &Spill<'_>, undone: usize) {
+        for place in self.written.drain(..self.written.len() - undone) {
+            let cached = &self.all[place];
+            let position = spill.position(Family::State, &cached.key);
+            self.spilled.push(SpilledWrite {
+                position: position.expect("what was written is spilled"),
+                has_remains: cached.slot.as_ref().is_some_and(has_remains),
+            });
         }
+    }
+
+    pub(super) fn spilled_writes(&self) -> usize {
+        self.spilled.len()
+    }
+
+    pub(super) fn keep_spilled_writes(&mut self, writes: usize) {
+        self.spilled.truncate(writes);
+    }
+
+    /// Forgets the decoded slots.
+    pub(super) fn clear(&mut self) {
+        self.places.clear();
+        self.all.clear();
+        self.written.clear();
     }
 
     /// Those whose keys are longer than `prefix` and begin with it, in order; and where their reader notes damage.
@@ -139,33 +197,44 @@ impl Slots {
     }
 
     /// Ends a command. Answers in key order, which does not depend on earlier commands of the group.
-    pub(super) fn take_overwritten(&mut self) -> Vec<Overwritten> {
+    pub(super) fn take_overwritten(&mut self, spill: &Spill<'_>) -> Vec<Overwritten> {
         for &place in &self.written {
             if let Some(slot) = &mut self.all[place].slot {
                 forget_if_empty(slot);
             }
         }
-        let has_remains = |cached: &&Cached| {
-            cached
-                .slot
-                .as_ref()
-                .is_some_and(|slot| !slot.history.is_empty() || slot.is_deleted())
-        };
-        let written = self.written.drain(..).map(|place| &self.all[place]);
-        let mut keys: Vec<_> = written
-            .filter(has_remains)
-            .map(|cached| &cached.key)
-            .collect();
+        let is_left = |cached: &Cached| cached.slot.as_ref().is_some_and(has_remains);
+        let may_be_left = |place: &usize| is_left(&self.all[*place]);
+        let written = self.written.drain(..).filter(may_be_left);
+        let mut keys: Vec<_> = written.map(|place| &*self.all[place].key).collect();
         keys.sort_unstable();
+        // The last that is known of a slot counts.
+        self.spilled.sort_by_key(|write| spill.key(write.position));
+        let same =
+            |a: &SpilledWrite, b: &SpilledWrite| spill.key(a.position) == spill.key(b.position);
+        for writes in self.spilled.chunk_by(same) {
+            let last = &writes[writes.len() - 1];
+            let key = spill.key(last.position);
+            let decoded = self.places.get(key).map(|&place| &self.all[place]);
+            if decoded
+                .filter(|cached| cached.slot.is_some())
+                .map_or(last.has_remains, is_left)
+            {
+                keys.extend(std::iter::repeat_n(key, writes.len()));
+            }
+        }
+        if !std::mem::take(&mut self.spilled).is_empty() {
+            keys.sort();
+        }
         let counted = keys.chunk_by(|a, b| a == b).map(|run| Overwritten {
-            key: Rc::clone(run[0]),
+            key: run[0].into(),
             times: run.len(),
         });
         counted.collect()
     }
 
-    /// In key order, which RocksDB inserts fastest.
-    pub(super) fn into_batch(mut self, batch: &mut Batch) {
+    /// Encodes what has changed since the last time. In key order, which RocksDB inserts fastest.
+    pub(super) fn write(&mut self, batch: &mut Batch) {
         for &place in self.places.values() {
             let Cached {
                 key,
@@ -174,13 +243,13 @@ impl Slots {
                 expires,
                 scanned: _,
             } = &mut self.all[place];
-            let Some(slot) = slot.take().filter(|_| *changed != Change::None) else {
+            let Some(slot) = slot.as_ref().filter(|_| *changed != Change::None) else {
                 continue;
             };
-            match changed {
+            match std::mem::replace(changed, Change::None) {
                 _ if slot.is_empty() => batch.delete(Family::State, key),
-                Change::Checked => batch.put(Family::State, key, &slot::encode_checked(&slot)),
-                Change::Plain | Change::None => batch.put(Family::State, key, &slot::encode(&slot)),
+                Change::Checked => batch.put(Family::State, key, &slot::encode_checked(slot)),
+                Change::Plain | Change::None => batch.put(Family::State, key, &slot::encode(slot)),
             }
             let now = slot.expires();
             if let Some(before) = expires.filter(|_| *expires != now) {
@@ -189,6 +258,7 @@ impl Slots {
             if let Some(now) = now.filter(|_| *expires != now) {
                 batch.put(Family::Meta, &expiry::key(now, key), b"");
             }
+            *expires = now;
         }
     }
 
@@ -219,6 +289,10 @@ impl Slots {
         }
         *place
     }
+}
+
+fn has_remains(slot: &Slot) -> bool {
+    !slot.history.is_empty() || slot.is_deleted()
 }
 
 /// An empty slot is not stored, so the next command of the group must not find its notes either.

@@ -8,7 +8,7 @@ use atoll_core::Timestamp;
 use atoll_core::state::ConflictId;
 
 use super::{CachedRow, Transaction};
-use crate::engine::{Direction, Family};
+use crate::engine::{Direction, Family, Read};
 use crate::error::StoreError;
 use crate::records::ledger_row;
 

@@ -12,6 +12,7 @@ mod options;
 mod tests;
 mod wal;
 
+use std::borrow::Borrow;
 use std::{
     fs::{self, File},
     io,
@@ -67,7 +68,16 @@ impl RocksEngine {
         handle(&self.database, family)
     }
 
-    fn write(&self, batch: &Batch, options: &WriteOptions) -> Result<(), EngineError> {
+    fn write_unlogged(&self, batch: impl Borrow<Batch>) -> Result<(), EngineError> {
+        assert!(
+            !batch.borrow().touches(Family::Raft),
+            "the Raft family is appended to, never committed"
+        );
+        self.write(batch, &self.unlogged)
+    }
+
+    fn write(&self, given: impl Borrow<Batch>, options: &WriteOptions) -> Result<(), EngineError> {
+        let batch = given.borrow();
         if batch.is_empty() {
             return Ok(());
         }
@@ -85,6 +95,7 @@ impl RocksEngine {
                 }
             }
         }
+        drop(given);
         self.database
             .write_opt(write, options)
             .map_err(|error| self.error("write to", error))
@@ -172,11 +183,11 @@ impl Engine for RocksEngine {
     }
 
     fn commit(&self, batch: &Batch) -> Result<(), EngineError> {
-        assert!(
-            !batch.touches(Family::Raft),
-            "the Raft family is appended to, never committed"
-        );
-        self.write(batch, &self.unlogged)
+        self.write_unlogged(batch)
+    }
+
+    fn commit_owned(&self, batch: Batch) -> Result<(), EngineError> {
+        self.write_unlogged(batch)
     }
 
     fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError> {
