@@ -159,13 +159,17 @@ pub fn decode_entry(frame: &Bytes) -> Result<Entry, BadFrame> {
     if !rest.is_empty() {
         return Err(BadFrame::Malformed("bytes after the entry".into()));
     }
-    decode_checked(&frame)
+    decode_checked(&frame, true)
 }
 
 /// As [`decode_entry`], of a frame that [`split_frame`] has split off.
-fn decode_checked(frame: &Bytes) -> Result<Entry, BadFrame> {
+fn decode_checked(frame: &Bytes, keeps_operations: bool) -> Result<Entry, BadFrame> {
     let message = frame.slice(FRAME_HEADER_BYTES..);
-    let message = pb::Entry::decode(message).map_err(|e| BadFrame::Malformed(e.to_string()))?;
+    let mut message = pb::Entry::decode(message).map_err(malformed)?;
+    if !keeps_operations {
+        let mut operations = message.operations.drain(..);
+        operations.try_for_each(|bytes| decode_operation(bytes).map(drop))?;
+    }
     let entry = Entry::try_from(message)?;
     // The checksum covers the message alone.
     if entry.level != frame_level(frame) {

@@ -8,6 +8,8 @@ use bytes::Bytes;
 use super::{BadFrame, decode_checked, decode_entry, split_frame};
 use crate::entry::Entry;
 
+const KEPT_BYTES_MAX: usize = 2 << 20;
+
 /// An entry's bytes and, until somebody takes it, what was read of them. Equal to another one of the same bytes.
 ///
 /// What was read takes several times the bytes' memory: clones share it, and it goes to the first who
@@ -27,14 +29,16 @@ impl EntryFrame {
         split_frame(bytes).map(EntryFrame::from)
     }
 
-    /// Reads the entry of a frame that [`EntryFrame::split`] has checked, looks at it, and keeps it.
+    /// Reads the entry of a frame that [`EntryFrame::split`] has checked, looks at it, and keeps it. A large one is not
+    /// kept, and shows no operations: they are read one by one.
     ///
     /// # Errors
     /// [`BadFrame`].
     pub fn read<T>(&mut self, look: impl FnOnce(&Entry) -> T) -> Result<T, BadFrame> {
-        let entry = decode_checked(&self.bytes)?;
+        let is_kept = self.bytes.len() <= KEPT_BYTES_MAX;
+        let entry = decode_checked(&self.bytes, is_kept)?;
         let seen = look(&entry);
-        self.read = Some(Arc::new(Mutex::new(Some(entry))));
+        self.read = is_kept.then(|| Arc::new(Mutex::new(Some(entry))));
         Ok(seen)
     }
 

@@ -143,17 +143,21 @@ impl<'a> Spill<'a> {
             }
             self.batch.add(change);
         }
-        let mut merged = Vec::with_capacity(self.order.len() + fresh.len());
-        let mut rest = &self.order[..];
-        for new in fresh {
-            let (earlier, later) =
-                rest.split_at(rest.partition_point(|&at| self.name(at) <= self.name(new)));
-            merged.extend_from_slice(earlier);
-            merged.push(new);
-            rest = later;
+        // Merged in place, from the end.
+        let mut order = std::mem::take(&mut self.order);
+        let mut end = order.len();
+        order.resize(end + fresh.len(), 0);
+        for (before, &new) in fresh.iter().enumerate().rev() {
+            let name = self.name(new);
+            let start = match order[..end].last() {
+                Some(&last) if self.name(last) <= name => end,
+                _ => order[..end].partition_point(|&at| self.name(at) <= name),
+            };
+            order.copy_within(start..end, start + before + 1);
+            order[start + before] = new;
+            end = start;
         }
-        merged.extend_from_slice(rest);
-        self.order = merged;
+        self.order = order;
     }
 
     fn name(&self, at: u32) -> Name<'_> {
