@@ -54,7 +54,12 @@ impl Work<'_> {
         now: Timestamp,
         intents: &mut Cow<'_, [Intent]>,
     ) -> Result<(), Failure<StoreError>> {
-        if self.catalog.level < Level::SEVENTH {
+        let is_unknown =
+            |intent: &Intent| !self.catalog.collections.contains_key(&intent.collection);
+        // That request is refused, and a key of an unknown type cannot make way.
+        if self.catalog.level < Level::SEVENTH
+            || (self.catalog.level >= Level::EIGHTH && intents.iter().any(is_unknown))
+        {
             return Ok(());
         }
         let (mut operations, mut idle, damage_met) =

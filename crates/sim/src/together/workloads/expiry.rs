@@ -45,6 +45,11 @@ impl Workload for Expiry {
     /// A Document is put with `a` and `b`, and renewed by a patch of another field. A Register is only put.
     fn step(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
         store.now_ms += self.dice.below(16);
+        // Below level 8, apply leaves it to the node to refuse such a write before it sweeps.
+        let is_old = store.region(place).catalog().level < Level::EIGHTH;
+        if is_old && !store.has(place, &self.collections[0].name) {
+            return Ok(());
+        }
         let (spec, n) = (self.dice.pick(&self.collections).clone(), store.now_ms);
         let (action, precondition) = match (spec.data_type, self.dice.below(8)) {
             (DataType::Register, _) => (Action::Put(Value::json(n.to_string())), None),
