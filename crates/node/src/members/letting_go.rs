@@ -173,6 +173,9 @@ impl Inner {
                 Duration::ZERO,
                 "the log that is kept for it has reached retention.maxSize",
             )
+        } else if !self.is_sure_of_its_past() {
+            // It may run on an old copy. What it wrote there would become stable, and could not return.
+            return None;
         } else {
             (
                 self.retention().max_age.as_duration(),
