@@ -106,7 +106,8 @@ impl World {
         }
         let before = whole_keys::Before::of(&self.store, place)?;
         self.join(place, ReplicaId(self.store.now_ms))?;
-        before.check(&self.store, place)
+        before.check(&self.store, place)?;
+        self.declare_anew(place)
     }
 
     /// Others have all that it wrote.
@@ -117,7 +118,8 @@ impl World {
         let (replica, now) = (ReplicaId(self.store.now_ms), self.store.now());
         self.store.seats[place] = Seat::new(place, replica)?;
         self.store.apply(place, Command::Join { now })?;
-        self.join(place, replica)
+        self.join(place, replica)?;
+        self.declare_anew(place)
     }
 
     /// The steps of a leader's recovery, one after the other.
@@ -144,10 +146,13 @@ impl World {
         self.store.finish(place, &Upkeep::Index)?;
         self.store.finish(place, &Upkeep::Revisions { now })?;
         self.change(place, replica, MemberState::Active, 0)?;
-        let mut workloads = self.workloads.iter_mut();
-        workloads.try_for_each(|workload| workload.declare(&mut self.store, place))?;
         self.store.report.joined += 1;
         Ok(())
+    }
+
+    fn declare_anew(&mut self, place: usize) -> Result<(), Violation> {
+        let mut workloads = self.workloads.iter_mut();
+        workloads.try_for_each(|workload| workload.declare(&mut self.store, place))
     }
 
     fn copy(&mut self, from: usize, to: usize) -> Result<(), Violation> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use atoll_api::http;
 use atoll_core::MemberState;
 use atoll_store::engine::MemoryEngine;
 
@@ -95,9 +96,9 @@ impl Torment<'_> {
         self.set_cut(away, &[other], false);
         self.go_on(A_WHILE)?;
         for &region in away {
-            let node = self.node_of(region)?;
-            if let Some(stopped) = node.status().writes_stopped {
-                let what = format!("{}: {}", REGIONS[region], stopped.detail);
+            let state = self.node_of(region)?.status().state;
+            if state != Some(http::MemberState::Active) {
+                let what = format!("{} is {state:?}", REGIONS[region]);
                 return Err(Violation::new("stopped-by-nobody", what));
             }
         }

@@ -83,9 +83,14 @@ impl Notes {
                     .collect()
             };
             // A revision whose child went with the database may go with it.
+            let emptied = written(&|dot| emptied.covers(dot));
+            let stays = |one: &&Revision| {
+                let mut histories = emptied.iter().map(|child| &child.history[1..]);
+                histories.all(|history| !history.contains(&one.history[0]))
+            };
             let (least, most, found) = (
                 leaves(&all),
-                leaves(&kept),
+                leaves(&Vec::from_iter(kept.iter().copied().filter(stays))),
                 BTreeSet::from_iter(shown.iter().cloned()),
             );
             let fails = |invariant| {
