@@ -45,6 +45,8 @@ pub(crate) struct Node {
     pub(crate) reader: Client,
     /// Held by whatever fault is being done to it.
     pub(crate) process: Mutex<Process>,
+    pub(crate) data: PathBuf,
+    pub(crate) log: PathBuf,
     _port: Port,
 }
 
@@ -187,6 +189,8 @@ impl Node {
             client: Client::with_settings(&server, settings)?,
             reader: Client::with_settings(&server, reading)?,
             process: Mutex::new(process.in_own_group()),
+            data: data_directory(directory, id),
+            log: file("log"),
             _port: port,
         })
     }
@@ -236,12 +240,11 @@ fn config(
         json!({"region": region_name(region), "endpoint": endpoint})
     };
     let link = |region: usize| json!({"from": region_name(region), "carries": "OwnEntries"});
-    let data: PathBuf = directory.join(format!("{}-data", id.name()));
     let mut config = json!({
         "store": {"name": "torture", "id": STORE.to_string()},
         "region": region_name(id.region),
         "listen": listen.to_string(),
-        "data": data,
+        "data": data_directory(directory, id),
         "peers": others().map(peer).collect::<Vec<_>>(),
         "links": others().map(link).collect::<Vec<_>>(),
         "collections": collections::declared(),
@@ -260,6 +263,10 @@ fn config(
         config["nodes"] = nodes.into();
     }
     config
+}
+
+fn data_directory(directory: &Path, id: NodeId) -> PathBuf {
+    directory.join(format!("{}-data", id.name()))
 }
 
 fn url(proxy: &Proxy) -> String {

@@ -21,14 +21,15 @@ pub(crate) const CARTS: &str = "carts";
 pub(crate) const ALL: [&str; 7] = [OWN, SHARED, KEPT, GROUPS, PAGES, VOTES, CARTS];
 
 /// As a node's configuration declares them.
-pub(crate) fn declared() -> Value {
-    json!([
-        {"name": OWN, "type": "Register"},
-        {"name": SHARED, "type": "Register"},
-        {"name": KEPT, "type": "Register", "conflicts": {"policy": "KeepSiblings"}},
-        {"name": GROUPS, "type": "Register"},
-        {"name": PAGES, "type": "Document"},
-        {"name": VOTES, "type": "Counter"},
-        {"name": CARTS, "type": "Set"},
-    ])
+pub(crate) fn declared() -> Vec<Value> {
+    let own = [
+        json!({"name": OWN, "type": "Register"}),
+        json!({"name": SHARED, "type": "Register"}),
+        json!({"name": KEPT, "type": "Register", "conflicts": {"policy": "KeepSiblings"}}),
+        json!({"name": GROUPS, "type": "Register"}),
+        json!({"name": PAGES, "type": "Document"}),
+        json!({"name": VOTES, "type": "Counter"}),
+        json!({"name": CARTS, "type": "Set"}),
+    ];
+    own.into_iter().chain(crate::absences::declared()).collect()
 }

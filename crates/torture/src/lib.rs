@@ -12,6 +12,8 @@
 //! What a seed decides and what is judged in the end is pure; [`run()`] does the rest. How long things take is
 //! the machine's affair, so a seed repeats faults and clients, and not the moment at which one hits the other.
 
+mod absences;
+mod calm;
 pub mod check;
 mod clients;
 mod cluster;
@@ -27,6 +29,7 @@ mod settle;
 mod shape;
 mod workload;
 
+pub use absences::Absences;
 pub use faults::Kind;
 pub use report::{Report, Writes};
 pub use run::{Failed, Options, again, run};

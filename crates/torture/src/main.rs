@@ -19,7 +19,7 @@ struct Arguments {
     /// The atoll program
     #[arg(long, value_name = "FILE", required_unless_present = "check")]
     program: Option<PathBuf>,
-    /// How long faults and clients go on
+    /// How long it goes on: one half with faults and clients, the other with regions that are away
     #[arg(long, value_name = "M", default_value_t = 3.0)]
     minutes: f64,
     /// Repeat the faults and the clients of this seed [default: a new one]
@@ -134,6 +134,7 @@ fn options(arguments: &Arguments) -> anyhow::Result<Options> {
     let directory = tempfile::Builder::new()
         .prefix("atoll-torture-")
         .tempdir()?;
+    let half = Duration::from_secs_f64(30.0 * arguments.minutes);
     Ok(Options {
         program,
         directory: directory.keep(),
@@ -142,7 +143,8 @@ fn options(arguments: &Arguments) -> anyhow::Result<Options> {
             nodes: arguments.nodes,
         },
         seed: arguments.seed.unwrap_or_else(drawn),
-        length: Duration::from_secs_f64(60.0 * arguments.minutes),
+        length: half,
+        absences: half,
         clients: arguments.clients,
         pause: Duration::from_millis(arguments.pause_ms),
         tell_every: Duration::from_secs(5),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use super::absences::Absences;
 use super::faults::Kind;
 use super::history::{Answer, Did, Event};
 use super::shape::Shape;
@@ -21,6 +22,8 @@ pub struct Report {
     pub faults: BTreeMap<Kind, u64>,
     /// What clients were told.
     pub writes: Writes,
+    /// The second half.
+    pub absences: Absences,
     /// Reads that were answered.
     pub reads: u64,
     /// Region → the longest time in which it acknowledged nothing.
@@ -102,7 +105,7 @@ impl fmt::Display for Report {
         let nodes = self.shape.regions * self.shape.nodes;
         row("regions, nodes", format!("{}, {nodes}", self.shape.regions))?;
         row(
-            "minutes",
+            "minutes of faults",
             format!("{:.1}", self.length.as_secs_f64() / 60.0),
         )?;
         row("faults", self.faults.values().sum::<u64>().to_string())?;
@@ -113,6 +116,12 @@ impl fmt::Display for Report {
         row("writes refused", self.writes.refused.to_string())?;
         row("writes without an answer", self.writes.unknown.to_string())?;
         row("reads answered", self.reads.to_string())?;
+        row("regions let go", self.absences.let_go.to_string())?;
+        row(
+            "regions on an old copy",
+            self.absences.old_copies.to_string(),
+        )?;
+        row("writes around these", self.absences.writes.to_string())?;
         row("lost", "0".into())?;
         row("unexplained", "0".into())?;
         for (region, pause) in &self.longest_pauses {

@@ -11,6 +11,8 @@ use anyhow::Context as _;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use super::absences;
+use super::calm;
 use super::check::{self, Fault};
 use super::clients::{Customer, Floor};
 use super::cluster::Cluster;
@@ -40,6 +42,8 @@ pub struct Options {
     pub seed: u64,
     /// How long faults and clients go on.
     pub length: Duration,
+    /// How long regions are let go, or run on old copies, after that.
+    pub absences: Duration,
     /// Clients of each region.
     pub clients: usize,
     /// How long a client rests after each answer.
@@ -115,7 +119,11 @@ pub async fn run(options: &Options, mut tell: impl FnMut(&str)) -> Result<Report
     if !faults.is_empty() {
         return Err(Failed::Faults(faults));
     }
+    let absences = absences::play(&cluster, *seed, options.absences, &mut tell).await?;
+    tell("looking for differences, findings and errors");
+    calm::check(&cluster, absences.old_copies > 0).await?;
     Ok(Report {
+        absences,
         shape: *shape,
         seed: *seed,
         length: *length,

@@ -16,6 +16,7 @@ use super::history::Name;
 
 /// How long regions may take to become equal once everything is healed.
 const EQUAL_WITHIN: Duration = Duration::from_secs(300);
+const PATIENCE: Duration = Duration::from_secs(120);
 const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(100);
 const PAGE: usize = 1000;
 const CHANGES: usize = 5000;
@@ -31,7 +32,7 @@ pub(crate) async fn settle(cluster: &Cluster) -> anyhow::Result<Duration> {
         }
         let mut known = vectors.values();
         let first = known.next().cloned().flatten();
-        let is_whole = first.is_some_and(|first| first.len() == cluster.shape.regions);
+        let is_whole = first.is_some_and(|first| first.len() >= cluster.shape.regions);
         let first = vectors.values().next();
         if is_whole && vectors.values().all(|vector| Some(vector) == first) {
             return Ok(started.elapsed());
@@ -40,6 +41,19 @@ pub(crate) async fn settle(cluster: &Cluster) -> anyhow::Result<Duration> {
             bail!("nodes do not have the same entries after {EQUAL_WITHIN:?}: {vectors:#?}");
         }
         tokio::time::sleep(LOOK_AGAIN_AFTER).await;
+    }
+}
+
+/// Tries until it succeeds, and answers with the last failure if that takes minutes.
+pub(crate) async fn patiently<T>(
+    mut attempt: impl AsyncFnMut() -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let end = Instant::now() + PATIENCE;
+    loop {
+        match attempt().await {
+            Err(_) if Instant::now() < end => tokio::time::sleep(LOOK_AGAIN_AFTER).await,
+            ended => return ended,
+        }
     }
 }
 
