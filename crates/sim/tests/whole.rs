@@ -123,3 +123,12 @@ fn a_seed_gives_the_same_trace_on_a_machine_that_stands_still() {
         }
     });
 }
+
+/// A full disk; another region is away at the return; both sides have removed each other; two regions, one on an old copy.
+#[test]
+fn regions_come_back_from_every_kind_of_absence() {
+    for seed in [2, 3, 6, 57] {
+        let played = play(seed, &["--scenario", "absence"]);
+        assert_eq!(played.violation, None, "seed {seed}");
+    }
+}

@@ -94,6 +94,11 @@ impl Seat {
         self.region.as_mut().unwrap().apply(commands, raft).unwrap()
     }
 
+    /// Until it restarts.
+    pub(crate) fn spill_from(&mut self, slots: usize) {
+        self.region.as_mut().unwrap().set_decoded_max(slots);
+    }
+
     /// Ends in order and starts again.
     pub(crate) fn restart(&mut self) {
         self.region = None;

@@ -27,6 +27,8 @@ fn apply(seat: &mut Seat, commands: &[Command], sizes: &[usize]) -> Vec<Outcome>
             continue;
         }
         let (group, left) = rest.split_at((*size).min(rest.len()));
+        // Small groups do what large entries do, too.
+        seat.spill_from(*size);
         outcomes.extend(seat.apply(group).outcomes);
         rest = left;
     }

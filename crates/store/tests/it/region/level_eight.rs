@@ -1,7 +1,8 @@
 //! What level 8 adds to returning. The simulator has the invariants.
 
+use atoll_core::expiry::Expiry;
 use atoll_core::generated::Ids;
-use atoll_core::intent::Action;
+use atoll_core::intent::{Action, Intent};
 use atoll_core::{DataType, Level, MemberState, Policy, ReplicaId, UpdateDelete};
 use atoll_store::{Command, Request, Upkeep, query};
 
@@ -164,4 +165,28 @@ fn a_side_that_has_dropped_its_own_writes_from_the_log_keeps_its_state() {
     regions.truncate(1);
     join_the_first(&mut regions);
     assert!(!regions.seats[1].region().recovery().is_under_way());
+}
+
+#[test]
+fn a_key_that_expires_in_a_region_that_is_away_and_is_written_anew_comes_back_as_the_new_one() {
+    let mut regions = two_regions();
+    let add = |regions: &mut Regions, ms, element: &str, expiry| {
+        let action = Action::Ops(format!(r#"{{"add": ["{element}"]}}"#).into());
+        let requests = vec![request(&[Intent {
+            expiry,
+            ..intent("s", "k", action)
+        }])];
+        regions.apply(
+            1,
+            Command::Write {
+                now: at(ms),
+                requests,
+            },
+        );
+    };
+    add(&mut regions, 10, "old", Some(Expiry::After(5)));
+    regions.settle();
+    add(&mut regions, 20, "new", Some(Expiry::Never));
+    come_back(&mut regions);
+    assert_eq!(read(&regions, ("s", "k")).unwrap(), r#"["new"]"#);
 }
