@@ -8,6 +8,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use atoll_api::manifest::{RegionName, StoreManifest};
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,10 @@ use crate::failure::Failure;
 
 /// Names another control file.
 pub(crate) const FILE_VARIABLE: &str = "ATOLL_DEV_FILE";
+
+/// A store's first node is ready before its last one, so commands wait for a store that is starting.
+const STARTS_WITHIN: Duration = Duration::from_secs(10);
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
 
 /// A running dev store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,6 +110,28 @@ impl Drop for Published {
     }
 }
 
+/// A file beside the control file, with the id of a process that is starting a store; removed on drop.
+#[derive(Debug)]
+pub(crate) struct Announced(PathBuf);
+
+impl Drop for Announced {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0);
+    }
+}
+
+/// Tells other commands that a store is starting. If that fails, [`publish`] will say why.
+pub(crate) fn announce() -> Option<Announced> {
+    let file = announcement(&file().ok()?);
+    fs::create_dir_all(file.parent()?).ok()?;
+    fs::write(&file, std::process::id().to_string()).ok()?;
+    Some(Announced(file))
+}
+
+fn announcement(file: &Path) -> PathBuf {
+    file.with_extension("starting")
+}
+
 /// Tells other commands where the store is.
 pub(crate) fn publish(store: &DevStore) -> Result<Published, Failure> {
     let file = rewrite(store)?;
@@ -132,8 +159,16 @@ pub(crate) fn rewrite(store: &DevStore) -> Result<PathBuf, Failure> {
 
 /// The dev store that is running, if there is one.
 pub(crate) fn running() -> Result<Option<DevStore>, Failure> {
-    let store = read(&file()?)?;
-    Ok(store.filter(|store| is_alive(store.pid)))
+    let (file, end) = (file()?, Instant::now() + STARTS_WITHIN);
+    loop {
+        // In this order: a store is published before its announcement goes.
+        let announced = fs::read_to_string(announcement(&file)).unwrap_or_default();
+        let store = read(&file)?.filter(|store| is_alive(store.pid));
+        if store.is_some() || !announced.parse().is_ok_and(is_alive) || Instant::now() > end {
+            return Ok(store);
+        }
+        std::thread::sleep(LOOKED_AT_EVERY);
+    }
 }
 
 fn read(file: &Path) -> Result<Option<DevStore>, Failure> {

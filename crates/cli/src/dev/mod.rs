@@ -50,6 +50,7 @@ pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
     let data = Data::open(settings.data.as_deref(), &manifest)?;
     let addresses = ports::of_nodes(settings.port, &manifest)?;
     let mut signals = Signals::new()?;
+    let announced = control::announce();
     let starting = Box::pin(LocalStore::start(
         &manifest,
         &data,
@@ -65,6 +66,7 @@ pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
     };
     let mut entry = DevStore::new(&manifest, &addresses, data.root());
     let published = control::publish(&entry)?;
+    drop(announced);
     output::line(&welcome(&manifest, &entry, &settings));
     let mut manifest = manifest;
     while signals.next().await == Signal::Reload {

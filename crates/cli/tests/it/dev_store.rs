@@ -357,3 +357,16 @@ fn regions_come_and_go_and_the_links_change_as_the_manifest_says() {
         &dev,
     );
 }
+
+#[test]
+fn a_command_waits_for_a_store_that_is_starting() {
+    let dev = Dev::start(tempfile::tempdir().unwrap());
+    let file = |name| dev.directory.path().join(name);
+    fs::rename(file("dev.json"), file("later.json")).unwrap();
+    fs::write(file("dev.starting"), std::process::id().to_string()).unwrap();
+    std::thread::scope(|scope| {
+        scope.spawn(|| dev.told(&["dev", "partition", "us"]));
+        sleep(10 * LOOK_AGAIN_AFTER);
+        fs::rename(file("later.json"), file("dev.json")).unwrap();
+    });
+}
