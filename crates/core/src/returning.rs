@@ -4,6 +4,8 @@
 //! with it. Its versions keep their dot, context and written time, so it replaces exactly what it had seen, and counts once.
 //! See docs/develop/retention.md.
 
+use std::sync::Arc;
+
 use crate::content::Content;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::hlc::Timestamp;
@@ -66,6 +68,9 @@ pub fn carry<S: ReadState>(
     for operation in &mut entry.operations {
         let seen = operation.context.as_ref().unwrap_or(&old.dependencies);
         operation.context = Some(without_forks(seen, forks, entry.dot).meet(&entry.dependencies));
+        if entry.level >= Level::EIGHTH && !forks.is_empty() {
+            rename_births(operation, forks, entry.dot, is_forked);
+        }
         for i in 0..operation.writes.len() {
             let at = operation.slot(operation.writes[i].path());
             if let SlotWrite::Reset { floors, .. } = &mut operation.writes[i]
@@ -86,6 +91,31 @@ pub fn carry<S: ReadState>(
         }
     }
     Ok(entry)
+}
+
+/// An object that was born on a fork must not get the fields of one that the store has under the same dot. All such births
+/// become the first dot of the carrying region, which made no object, and which every later lineage of that region covers.
+fn rename_births(
+    operation: &mut Operation,
+    forks: &[Dot],
+    carrier: Dot,
+    is_forked: impl Fn(Dot) -> bool,
+) {
+    if let Some(lineage) = &mut operation.lineage {
+        Arc::make_mut(lineage).known = without_forks(&lineage.known, forks, carrier);
+    }
+    let renamed = |birth| {
+        if is_forked(birth) {
+            Dot::new(carrier.replica, 1)
+        } else {
+            birth
+        }
+    };
+    for write in &mut operation.writes {
+        if let SlotWrite::Assign { births, .. } = write {
+            *births = births.iter().map(renamed).collect();
+        }
+    }
 }
 
 /// Whoever had seen a fork has not seen the store's entries of those dots, but what has returned in their place.
