@@ -35,6 +35,8 @@ const LOOKED_AT_EVERY: Duration = Duration::from_millis(200);
 #[derive(Debug, Default)]
 pub(crate) struct RollbackCheck {
     was_asked_for: AtomicBool,
+    /// Whether a region that gets no link, because it has forked, holds nothing of this one that it lacks.
+    is_confirmed_by_stamps: AtomicBool,
     /// Since when this node leads, as far as noticed.
     leads_since: Mutex<Option<Instant>>,
     /// What this node has found, and of which incarnation; the region's log is told.
@@ -95,7 +97,8 @@ impl Inner {
     /// that no dot is used again: until some other member was heard.
     pub(crate) fn is_sure_of_its_past(&self) -> bool {
         let is_alone = self.published.catalog().regions.present().count() == 1;
-        let has_heard = self.peers.knowledge().hears_of_others();
+        let has_heard = self.peers.knowledge().hears_of_others()
+            || self.rollback.is_confirmed_by_stamps.load(Ordering::Relaxed);
         (is_alone || has_heard)
             && self.missing_of_its_own().is_none()
             && self.forgotten() == 0
@@ -154,7 +157,8 @@ impl Inner {
             self.replica(),
             self.group.leads() && self.group.has_taken_over(),
         );
-        let forked = match self.past_of(me, stamps) {
+        let past = self.past_of(me, stamps);
+        let forked = match past {
             Past::Forked(found) => {
                 self.note_rolled_back(me, found);
                 Some(me)
@@ -169,6 +173,12 @@ impl Inner {
         let catalog = self.published.catalog();
         let has_peer_forked = !catalog.regions.is_retired(peer)
             && matches!(self.past_of(peer, stamps), Past::Forked(_));
+        // It may be the only other region, and needs this one to speak for the store.
+        if has_peer_forked && has_all && past == Past::Shared {
+            self.rollback
+                .is_confirmed_by_stamps
+                .store(true, Ordering::Relaxed);
+        }
         let forked = forked.or(has_peer_forked.then_some(peer));
         forked.map_or(Ok(()), |replica| {
             let region = catalog.regions.shown(replica);
