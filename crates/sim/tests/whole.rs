@@ -62,7 +62,7 @@ fn linearizable_notices_leader_reads_of_any_node() {
         "--mischief",
         "stale-leaders",
     ];
-    check(&stale, 4, "linearizable");
+    check(&stale, 28, "linearizable");
 }
 
 /// Caught: sessions answered as the node that is asked stands, by the test above.

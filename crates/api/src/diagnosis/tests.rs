@@ -371,8 +371,7 @@ fn sides_that_have_removed_each_other_are_one_finding() {
 #[test]
 fn a_collection_whose_homes_are_gone_is_named() {
     let mut overview = store();
-    let rules =
-        json!({"definition": {"type": "Register"}, "pending": crate::http::RulesStatus::NO_HOME});
+    let rules = json!({"definition": {"name": "pages", "type": "Register"}, "pending": crate::http::RulesStatus::NO_HOME});
     for name in REGIONS {
         status_of(&mut overview, name).collections[0].rules =
             serde_json::from_value(rules.clone()).unwrap();

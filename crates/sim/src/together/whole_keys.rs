@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use atoll_core::state::SlotName;
 use atoll_core::view::Answer;
 use atoll_core::{DataType, Operation, SlotWrite};
+use atoll_store::query;
 
 use super::trio::Trio;
 use crate::Violation;
@@ -39,7 +40,8 @@ impl Before {
         };
         let root = |operation: &&Operation| SlotName::root(&operation.collection, &operation.key);
         let (elsewhere, mut keys) = (only_in(&theirs, mine), Vec::new());
-        for at in BTreeSet::from_iter(only_in(mine, &theirs).iter().map(root)) {
+        let here = only_in(mine, &theirs);
+        for at in BTreeSet::from_iter(here.iter().map(root)) {
             let spec = store
                 .region(place)
                 .catalog()
@@ -47,7 +49,17 @@ impl Before {
                 .get(&at.collection);
             let is_plain = spec.is_some_and(|spec| DataType::OF_KEYS.contains(&spec.data_type));
             let others = Vec::from_iter(elsewhere.iter().filter(|other| root(other) == at));
-            if is_plain && others.iter().all(|other| only_deletes(other)) {
+            // A limit: a write with an old context may race the sweep of a delete that it has not seen.
+            let has_old_context = here
+                .iter()
+                .any(|one| root(one) == at && one.context.is_some());
+            // Of objects that were made concurrently, a delete takes those that it has seen.
+            let slots = query::slots(&**store.region(place).engine(), &at.collection, &at.key)?;
+            let is_one_object = slots.iter().all(|(_, slot)| slot.siblings.len() < 2);
+            let is_untouched = others
+                .iter()
+                .all(|other| is_one_object && only_deletes(other));
+            if is_plain && is_untouched && !has_old_context {
                 keys.push(Shown {
                     answer: store.answer(place, &at, store.now_ms)?,
                     is_deleted_elsewhere: !others.is_empty(),
