@@ -225,13 +225,24 @@ impl Inner {
         (self.next_state() == Some(MemberState::Active)).then_some(retired)
     }
 
-    /// Those that are heard. A region that has written on an old copy has no link, and asks all members.
+    /// Those that are heard. A region that has written on an old copy has no link, and asks all members, and the
+    /// peers of its file: the copy may be older than they are.
     fn regions_to_doubt_with(&self) -> Vec<RegionName> {
         let mut regions = self.heard_regions();
         if self.rolled_back().is_some() {
-            for member in self.published.catalog().regions.present() {
-                if member.region != self.identity.region && !regions.contains(&member.region) {
-                    regions.push(member.region.clone());
+            let catalog = self.published.catalog();
+            let members = catalog
+                .regions
+                .present()
+                .map(|member| member.region.clone());
+            let peers = self
+                .config
+                .peers
+                .iter()
+                .filter_map(|peer| peer.region.parse().ok());
+            for region in members.chain(peers) {
+                if region != self.identity.region && !regions.contains(&region) {
+                    regions.push(region);
                 }
             }
         }
