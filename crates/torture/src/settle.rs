@@ -25,6 +25,7 @@ const CHANGES: usize = 5000;
 pub(crate) async fn settle(cluster: &Cluster) -> anyhow::Result<Duration> {
     let started = Instant::now();
     loop {
+        cluster.all_alive().await?;
         let mut vectors = BTreeMap::new();
         for node in &cluster.nodes {
             let status = node.client.status().await;

@@ -1,7 +1,7 @@
 //! Checkpoints: the database at one instant, as hard links in a directory of its own below the engine's.
 //!
 //! The engine has flushed all families before (what is not in the write-ahead log would be missing), and RocksDB links the
-//! tables. The write-ahead log is taken out of the copy: it holds the Raft family alone, which a checkpoint
+//! tables. The write-ahead log is taken out of the copy once that is open: it holds the Raft family alone, which a checkpoint
 //! does not show. The copy is opened read-only and shares the engine's cache, so it stays within its bound on
 //! memory. It goes when it is dropped; what a crash leaves goes with the next start.
 
@@ -53,14 +53,14 @@ pub(super) fn take(
     rocksdb::checkpoint::Checkpoint::new(database)
         .and_then(|links| links.create_checkpoint_with_log_size(&copy.0, NEVER_FLUSH))
         .map_err(|error| engine_error(directory, "copy", error))?;
-    for file in wal::files(&copy.0)? {
-        fs::remove_file(&file).map_err(|error| failed("remove", &file, &error))?;
-    }
     let families = options::families(settings).into_iter();
     let families = families.filter(|family| family.name() != Family::Raft.name());
     let options = options::read_only(settings);
     let database = Database::open_cf_descriptors_read_only(&options, &copy.0, families, false)
         .map_err(|error| engine_error(&copy.0, "open", error))?;
+    for file in wal::files(&copy.0)? {
+        fs::remove_file(&file).map_err(|error| failed("remove", &file, &error))?;
+    }
     Ok(Checkpoint {
         database,
         default_read: options::uncached(),

@@ -110,6 +110,10 @@ pub(super) fn database(settings: &Settings, create: bool) -> Options {
 /// Options of a database that is only read: a checkpoint.
 pub(super) fn read_only(settings: &Settings) -> Options {
     let mut options = Options::default();
+    // Without it, RocksDB 11 crashes on a manifest that tracks a write-ahead file. With it, that file has to be there.
+    options.set_track_and_verify_wals_in_manifest(true);
+    // Nothing that it holds is shown.
+    options.set_wal_recovery_mode(DBRecoveryMode::SkipAnyCorruptedRecord);
     options.set_max_open_files((settings.open_files / 4).max(16).into());
     options.set_skip_stats_update_on_db_open(true);
     options.set_log_level(LogLevel::Fatal);

@@ -15,6 +15,28 @@ use crate::{
 
 const ENTRY_BYTES: usize = 40;
 
+/// Caught: a segmentation fault. Appends and flushes that run beside a checkpoint leave such a file.
+#[test]
+fn a_checkpoint_opens_though_its_manifest_tracks_a_write_ahead_file() {
+    let (directory, settings) = (tempfile::tempdir().unwrap(), Settings::default());
+    let engine = RocksEngine::open(directory.path(), &settings).unwrap();
+    let batch = |family| {
+        let mut batch = Batch::new();
+        batch.put(family, b"key", b"value");
+        batch
+    };
+    engine.append(&batch(Family::Raft), true).unwrap();
+    engine.commit(&batch(Family::State)).unwrap();
+    engine
+        .database
+        .flush_cf(engine.handle(Family::State))
+        .unwrap();
+    engine.append(&batch(Family::Raft), true).unwrap();
+    assert!(wal::files(directory.path()).unwrap().len() > 1);
+    let copy = checkpoint::take(&engine.database, directory.path(), &settings).unwrap();
+    assert_eq!(copy.get(Family::State, b"key").unwrap().unwrap(), "value");
+}
+
 /// What a killed process leaves that appended `count` entries, and where each ends in the write-ahead file.
 fn killed(count: u8) -> (TempDir, Vec<u64>) {
     let rig = RocksRig::new();
