@@ -138,7 +138,9 @@ async fn a_region_restored_as_a_whole_waits_for_a_peer_from_when_it_has_a_leader
         store.answers(0, "/readyz").await;
         store.start("newer", US).await
     });
-    assert_eq!(refused, (503, json!("RolledBack")));
+    // While the write waits, the region may already have begun to join anew.
+    let refusals = ["RolledBack", "Joining"].map(|reason| (503, json!(reason)));
+    assert!(refusals.contains(&refused), "{refused:?}");
     stop([first, second, us]).await;
 }
 
