@@ -225,6 +225,11 @@ mod tests {
     }
 
     #[test]
+    fn an_expiry_that_arrives_late_is_not_swept_before_all_have_it() {
+        assert_eq!(simulate(21_326, None).err(), None);
+    }
+
+    #[test]
     fn a_sweep_that_does_not_wait_for_renewals_leaves_half_a_document() {
         let play = |seed| {
             let mut expiry = Expiry::new(Dice::new(seed));

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
-use atoll_core::state::SlotName;
+use atoll_core::state::{ReadState as _, SlotName};
 use atoll_core::{DataType, Entry, Level, Operation, Timestamp, expiry, view};
 
 use super::{Outcome, Work};
@@ -38,7 +38,9 @@ impl Work<'_> {
             if self.tx.expires(&root)? == Some(expires) {
                 let (operation, swept) = expiry::sweep(&self.tx, &root, expires.at)?;
                 slots += swept;
-                let goes = !self.keeps_expired(&root)? && self.tx.damage().times == damage_met;
+                let goes = self.is_expiry_stable(&root)?
+                    && !self.keeps_expired(&root)?
+                    && self.tx.damage().times == damage_met;
                 operations.extend(goes.then_some(operation));
             } else if self.tx.damage().times == damage_met {
                 self.tx.set_record(record.to_vec(), None);
@@ -46,6 +48,14 @@ impl Work<'_> {
         }
         self.sweep_expired(now, operations)?;
         Ok(outcome)
+    }
+
+    /// A region that lacks a version of the root does not know that the key has expired, and may still renew it.
+    fn is_expiry_stable(&self, root: &SlotName) -> Result<bool, StoreError> {
+        let slot = self.tx.slot(root)?;
+        let mut versions = slot.siblings.iter();
+        Ok(self.catalog.level < Level::EIGHTH
+            || versions.all(|version| self.next.stable.covers(version.dot)))
     }
 
     /// Has a request find absent what has expired. Keys that it writes are removed first, by an entry of their own.
