@@ -54,9 +54,7 @@ impl Counted {
 impl Inner {
     /// The regions that write concerns count now.
     pub(crate) fn counted(&self) -> Counted {
-        let configured = self.config.peers.iter();
-        let configured = configured.filter_map(|peer| peer.region.parse().ok());
-        Counted::of(&self.published.catalog().regions, configured)
+        Counted::of(&self.published.catalog().regions, self.configured_peers())
     }
 }
 

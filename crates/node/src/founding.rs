@@ -24,12 +24,7 @@ impl Inner {
         if !self.published.vector().is_empty() {
             return false;
         }
-        let peers = self
-            .config
-            .peers
-            .iter()
-            .filter_map(|peer| peer.region.parse().ok());
-        let asked = peers.map(|region| {
+        let asked = self.configured_peers().map(|region| {
             tokio::time::timeout(FOUNDERS_HEARD_WITHIN, self.allows_the_newest(region))
         });
         let all_allow = join_all(asked)

@@ -126,14 +126,17 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
 }
 
 impl Inner {
+    /// The other regions in the node's file.
+    pub(crate) fn configured_peers(&self) -> impl Iterator<Item = RegionName> {
+        let peers = self.config.peers.iter();
+        peers.filter_map(|peer| peer.region.parse().ok())
+    }
+
     /// Asks something of how members stand, as this node knows them.
     pub(crate) fn standing<T>(&self, ask: impl FnOnce(&Standing<'_>) -> T) -> T {
         let (catalog, applied) = (self.published.catalog(), self.published.vector());
         let knowledge = self.peers.knowledge();
-        let configured = self.config.peers.iter();
-        let configured: Vec<RegionName> = configured
-            .filter_map(|peer| peer.region.parse().ok())
-            .collect();
+        let configured = Vec::from_iter(self.configured_peers());
         ask(&Standing {
             me: self.replica(),
             level: catalog.level,

@@ -128,10 +128,8 @@ impl Inner {
             .flat_map(|agreed| &agreed.declared_topology.regions);
         let declared = declared_topology.map(|region| region.name.clone());
         let was_member = |region: &RegionName| catalog.regions.replica(region).is_some();
-        let configured = self.config.peers.iter();
-        let configured = configured.filter_map(|peer| peer.region.parse::<RegionName>().ok());
         // One that was removed may stand in the file still.
-        let configured = configured.filter(|region| !was_member(region));
+        let configured = self.configured_peers().filter(|region| !was_member(region));
         let own = std::iter::once(self.identity.region.clone());
         let mut others: Vec<RegionName> = members.chain(own).chain(configured).collect();
         others.sort();

@@ -235,12 +235,7 @@ impl Inner {
                 .regions
                 .present()
                 .map(|member| member.region.clone());
-            let peers = self
-                .config
-                .peers
-                .iter()
-                .filter_map(|peer| peer.region.parse().ok());
-            for region in members.chain(peers) {
+            for region in members.chain(self.configured_peers()) {
                 if region != self.identity.region && !regions.contains(&region) {
                     regions.push(region);
                 }

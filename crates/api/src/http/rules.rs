@@ -33,7 +33,7 @@ pub struct RulesStatus {
 }
 
 impl RulesStatus {
-    /// What `pending` says while a collection has homes, and all of them are gone.
+    /// What `pending` says while a collection has homes, and all of them are gone. Other versions compare it: never reword it.
     pub const NO_HOME: &str = "none of its homes is an active member";
 }
 

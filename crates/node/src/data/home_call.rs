@@ -25,7 +25,7 @@ const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
 pub(super) type Clients = Mutex<BTreeMap<RegionName, (NodeClient, usize)>>;
 
 #[derive(Clone, PartialEq, Message)]
-struct CallPb {
+pub(crate) struct CallPb {
     #[prost(fixed64, tag = "1")]
     store: u64,
     #[prost(string, tag = "2")]
@@ -74,10 +74,9 @@ impl Data {
     /// Turns a call away that is of no member. `shown` is the region of its certificate.
     pub(crate) fn admit_home_call(
         &self,
-        call: Bytes,
+        call: &CallPb,
         shown: Option<RegionName>,
     ) -> Result<(), TurnedAway> {
-        let call = CallPb::decode(call).unwrap_or_default();
         let Some(region) = shown.or_else(|| call.from.parse().ok()) else {
             return Ok(());
         };
@@ -90,11 +89,11 @@ impl Data {
     }
 
     /// Answers a call, at any node of the home; `None` when it cannot be read, or is for another store or region.
-    pub(crate) async fn serve_home(&self, call: Bytes) -> Option<Result<Bytes, DataError>> {
+    pub(crate) async fn serve_home(&self, call: CallPb) -> Option<Result<Bytes, DataError>> {
         let identity = self.node().identity();
-        let call = CallPb::decode(call).ok().filter(|call| {
-            call.store == identity.store.0 && call.home == identity.region.as_str()
-        })?;
+        if call.store != identity.store.0 || call.home != identity.region.as_str() {
+            return None;
+        }
         let Some(write) = call.write else {
             let current = self.catch_up().await.and_then(|()| self.check_whole());
             return Some(current.map(|()| {

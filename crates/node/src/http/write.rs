@@ -52,9 +52,11 @@ pub(crate) async fn create_key(State(http): State<Http>, request: Request) -> An
 pub(super) async fn at_home(State(http): State<Http>, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
     let call = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
-    let admitted = http.data().admit_home_call(call.clone(), shown);
+    // One that cannot be read is for no store.
+    let call = prost::Message::decode(call.clone()).unwrap_or_default();
+    let admitted = http.data().admit_home_call(&call, shown);
     admitted.map_err(|why| Refused::new(super::state::reason_of(why), why.to_string()))?;
-    let answer = http.data().serve_home(call.clone()).await;
+    let answer = http.data().serve_home(call).await;
     let foreign = || {
         Refused::new(
             Reason::InvalidValue,
