@@ -59,8 +59,7 @@ impl Work<'_> {
     pub(super) fn keeps_delete(&self, at: &SlotName) -> Result<bool, StoreError> {
         let awaited = self.awaited();
         Ok(awaited.is_anybody()
-            && (awaited.may_know_object(&self.tx.slot(at)?)
-                || self.tx.record(&remade(at))?.is_some()))
+            && (awaited.may_know(&self.tx.slot(at)?) || self.tx.record(&remade(at))?.is_some()))
     }
 
     /// Whether a key has to stay although it has expired.
@@ -68,7 +67,6 @@ impl Work<'_> {
         let awaited = self.awaited();
         Ok(awaited.is_anybody()
             && (self.keeps_delete(root)?
-                || awaited.may_know(&self.tx.slot(root)?)
                 || self
                     .tx
                     .below(root)?
