@@ -1,17 +1,21 @@
-//! Calls of servers that are not nodes: plainly, or by TLS with the CAs that this machine trusts.
+//! Calls of servers that are not nodes: plainly, or by TLS, which may go through a proxy.
 
-use std::sync::OnceLock;
+use std::io;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderValue, Request, Response, header};
+use http::{HeaderValue, Request, Response, Uri, header};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
+use tower::Service as _;
 
 use crate::dialer::{Connector, Dialer};
 use crate::error::innermost;
-use crate::network::Network;
+use crate::network::{Dial, Dialing, Duplex, Network};
 use crate::tls::{Credentials, Expected, Protocols, TlsPem, system_cas};
 
 const CONNECTS_WITHIN: Duration = Duration::from_secs(5);
@@ -25,7 +29,12 @@ pub struct Web {
     tls: OnceLock<Result<Pool, String>>,
     timeout: Duration,
     answer_bytes_max: usize,
+    cas: Vec<u8>,
+    network: Network,
 }
+
+/// Reaches servers through the proxy that it names for them.
+struct Proxied(Matcher);
 
 /// Why there is no answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -50,6 +59,25 @@ impl Web {
             tls: OnceLock::new(),
             timeout,
             answer_bytes_max,
+            cas: Vec::new(),
+            network: Network::Tcp,
+        }
+    }
+
+    /// The same, which trusts these CAs in PEM beside those of the machine.
+    #[must_use]
+    pub fn trusting(self, cas: Vec<u8>) -> Web {
+        Web { cas, ..self }
+    }
+
+    /// The same, which has TLS go through an HTTP proxy. `excludes` is as in `NO_PROXY`; this machine is always among them.
+    #[must_use]
+    pub fn through(self, proxy: &str, excludes: &str) -> Web {
+        let excludes = format!("{excludes},localhost,127.0.0.0/8,::1");
+        let proxies = Matcher::builder().https(proxy.to_owned()).no(excludes);
+        Web {
+            network: Network::Other(Arc::new(Proxied(proxies.build()))),
+            ..self
         }
     }
 
@@ -61,7 +89,7 @@ impl Web {
         let pool = match request.uri().scheme_str() {
             Some("https") => self
                 .tls
-                .get_or_init(trusting)
+                .get_or_init(|| self.pool_of_tls())
                 .as_ref()
                 .map_err(|why| WebError::Unreached(why.clone()))?,
             _ => &self.plain,
@@ -89,33 +117,56 @@ impl Web {
             .await
             .unwrap_or(Err(WebError::Late(self.timeout)))
     }
+
+    fn pool_of_tls(&self) -> Result<Pool, String> {
+        let mut ca = match system_cas() {
+            Err(error) if self.cas.is_empty() => return Err(error.to_string()),
+            of_machine => of_machine.unwrap_or_default(),
+        };
+        ca.extend_from_slice(&self.cas);
+        let pem = TlsPem {
+            ca,
+            identity: None,
+            client_ca: None,
+        };
+        let credentials = Credentials::of_pem(pem, None).map_err(|error| error.to_string())?;
+        let dialer = Dialer::with_tls(self.network.clone(), credentials, Expected::Host);
+        Ok(pool(dialer))
+    }
 }
 
-fn trusting() -> Result<Pool, String> {
-    let credentials = system_cas().and_then(|ca| {
-        Credentials::of_pem(
-            TlsPem {
-                ca,
-                identity: None,
-                client_ca: None,
-            },
-            None,
-        )
-    });
-    Ok(pool(Dialer::with_tls(
-        Network::Tcp,
-        credentials.map_err(|error| error.to_string())?,
-        Expected::Host,
-    )))
+impl Dial for Proxied {
+    fn dial(&self, authority: &str) -> Dialing {
+        let server = format!("https://{authority}").parse::<Uri>();
+        let proxy = server.as_ref().ok().and_then(|uri| self.0.intercept(uri));
+        let authority = authority.to_owned();
+        Box::pin(async move {
+            let Some(proxy) = proxy else {
+                return Ok(Box::new(Network::Tcp.connect(&authority).await?) as Box<dyn Duplex>);
+            };
+            let mut tunnel = Tunnel::new(proxy.uri().clone(), connector(Dialer::default()));
+            if let Some(credentials) = proxy.basic_auth() {
+                tunnel = tunnel.with_auth(credentials.clone());
+            }
+            let opened = tunnel.call(server.map_err(io::Error::other)?).await;
+            let stream = opened.map_err(|error| {
+                io::Error::other(format!("the proxy {}: {}", proxy.uri(), innermost(&error)))
+            })?;
+            Ok(Box::new(stream.into_inner()) as Box<dyn Duplex>)
+        })
+    }
 }
 
-fn pool(dialer: Dialer) -> Pool {
-    let connector = Connector {
+fn connector(dialer: Dialer) -> Connector {
+    Connector {
         dialer,
         protocols: Protocols::Http1,
         connect_timeout: CONNECTS_WITHIN,
-    };
+    }
+}
+
+fn pool(dialer: Dialer) -> Pool {
     Client::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
-        .build(connector)
+        .build(connector(dialer))
 }
