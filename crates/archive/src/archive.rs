@@ -1,5 +1,6 @@
 //! An opened archive: whose it is, and its objects as messages.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -8,19 +9,21 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::PutMode;
 use prost::Message;
 
-use atoll_api::http::{Backup, BackupList};
+use atoll_api::http::{ArchiveContents, ArchiveGap, Backup, BackupList};
 use atoll_api::manifest::{ArchiveUrl, BackupName, Moment};
 use atoll_core::wire::pb;
-use atoll_core::{Level, ReplicaId, StoreId, VersionVector};
+use atoll_core::{Level, StoreId, VersionVector};
 
 use crate::bucket::Bucket;
-use crate::error::{ArchiveError, aside};
+use crate::coverage::Gap;
+use crate::error::{ArchiveError, aside, unless_damaged};
 use crate::layout::{
-    self, LABEL, LATEST, Label, Latest, POINTS, Point, SEGMENTS, Segment, WHOLES, WholeId,
+    self, LATEST, Label, Latest, POINTS, Point, RESTORES, SEGMENTS, Segment, WHOLES, Whole, WholeId,
 };
-use crate::seal::{FORMAT, Seal};
-use crate::variables::Variables;
+use crate::seal::{Seal, hex};
 
+/// A region that is heard is this far behind at most. One that is further is listed as a gap.
+const HEARD_WITHIN_MS: u64 = 30_000;
 /// Objects that are on their way at once.
 pub(crate) const AT_ONCE: usize = 4;
 
@@ -29,22 +32,26 @@ pub(crate) const AT_ONCE: usize = 4;
 pub struct Archive {
     pub(crate) bucket: Arc<Bucket>,
     pub(crate) seal: Arc<Seal>,
-    url: ArchiveUrl,
-    label: Label,
-    traffic: Arc<Traffic>,
+    pub(crate) url: ArchiveUrl,
+    pub(crate) label: Label,
+    pub(crate) traffic: Arc<Traffic>,
+    /// What was found wrong when it was claimed, and does not keep it from being written.
+    pub(crate) warning: Option<String>,
 }
 
-/// The store that wants to write an archive.
+/// Who has last written an archive, and how far it is.
 #[derive(Clone, Debug)]
-pub struct Owner {
-    /// Its name.
-    pub name: String,
-    /// Its id.
-    pub id: StoreId,
-    /// The region that writes.
-    pub replica: ReplicaId,
-    /// All that were ever its members.
-    pub members: Vec<ReplicaId>,
+pub struct Progress {
+    /// The region that has written it; empty if version 0.2.0 has.
+    pub region: String,
+    /// When.
+    pub written: Moment,
+    /// The earliest moment.
+    pub from: Moment,
+    /// The latest one that has the writes of all regions.
+    pub until: Moment,
+    /// Up to when it has the writes of each region.
+    pub regions: BTreeMap<String, u64>,
 }
 
 /// Counts the objects that are written, or else read.
@@ -70,107 +77,19 @@ impl Traffic {
     }
 }
 
+impl From<&Latest> for Progress {
+    fn from(latest: &Latest) -> Progress {
+        Progress {
+            region: latest.region.clone(),
+            written: Moment::from_millis(latest.until_ms),
+            from: Moment::from_millis(latest.first.time_ms),
+            until: Moment::from_millis(latest.complete_ms()),
+            regions: latest.coverage.until.clone(),
+        }
+    }
+}
+
 impl Archive {
-    /// Opens an archive that is there.
-    ///
-    /// # Errors
-    /// [`ArchiveError`].
-    pub async fn open(url: &ArchiveUrl, variables: &Variables) -> Result<Archive, ArchiveError> {
-        Archive::open_or_begin(url, variables, None).await
-    }
-
-    /// Opens a store's own archive, or begins it. Nothing is written to that of another store.
-    ///
-    /// # Errors
-    /// [`ArchiveError`].
-    pub async fn claim(
-        url: &ArchiveUrl,
-        variables: &Variables,
-        owner: &Owner,
-    ) -> Result<Archive, ArchiveError> {
-        let archive = Archive::open_or_begin(url, variables, Some(owner)).await?;
-        let Label {
-            store,
-            store_id,
-            founder,
-            ..
-        } = &archive.label;
-        if !archive.is_of(owner.id) {
-            return Err(ArchiveError::Unusable(format!(
-                "{url} is the archive of another store, {store} with the id {store_id}: write to another path"
-            )));
-        }
-        if owner
-            .members
-            .iter()
-            .all(|member| member.to_string() != *founder)
-        {
-            return Err(ArchiveError::Unusable(format!(
-                "{url} is the archive of another store of the same id, or of an earlier one of this name: write to another path"
-            )));
-        }
-        Ok(archive)
-    }
-
-    async fn open_or_begin(
-        url: &ArchiveUrl,
-        variables: &Variables,
-        owner: Option<&Owner>,
-    ) -> Result<Archive, ArchiveError> {
-        let (bucket, seal) = (Bucket::open(url, variables)?, Seal::new(variables.key())?);
-        let label = match (bucket.get(LABEL).await?, owner) {
-            (Some(text), _) => serde_json::from_slice(&text)
-                .map_err(|error| ArchiveError::of(LABEL, format!("is cut or changed: {error}")))?,
-            (None, _) if !bucket.is_empty(WHOLES).await? => {
-                return Err(ArchiveError::of(LABEL, "is missing"));
-            }
-            (None, None) => {
-                return Err(ArchiveError::Unusable(format!(
-                    "there is no archive at {url}"
-                )));
-            }
-            (None, Some(owner)) => {
-                let label = Label {
-                    format: FORMAT,
-                    store: owner.name.clone(),
-                    store_id: owner.id.to_string(),
-                    founder: owner.replica.to_string(),
-                    key_check: seal.key_check(),
-                };
-                bucket
-                    .put(
-                        LABEL,
-                        serde_json::json!(label).to_string().into(),
-                        PutMode::Create,
-                    )
-                    .await?;
-                label
-            }
-        };
-        let problem = match (&label.key_check, seal.key_check()) {
-            _ if label.format > FORMAT => {
-                "says a format that is too new for this version: upgrade it"
-            }
-            (Some(_), None) => "says that the archive is encrypted: give its encryption key",
-            (None, Some(_)) => {
-                "says that the archive is not encrypted: give no encryption key, or use another path"
-            }
-            (Some(theirs), Some(ours)) if *theirs != ours => {
-                "is under another key: give the encryption key that the archive was begun with"
-            }
-            _ => {
-                return Ok(Archive {
-                    bucket: Arc::new(bucket),
-                    seal: Arc::new(seal),
-                    url: url.clone(),
-                    label,
-                    traffic: Arc::default(),
-                });
-            }
-        };
-        Err(ArchiveError::of(LABEL, problem))
-    }
-
     /// Whether it is that of a store with this id.
     #[must_use]
     pub fn is_of(&self, store: StoreId) -> bool {
@@ -186,22 +105,79 @@ impl Archive {
     ///
     /// # Errors
     /// [`ArchiveError`].
-    pub async fn list(&self) -> Result<BackupList, ArchiveError> {
-        let latest = self.find::<Latest>(LATEST).await?;
-        let points = self.points().await?.into_iter();
-        Ok(BackupList {
+    pub async fn list(&self) -> Result<ArchiveContents, ArchiveError> {
+        let found = self.find::<Latest>(LATEST).await?;
+        let latest = found.clone().unwrap_or_default();
+        let mut points = self.points().await?;
+        points.retain(|(_, point)| latest.has(point));
+        let partial = points.iter().filter_map(|(name, point)| {
+            let lacks = latest.lacks(point);
+            (!lacks.is_empty()).then(|| (name.to_string(), lacks))
+        });
+        let mut coverage = latest.coverage.clone();
+        for (region, until_ms) in &latest.coverage.until {
+            if until_ms + HEARD_WITHIN_MS < latest.until_ms {
+                coverage.add_gap(region, *until_ms, latest.until_ms);
+            }
+        }
+        let gaps = coverage.gaps.into_iter();
+        let gaps = gaps.filter(|gap| gap.until_ms >= latest.first.time_ms);
+        let shown = |gap: Gap| {
+            let from = Moment::from_millis(latest.first.time_ms.max(gap.after_ms + 1));
+            ArchiveGap::new(gap.region, from, Moment::from_millis(gap.until_ms))
+        };
+        let progress = found.as_ref().map(Progress::from);
+        let backups = points.iter().map(|(name, point)| Backup {
+            name: name.clone(),
+            time: Moment::from_millis(point.time_ms),
+        });
+        let list = BackupList {
             archive: self.url.clone(),
             store: self.label.store.clone(),
             encrypted: self.label.key_check.is_some(),
-            from: latest.map(|latest| Moment::from_millis(latest.first.time_ms)),
-            until: latest.map(|latest| Moment::from_millis(latest.until_ms)),
-            backups: points
-                .map(|(name, point)| Backup {
-                    name,
-                    time: Moment::from_millis(point.time_ms),
-                })
-                .collect(),
-        })
+            from: progress.as_ref().map(|progress| progress.from),
+            until: progress.map(|progress| progress.until),
+            backups: backups.collect(),
+        };
+        let gaps = gaps.map(shown).collect();
+        Ok(ArchiveContents::new(list, partial.collect(), gaps))
+    }
+
+    /// `None` until its first copy is whole.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn progress(&self) -> Result<Option<Progress>, ArchiveError> {
+        let latest = self.find::<Latest>(LATEST).await?;
+        Ok(latest.as_ref().map(Progress::from))
+    }
+
+    /// What its bucket's clock shows, if it was claimed.
+    #[must_use]
+    pub fn clock(&self) -> Option<Moment> {
+        self.bucket.now_ms().map(Moment::from_millis)
+    }
+
+    /// What was noted when the restore of that name had ended.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn restore_note(&self, name: &str) -> Result<Option<String>, ArchiveError> {
+        self.find(&self.note_name(name)).await
+    }
+
+    /// Remembers that the restore of that name has ended.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn note_restore(&self, name: &str, note: String) -> Result<(), ArchiveError> {
+        let (name, content) = (self.note_name(name), note.encode_to_vec().into());
+        self.write(&name, Level::FIRST, content, PutMode::Overwrite)
+            .await
+    }
+
+    fn note_name(&self, name: &str) -> String {
+        format!("{RESTORES}/{}", hex(&self.seal.digest(name.as_bytes())))
     }
 
     /// Oldest first.
@@ -262,18 +238,21 @@ impl Archive {
     pub(crate) async fn whole_at(
         &self,
         time_ms: u64,
-        latest: Latest,
+        latest: &Latest,
     ) -> Result<WholeId, ArchiveError> {
         for id in self.wholes().await?.into_iter().rev() {
-            if id > latest.first
-                && id.segment <= latest.last_segment
-                && id.time_ms <= time_ms
-                && self.segment(id.segment).await?.whole == id
-            {
+            if id > latest.first && id.time_ms <= time_ms && self.counts(id, latest).await? {
                 return Ok(id);
             }
         }
         Ok(latest.first)
+    }
+
+    /// Whether a segment names a whole copy.
+    pub(crate) async fn counts(&self, id: WholeId, latest: &Latest) -> Result<bool, ArchiveError> {
+        let whole = unless_damaged(self.find::<Whole>(&id.name()).await)?;
+        let number = whole.and_then(|whole| whole.named_in).unwrap_or(id.segment);
+        Ok(number <= latest.last_segment && self.segment(number).await?.whole == id)
     }
 
     pub(crate) async fn segment(&self, number: u64) -> Result<Segment, ArchiveError> {
@@ -318,14 +297,9 @@ impl Archive {
     ) -> Result<(), ArchiveError> {
         let (seal, named) = (Arc::clone(&self.seal), name.to_owned());
         let object = aside(move || seal.close(&named, level, &content)).await?;
-        self.bucket.put(name, object.clone(), mode).await?;
-        if self.bucket.get(name).await?.as_ref() != Some(&object) {
-            return Err(ArchiveError::of(
-                name,
-                "came back other than it was written",
-            ));
-        }
-        self.traffic.add(object.len());
+        let bytes = object.len();
+        self.bucket.put(name, object, mode).await?;
+        self.traffic.add(bytes);
         Ok(())
     }
 }

@@ -1,35 +1,26 @@
-//! Objects in a folder or on a server, by `object_store` over the one HTTP caller.
+//! Objects in a folder, on a server or in memory.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Instant;
 
 use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _};
-use http_body_util::BodyExt as _;
-use object_store::aws::AmazonS3Builder;
-use object_store::azure::MicrosoftAzureBuilder;
-use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
-};
-use object_store::gcp::GoogleCloudStorageBuilder;
-use object_store::local::LocalFileSystem;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use object_store::memory::InMemory;
 use object_store::path::Path;
-use object_store::prefix::PrefixStore;
-use object_store::{ClientOptions, Error, ObjectStore, ObjectStoreExt as _, PutMode, RetryConfig};
+use object_store::{Error, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode};
 
-use atoll_api::manifest::{ArchiveService, ArchiveUrl};
-use atoll_client::{Web, WebError};
+use atoll_api::manifest::ArchiveUrl;
 
 use crate::error::ArchiveError;
 use crate::seal::OBJECT_BYTES_MAX;
+use crate::server::{self, Patience};
 use crate::variables::Variables;
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(60);
-const RETRIES: usize = 3;
-/// Of a server's words, so many are passed on.
-const WORDS_CHARACTERS_MAX: usize = 700;
-
-pub(crate) struct Bucket(Box<dyn ObjectStore>);
+pub(crate) struct Bucket {
+    store: Arc<dyn ObjectStore>,
+    /// The time that the bucket gave the last object which was written, and when that was.
+    clock: Mutex<Option<(u64, Instant)>>,
+}
 
 /// An object as a listing has it.
 pub(crate) struct Listed {
@@ -37,159 +28,125 @@ pub(crate) struct Listed {
     pub(crate) changed_ms: u64,
 }
 
+struct Object {
+    bytes: Bytes,
+    changed_ms: u64,
+}
+
 impl Bucket {
     /// Asks no server yet.
-    pub(crate) fn open(url: &ArchiveUrl, variables: &Variables) -> Result<Bucket, ArchiveError> {
-        let retry = RetryConfig {
-            max_retries: RETRIES,
-            retry_timeout: ANSWER_WITHIN,
-            ..RetryConfig::default()
-        };
-        let connector = Connector(Arc::new(Web::new(ANSWER_WITHIN, OBJECT_BYTES_MAX)));
-        let store: Result<Box<dyn ObjectStore>, Error> = match url.service {
-            ArchiveService::Folder => Ok(Box::new(LocalFileSystem::new().with_fsync(true))),
-            ArchiveService::S3 => variables
-                .of_cloud("aws_")
-                .fold(AmazonS3Builder::new(), |builder, (name, value)| {
-                    builder.with_config(name, value)
-                })
-                .with_bucket_name(&url.bucket)
-                .with_retry(retry)
-                .with_http_connector(connector)
-                .build()
-                .map(|store| Box::new(store) as _),
-            ArchiveService::Azure => variables
-                .of_cloud("azure_")
-                .fold(MicrosoftAzureBuilder::new(), |builder, (name, value)| {
-                    builder.with_config(name, value)
-                })
-                .with_container_name(&url.bucket)
-                .with_retry(retry)
-                .with_http_connector(connector)
-                .build()
-                .map(|store| Box::new(store) as _),
-            ArchiveService::Google => variables
-                .of_cloud("google_")
-                .fold(
-                    GoogleCloudStorageBuilder::new(),
-                    |builder, (name, value)| builder.with_config(name, value),
-                )
-                .with_bucket_name(&url.bucket)
-                .with_retry(retry)
-                .with_http_connector(connector)
-                .build()
-                .map(|store| Box::new(store) as _),
-        };
-        let prefix =
-            Path::parse(&url.path).map_err(|error| ArchiveError::Unusable(error.to_string()))?;
-        Ok(Bucket(Box::new(PrefixStore::new(
-            store.map_err(unreachable)?,
-            prefix,
-        ))))
+    pub(crate) fn open(
+        url: &ArchiveUrl,
+        variables: &Variables,
+        patience: Patience,
+    ) -> Result<Bucket, ArchiveError> {
+        Ok(Bucket {
+            store: server::client(url, variables, patience)?,
+            clock: Mutex::default(),
+        })
+    }
+
+    pub(crate) fn in_memory() -> Bucket {
+        Bucket {
+            store: Arc::new(InMemory::new()),
+            clock: Mutex::default(),
+        }
+    }
+
+    /// Goes on with what another client of this bucket has read of its clock.
+    pub(crate) fn with_clock_of(self, other: &Bucket) -> Bucket {
+        Bucket {
+            clock: Mutex::new(other.now_ms().map(|now_ms| (now_ms, Instant::now()))),
+            ..self
+        }
+    }
+
+    /// What the bucket's clock shows; `None` until something is written.
+    pub(crate) fn now_ms(&self) -> Option<u64> {
+        let (then_ms, at) = (*self.clock.lock().unwrap_or_else(PoisonError::into_inner))?;
+        Some(then_ms + u64::try_from(at.elapsed().as_millis()).ok()?)
     }
 
     /// `None` when it is not there.
     pub(crate) async fn get(&self, name: &str) -> Result<Option<Bytes>, ArchiveError> {
-        match self.0.get(&name.into()).await {
-            Ok(found) if found.meta.size > OBJECT_BYTES_MAX as u64 => {
-                Err(ArchiveError::of(name, "is longer than any that is written"))
-            }
-            Ok(found) => found.bytes().await.map(Some).map_err(unreachable),
-            Err(Error::NotFound { .. }) => Ok(None),
-            Err(error) => Err(unreachable(error)),
-        }
+        Ok(self.object(name).await?.map(|object| object.bytes))
     }
 
-    /// With [`PutMode::Create`], one that is there already is [`ArchiveError::Overtaken`].
+    /// Writes an object, and reads it back. With [`PutMode::Create`], other bytes under that name are
+    /// [`ArchiveError::Overtaken`].
     pub(crate) async fn put(
         &self,
         name: &str,
         bytes: Bytes,
         mode: PutMode,
     ) -> Result<(), ArchiveError> {
-        match self
-            .0
-            .put_opts(&name.into(), bytes.into(), mode.into())
-            .await
-        {
-            Ok(_) => Ok(()),
-            Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => {
-                Err(ArchiveError::Overtaken)
+        let (creates, path) = (mode == PutMode::Create, name.into());
+        let put = self
+            .store
+            .put_opts(&path, bytes.clone().into(), mode.into());
+        let refusal = match put.await {
+            Ok(_) => None,
+            Err(error @ (Error::AlreadyExists { .. } | Error::Precondition { .. })) if creates => {
+                Some(error)
             }
-            Err(error) => Err(unreachable(error)),
+            Err(error) => return Err(error.into()),
+        };
+        match (self.object(name).await?, refusal) {
+            // It may be that of a first attempt, whose answer was lost.
+            (Some(object), _) if object.bytes == bytes => {
+                *self.clock.lock().unwrap_or_else(PoisonError::into_inner) =
+                    Some((object.changed_ms, Instant::now()));
+                Ok(())
+            }
+            (Some(_), Some(_)) => Err(ArchiveError::Overtaken),
+            (None, Some(error)) => Err(error.into()),
+            (_, None) => Err(ArchiveError::Unreachable(format!(
+                "the archive's object {name} came back other than it was written"
+            ))),
         }
     }
 
-    pub(crate) async fn delete(&self, name: &str) -> Result<(), ArchiveError> {
-        match self.0.delete(&name.into()).await {
-            Ok(()) | Err(Error::NotFound { .. }) => Ok(()),
-            Err(error) => Err(unreachable(error)),
+    /// Many with one request, where the server can.
+    pub(crate) async fn delete(&self, names: Vec<String>) -> Result<(), ArchiveError> {
+        let paths = stream::iter(names).map(|name| Ok(Path::from(name)));
+        let mut deleted = self.store.delete_stream(paths.boxed());
+        while let Some(outcome) = deleted.next().await {
+            match outcome {
+                Ok(_) | Err(Error::NotFound { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
         }
+        Ok(())
     }
 
     /// All objects below a folder, by name.
     pub(crate) async fn list(&self, folder: &str) -> Result<Vec<Listed>, ArchiveError> {
-        let listed = self.0.list(Some(&folder.into())).map_ok(|object| Listed {
+        let listed = self.store.list(Some(&folder.into()));
+        let listed = listed.map_ok(|object| Listed {
+            changed_ms: changed_ms(&object),
             name: object.location.into(),
-            changed_ms: object
-                .last_modified
-                .timestamp_millis()
-                .try_into()
-                .unwrap_or(0),
         });
-        let mut all: Vec<Listed> = listed.try_collect().await.map_err(unreachable)?;
+        let mut all: Vec<Listed> = listed.try_collect().await?;
         all.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(all)
     }
 
-    /// Whether nothing lies below a folder. A bucket that is missing says so here.
-    pub(crate) async fn is_empty(&self, folder: &str) -> Result<bool, ArchiveError> {
-        Ok(self
-            .0
-            .list(Some(&folder.into()))
-            .next()
-            .await
-            .transpose()
-            .map_err(unreachable)?
-            .is_none())
+    async fn object(&self, name: &str) -> Result<Option<Object>, ArchiveError> {
+        match self.store.get(&name.into()).await {
+            Ok(found) if found.meta.size > OBJECT_BYTES_MAX as u64 => {
+                Err(ArchiveError::of(name, "is longer than any that is written"))
+            }
+            Ok(found) => Ok(Some(Object {
+                changed_ms: changed_ms(&found.meta),
+                bytes: found.bytes().await?,
+            })),
+            Err(Error::NotFound { .. }) => Ok(None),
+            Err(error) => Err(error.into()),
+        }
     }
 }
 
-#[allow(
-    clippy::needless_pass_by_value,
-    reason = "the shape that map_err needs"
-)]
-fn unreachable(error: Error) -> ArchiveError {
-    let words = error
-        .to_string()
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ");
-    ArchiveError::Unreachable(words.chars().take(WORDS_CHARACTERS_MAX).collect())
-}
-
-#[derive(Clone, Debug)]
-struct Connector(Arc<Web>);
-
-impl HttpConnector for Connector {
-    fn connect(&self, _: &ClientOptions) -> object_store::Result<HttpClient> {
-        Ok(HttpClient::new(self.clone()))
-    }
-}
-
-#[async_trait::async_trait]
-impl HttpService for Connector {
-    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        let (head, body) = request.into_parts();
-        let request = http::Request::from_parts(head, body.collect().await?.to_bytes());
-        let response = self.0.send(request).await.map_err(|error| {
-            let kind = match error {
-                WebError::Unreached(_) => HttpErrorKind::Connect,
-                WebError::Broken(_) => HttpErrorKind::Interrupted,
-                WebError::Late(_) => HttpErrorKind::Timeout,
-            };
-            HttpError::new(kind, error)
-        })?;
-        Ok(response.map(Into::into))
-    }
+fn changed_ms(object: &ObjectMeta) -> u64 {
+    let millis = object.last_modified.timestamp_millis();
+    millis.try_into().unwrap_or(0)
 }

@@ -4,6 +4,9 @@ use atoll_api::http::Reason;
 use atoll_store::StoreError;
 use atoll_store::engine::EngineError;
 
+/// Of a server's words, so many are passed on.
+const WORDS_CHARACTERS_MAX: usize = 700;
+
 /// Why an archive cannot be written or read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ArchiveError {
@@ -48,9 +51,26 @@ impl ArchiveError {
     }
 }
 
+impl From<object_store::Error> for ArchiveError {
+    fn from(error: object_store::Error) -> Self {
+        let words = Vec::from_iter(error.to_string().split_whitespace().map(str::to_owned));
+        ArchiveError::Unreachable(words.join(" ").chars().take(WORDS_CHARACTERS_MAX).collect())
+    }
+}
+
 impl From<EngineError> for ArchiveError {
     fn from(error: EngineError) -> Self {
         ArchiveError::Store(error.into())
+    }
+}
+
+/// A writer goes on past a damaged object as past a missing one; `verify` names both.
+pub(crate) fn unless_damaged<T>(
+    found: Result<Option<T>, ArchiveError>,
+) -> Result<Option<T>, ArchiveError> {
+    match found {
+        Err(ArchiveError::Object { .. }) => Ok(None),
+        found => found,
     }
 }
 

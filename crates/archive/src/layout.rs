@@ -8,6 +8,7 @@ use atoll_api::manifest::BackupName;
 use atoll_core::wire::pb;
 use atoll_store::copy::Head;
 
+use crate::coverage::Coverage;
 use crate::seal::hex;
 
 /// Says whose archive it is. It is plain JSON, and written first.
@@ -18,6 +19,7 @@ pub(crate) const CHUNKS: &str = "chunks";
 pub(crate) const WHOLES: &str = "wholes";
 pub(crate) const SEGMENTS: &str = "entries";
 pub(crate) const POINTS: &str = "backups";
+pub(crate) const RESTORES: &str = "restores";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -32,7 +34,7 @@ pub(crate) struct Label {
 }
 
 /// Where the chain of segments begins and ends, so that one which is missing at either end is noticed.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
+#[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Latest {
     #[prost(message, required, tag = "1")]
     pub(crate) first: WholeId,
@@ -41,15 +43,35 @@ pub(crate) struct Latest {
     /// Its region had no other entries at this time.
     #[prost(uint64, tag = "3")]
     pub(crate) until_ms: u64,
+    #[prost(message, required, tag = "4")]
+    pub(crate) coverage: Coverage,
+    /// The region that has written it.
+    #[prost(string, tag = "5")]
+    pub(crate) region: String,
+    /// The last that was found.
+    #[prost(message, optional, tag = "6")]
+    pub(crate) damage: Option<Damage>,
+    /// When all objects were last read, or when the archive began.
+    #[prost(uint64, tag = "7")]
+    pub(crate) verified_ms: u64,
+}
+
+/// Objects were missing or damaged.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct Damage {
+    #[prost(uint64, tag = "1")]
+    pub(crate) found_ms: u64,
+    #[prost(string, tag = "2")]
+    pub(crate) what: String,
 }
 
 /// Names a whole copy.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
 pub(crate) struct WholeId {
-    /// The segment that follows it. The copy counts once that one names it.
+    /// The segment that follows its checkpoint. The copy counts once a segment names it.
     #[prost(uint64, tag = "1")]
     pub(crate) segment: u64,
-    /// The greatest time of an entry in it.
+    /// The earliest moment that it can be the beginning of.
     #[prost(uint64, tag = "2")]
     pub(crate) time_ms: u64,
     /// Its checkpoint's random number.
@@ -67,6 +89,9 @@ pub(crate) struct Whole {
     /// Their digests, in order.
     #[prost(bytes = "bytes", repeated, tag = "3")]
     pub(crate) chunks: Vec<Bytes>,
+    /// The first segment that names it; absent where that is the one which follows its checkpoint.
+    #[prost(uint64, optional, tag = "4")]
+    pub(crate) named_in: Option<u64>,
 }
 
 /// Entries in an order of arrival. Each segment goes on where the one before it ends, unless a whole copy lies between.
@@ -97,10 +122,22 @@ pub(crate) struct Segment {
     /// One after the other.
     #[prost(bytes = "bytes", tag = "9")]
     pub(crate) frames: Bytes,
+    /// Of this segment and those before it.
+    #[prost(message, required, tag = "10")]
+    pub(crate) coverage: Coverage,
+    /// The replica id that has written it.
+    #[prost(fixed64, optional, tag = "11")]
+    pub(crate) writer: Option<u64>,
+    /// A time by which all its entries were written, whatever their own times say.
+    #[prost(uint64, optional, tag = "12")]
+    pub(crate) written_ms: Option<u64>,
+    /// Whether it goes on from its whole copy alone, and not from the segment before it.
+    #[prost(bool, tag = "13")]
+    pub(crate) begins_anew: bool,
 }
 
 /// A named backup: a whole copy, and the segments up to one.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
+#[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Point {
     #[prost(uint64, tag = "1")]
     pub(crate) time_ms: u64,
@@ -108,6 +145,28 @@ pub(crate) struct Point {
     pub(crate) whole: WholeId,
     #[prost(uint64, tag = "3")]
     pub(crate) last_segment: u64,
+    /// The regions that were not heard up to its time.
+    #[prost(string, repeated, tag = "4")]
+    pub(crate) lacks: Vec<String>,
+}
+
+impl Latest {
+    /// The last moment that has the writes of all members, unless it is in a gap.
+    pub(crate) fn complete_ms(&self) -> u64 {
+        let all_until_ms = self.coverage.all_until_ms();
+        all_until_ms.map_or(self.until_ms, |all| all.min(self.until_ms))
+    }
+
+    /// Whether the whole copy of a named backup is still in the archive.
+    pub(crate) fn has(&self, point: &Point) -> bool {
+        point.whole.segment >= self.first.segment
+    }
+
+    /// The regions of which a named backup lacks writes. A region may have returned some since.
+    pub(crate) fn lacks(&self, point: &Point) -> Vec<String> {
+        let at_ms = point.time_ms.max(point.whole.time_ms);
+        self.coverage.with_gaps_at(at_ms, point.lacks.iter())
+    }
 }
 
 impl WholeId {

@@ -1,25 +1,36 @@
 //! Keeps a copy outside: whole states and entries in a bucket or folder, and the way back. See docs/develop/archive.md.
 //!
-//! - `bucket`: objects in a folder or on a server; `variables`: its credentials and key
-//! - `seal`: what is around each object; `layout`: their names and contents
-//! - `archive`: an opened archive, and whose it is
-//! - `write` adds to it, `prune` takes away, `replay` reads a moment, `verify` reads all
+//! - `bucket`: objects in a folder or on a `server`; `variables`: its credentials and key
+//! - `seal`: what is around each object; `layout`: their names and contents; `coverage`: which moments are complete
+//! - `archive`: an opened archive; `claim`: whose it is
+//! - `write` adds entries, `whole` copies of the state; `audit` finds what is missing, `prune` takes away
+//! - `replay` reads a moment, and `cut` finds where it ends; `later` reads what came after, `verify` reads all
 
 mod archive;
+mod audit;
 mod bucket;
+mod claim;
+mod coverage;
+mod cut;
 mod error;
+mod later;
 mod layout;
 mod prune;
 mod replay;
 mod seal;
+mod server;
 #[cfg(test)]
 mod tests;
 mod variables;
 mod verify;
+mod whole;
 mod write;
 
-pub use archive::{Archive, Owner, Traffic};
+pub use archive::{Archive, Progress, Traffic};
+pub use claim::Owner;
+pub use coverage::{Hearing, Round};
 pub use error::ArchiveError;
+pub use later::KeysWritten;
 pub use replay::{Replay, Wanted};
 pub use variables::Variables;
-pub use write::Writer;
+pub use write::{BackedUp, Writer};

@@ -1,6 +1,4 @@
 //! Reads a moment out of an archive: a whole copy, and the entries up to then.
-//!
-//! Hybrid times extend causality, so the entries up to a time never lack one that they depend on.
 
 use std::ops::RangeInclusive;
 
@@ -9,13 +7,14 @@ use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 
 use atoll_api::manifest::{BackupName, Moment};
-use atoll_core::{Dot, VersionVector, wire};
+use atoll_core::{Entry, VersionVector, wire};
 use atoll_store::copy::Head;
 use atoll_store::restore::{Chunk, Step};
 
 use crate::archive::{AT_ONCE, Archive, vector};
-use crate::error::ArchiveError;
-use crate::layout::{self, LATEST, Latest, Point, Segment, Whole};
+use crate::cut::{Archived, Cut, Rest, unreadable};
+use crate::error::{ArchiveError, unless_damaged};
+use crate::layout::{self, LATEST, Latest, Point, Whole, WholeId};
 
 /// Bytes of entries in one step; the last one may go beyond.
 const STEP_BYTES: usize = 512 << 10;
@@ -33,20 +32,27 @@ pub enum Wanted {
 
 /// The steps that make a moment's state, without the first and the last.
 pub struct Replay {
+    archive: Archive,
+    plan: Plan,
     chunks: BoxStream<'static, Result<Chunk, ArchiveError>>,
     head: Option<Head>,
-    segments: BoxStream<'static, Result<(u64, Segment), ArchiveError>>,
-    /// The name of the segment at hand, and what is left of its entries.
-    frames: (String, Bytes),
-    /// The entries that were looked at.
-    reached: VersionVector,
-    until_ms: u64,
+    segments: BoxStream<'static, Result<Rest, ArchiveError>>,
+    rest: Rest,
+    /// The entries of the steps so far.
+    taken: VersionVector,
+    /// Known from the first entry on that is too late.
+    cut: Option<Cut>,
     /// The segments so far have all that their region had until then.
     complete_ms: u64,
-    /// The first entry of each origin that is too late. Once one of them is stable, all that follow are too late.
-    too_late: Vec<Dot>,
-    stable: VersionVector,
     collections: Bytes,
+}
+
+/// What a moment is read from.
+struct Plan {
+    whole: WholeId,
+    last_segment: u64,
+    until_ms: u64,
+    lacks: Vec<String>,
 }
 
 impl Wanted {
@@ -66,62 +72,67 @@ impl Archive {
     /// # Errors
     /// [`ArchiveError`]; for a moment that it does not have, with those that it has.
     pub async fn replay(&self, wanted: &Wanted) -> Result<Replay, ArchiveError> {
-        let (id, last, until_ms) = match wanted {
-            Wanted::Backup(name) => {
-                let Some(point) = self.find::<Point>(&layout::point_name(name)).await? else {
-                    let names: Vec<_> = self
-                        .points()
-                        .await?
-                        .iter()
-                        .rev()
-                        .take(10)
-                        .map(|(name, _)| name.to_string())
-                        .collect();
-                    return Err(ArchiveError::Unusable(format!(
-                        "the archive has no backup {name}; its latest are [{}]",
-                        names.join(", ")
-                    )));
-                };
-                (point.whole, point.last_segment, u64::MAX)
-            }
+        let plan = match wanted {
+            Wanted::Backup(name) => self.plan_backup(name).await?,
+            Wanted::At(at) => self.plan_moment(*at).await?,
             Wanted::All => {
                 let latest = self.latest().await?;
-                (
-                    self.whole_at(u64::MAX, latest).await?,
-                    self.last_segment().await?.max(latest.last_segment),
-                    u64::MAX,
-                )
-            }
-            Wanted::At(at) => {
-                let latest = self.latest().await?;
-                let (from, until) = (
-                    Moment::from_millis(latest.first.time_ms),
-                    Moment::from_millis(latest.until_ms),
-                );
-                if !(from..=until).contains(at) {
-                    return Err(ArchiveError::Unusable(format!(
-                        "the archive does not have {at}; it has the moments from {from} to {until}"
-                    )));
+                Plan {
+                    whole: self.whole_at(u64::MAX, &latest).await?,
+                    last_segment: self.last_segment().await?.max(latest.last_segment),
+                    until_ms: u64::MAX,
+                    lacks: Vec::new(),
                 }
-                (
-                    self.whole_at(at.as_millis(), latest).await?,
-                    latest.last_segment,
-                    at.as_millis(),
-                )
             }
         };
-        let whole: Whole = self.read(&id.name()).await?;
+        let name = plan.whole.name();
+        let whole: Whole = self.read(&name).await?;
         Ok(Replay {
-            reached: vector(&id.name(), &whole.vector)?,
+            archive: self.clone(),
+            taken: vector(&name, &whole.vector)?,
             chunks: self.chunks(whole.chunks),
             head: Some(whole.head),
-            segments: self.segments(id.segment..=last),
-            frames: Default::default(),
-            until_ms,
-            complete_ms: id.time_ms,
-            too_late: Vec::new(),
-            stable: VersionVector::new(),
+            segments: self.segments(plan.whole.segment..=plan.last_segment),
+            rest: Rest::default(),
+            cut: None,
+            complete_ms: plan.whole.time_ms,
             collections: Bytes::new(),
+            plan,
+        })
+    }
+
+    async fn plan_backup(&self, name: &BackupName) -> Result<Plan, ArchiveError> {
+        let Some(point) = self.find::<Point>(&layout::point_name(name)).await? else {
+            let points = self.points().await?.into_iter().rev().take(10);
+            let names = Vec::from_iter(points.map(|(name, _)| name.to_string()));
+            return Err(ArchiveError::Unusable(format!(
+                "the archive has no backup {name}; its latest are [{}]",
+                names.join(", ")
+            )));
+        };
+        let latest = unless_damaged(self.find::<Latest>(LATEST).await)?;
+        Ok(Plan {
+            whole: point.whole,
+            last_segment: point.last_segment,
+            until_ms: u64::MAX,
+            lacks: latest.unwrap_or_default().lacks(&point),
+        })
+    }
+
+    async fn plan_moment(&self, at: Moment) -> Result<Plan, ArchiveError> {
+        let (latest, at_ms) = (self.latest().await?, at.as_millis());
+        if !(latest.first.time_ms..=latest.until_ms).contains(&at_ms) {
+            return Err(ArchiveError::Unusable(format!(
+                "the archive does not have {at}; it has the moments from {} to {}",
+                Moment::from_millis(latest.first.time_ms),
+                Moment::from_millis(latest.complete_ms())
+            )));
+        }
+        Ok(Plan {
+            whole: self.whole_at(at_ms, &latest).await?,
+            last_segment: latest.last_segment,
+            until_ms: at_ms,
+            lacks: latest.coverage.lacks(at_ms),
         })
     }
 
@@ -143,14 +154,17 @@ impl Archive {
         })
     }
 
-    fn segments(
+    pub(crate) fn segments(
         &self,
         numbers: RangeInclusive<u64>,
-    ) -> BoxStream<'static, Result<(u64, Segment), ArchiveError>> {
+    ) -> BoxStream<'static, Result<Rest, ArchiveError>> {
         let archive = self.clone();
         read_ahead(numbers, move |number| {
             let archive = archive.clone();
-            async move { Ok((number, archive.segment(number).await?)) }
+            async move {
+                let segment = archive.segment(number).await?;
+                Ok(Rest { number, segment })
+            }
         })
     }
 }
@@ -186,7 +200,7 @@ impl Replay {
                 .or_else(|| self.head.take().map(|head| Step::Head(Box::new(head)))));
         }
         loop {
-            let frames = self.next_frames()?;
+            let frames = self.next_frames().await?;
             if !frames.is_empty() {
                 return Ok(Some(Step::Entries(frames.into())));
             }
@@ -202,61 +216,70 @@ impl Replay {
         self.collections.clone()
     }
 
+    /// The regions of which the moment may lack writes. It is partial if there are any.
+    #[must_use]
+    pub fn lacks(&self) -> &[String] {
+        &self.plan.lacks
+    }
+
     /// Whether there is one that may hold entries of the moment.
     async fn next_segment(&mut self) -> Result<bool, ArchiveError> {
-        if self.too_late.iter().any(|dot| self.stable.covers(*dot)) {
+        if (self.cut.as_ref()).is_some_and(|cut| self.rest.number >= cut.last_segment) {
             return Ok(false);
         }
-        let Some((number, segment)) = self.segments.try_next().await? else {
+        let Some(next) = self.segments.try_next().await? else {
             return Ok(false);
         };
-        let name = layout::segment_name(number);
-        if !self.reached.covers_all(&vector(&name, &segment.from)?) {
-            self.complete_ms = self.complete_ms.max(segment.until_ms);
-            if self.complete_ms >= self.until_ms {
-                return Ok(false);
-            }
-            let (from, to) = (
-                Moment::from_millis(self.complete_ms),
-                Moment::from_millis(segment.whole.time_ms),
-            );
-            return Err(ArchiveError::Unusable(format!(
-                "the archive lacks the moments between {from} and {to}, when it could not be written; it has those two"
-            )));
+        let is_first = next.number == self.plan.whole.segment;
+        if self.cut.is_none() && !is_first && !next.goes_on(&self.taken, self.plan.until_ms)? {
+            return Ok(false);
         }
-        if self.complete_ms <= self.until_ms {
-            self.collections = segment.collections;
+        if self.complete_ms <= self.plan.until_ms {
+            self.collections.clone_from(&next.segment.collections);
         }
-        self.complete_ms = self.complete_ms.max(segment.until_ms);
-        self.stable = vector(&name, &segment.stable)?;
-        self.frames = (name, segment.frames);
+        self.complete_ms = self.complete_ms.max(next.segment.until_ms);
+        self.rest = next;
         Ok(true)
     }
 
-    fn next_frames(&mut self) -> Result<Vec<u8>, ArchiveError> {
-        let ((name, rest), mut frames) = (&mut self.frames, Vec::new());
-        while !rest.is_empty() && frames.len() < STEP_BYTES {
-            let unreadable = |error| ArchiveError::of(name, format!("holds {error}"));
-            let frame = wire::split_frame(rest).map_err(unreadable)?;
-            let (dot, time, _) = wire::decode_header(&frame).map_err(unreadable)?;
-            if self.reached.covers(dot) {
+    async fn next_frames(&mut self) -> Result<Vec<u8>, ArchiveError> {
+        let (mut frames, at_ms) = (Vec::new(), self.plan.until_ms);
+        while frames.len() < STEP_BYTES {
+            let before = self.rest.segment.frames.clone();
+            let Some(entry) = self.rest.next_entry()? else {
+                break;
+            };
+            if self.taken.covers(entry.dot) {
                 continue;
             }
-            let (_, returned) = wire::decode_stamp(&frame).map_err(unreadable)?;
-            [dot]
-                .into_iter()
-                .chain(returned)
-                .for_each(|dot| self.reached.raise(dot));
-            if time.millis() <= self.until_ms {
-                frames.extend_from_slice(&frame);
-            } else if self
-                .too_late
-                .iter()
-                .all(|first| first.replica != dot.replica)
-            {
-                self.too_late.push(dot);
+            if self.cut.is_none() && !self.rest.is_in_time(&entry, at_ms) {
+                let mut rest = self.rest.clone();
+                rest.segment.frames = before;
+                let cut = (self.archive).cut(rest, &self.taken, at_ms, self.plan.last_segment);
+                self.cut = Some(cut.await?);
+            }
+            if (self.cut.as_ref()).is_none_or(|cut| cut.vector.covers(entry.dot)) {
+                frames.extend_from_slice(&self.once(&entry)?);
+                entry.raise(&mut self.taken);
             }
         }
         Ok(frames)
+    }
+
+    /// An entry that the archive's region wrote while it was away is there twice: as it was, and as it returned.
+    fn once(&self, entry: &Archived) -> Result<Bytes, ArchiveError> {
+        if !(entry.times.returns).is_some_and(|returned| self.taken.covers(returned)) {
+            return Ok(entry.frame.clone());
+        }
+        let carrier =
+            wire::decode_entry(&entry.frame).map_err(|e| unreadable(self.rest.number, &e))?;
+        Ok(wire::encode_entry(&Entry {
+            operations: Vec::new(),
+            quotes: Vec::new(),
+            returns: None,
+            idempotency: None,
+            generated: None,
+            ..carrier
+        }))
     }
 }

@@ -21,7 +21,10 @@ use atoll_store::engine::MemoryEngine;
 use atoll_store::restore::Step;
 use atoll_store::{Command, Identity, Region, Request, Upkeep};
 
-use crate::{Archive, ArchiveError, Owner, Variables, Wanted, Writer};
+use crate::server::Patience;
+use crate::{Archive, ArchiveError, Hearing, Owner, Round, Variables, Wanted, Writer};
+
+mod bad_days;
 
 const KEY: &str = "a key of more than thirty-two characters";
 const DAY_MS: u64 = 86_400_000;
@@ -48,6 +51,7 @@ fn owner(store: u64, replica: u64) -> Owner {
         id: StoreId(store),
         replica: ReplicaId(replica),
         members: vec![ReplicaId(replica)],
+        demands_encryption: false,
     }
 }
 
@@ -73,6 +77,11 @@ fn digest(region: &Region) -> u128 {
         .digest()
 }
 
+fn true_time_ms() -> u64 {
+    let since = std::time::UNIX_EPOCH.elapsed().unwrap();
+    since.as_millis().try_into().unwrap()
+}
+
 fn files(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder)
         .unwrap()
@@ -90,7 +99,7 @@ fn files(folder: &Path) -> Vec<PathBuf> {
 
 impl Shop {
     fn new(key: Option<&str>) -> Shop {
-        let (folder, now_ms) = (tempfile::tempdir().unwrap(), 1 << 41);
+        let (folder, now_ms) = (tempfile::tempdir().unwrap(), true_time_ms() - 7 * DAY_MS);
         let url = format!("file://{}", folder.path().display())
             .parse()
             .unwrap();
@@ -130,6 +139,26 @@ impl Shop {
 
     fn now(&self) -> Moment {
         Moment::from_millis(self.now_ms)
+    }
+
+    fn round(&self) -> Round {
+        let members = &self.region.catalog().regions;
+        Hearing::default().round(self.now(), self.region.replica(), members)
+    }
+
+    async fn back_up(&self, writer: &mut Writer, name: &str) {
+        let (name, round) = (name.parse().unwrap(), self.round());
+        writer.back_up(&name, self.now(), &round).await.unwrap();
+    }
+
+    /// Has the folder say that its new objects were written at the shop's time.
+    fn date_objects(&self) {
+        let now = std::time::UNIX_EPOCH + std::time::Duration::from_millis(self.now_ms);
+        for file in files(self.folder.path()) {
+            let file = fs::File::open(file).unwrap();
+            let modified = file.metadata().unwrap().modified().unwrap();
+            file.set_modified(modified.min(now)).unwrap();
+        }
     }
 
     /// Answers with the moment after it, and what the state is then.
@@ -174,7 +203,7 @@ impl Shop {
 
     /// By a writer that begins anew, as after a change of leader.
     async fn catch_up(&self) {
-        self.writer().await.catch_up(self.now()).await.unwrap();
+        self.writer().await.catch_up(&self.round()).await.unwrap();
     }
 
     async fn restored(&self, wanted: &Wanted) -> Result<u128, ArchiveError> {
@@ -214,7 +243,7 @@ async fn every_moment_comes_back_as_it_was() {
             if n % 12 == 0 {
                 writer.renew();
             }
-            writer.catch_up(shop.now()).await.unwrap();
+            writer.catch_up(&shop.round()).await.unwrap();
         }
     }
     shop.catch_up().await;
@@ -299,7 +328,7 @@ async fn of_two_writers_one_goes_on() {
     let (wanted, digest) = shop.put("a");
     shop.catch_up().await;
     assert_eq!(
-        deposed.catch_up(shop.now()).await,
+        deposed.catch_up(&shop.round()).await,
         Err(ArchiveError::Overtaken)
     );
     assert_eq!(shop.restored(&wanted).await, Ok(digest));
@@ -345,10 +374,8 @@ async fn pruning_keeps_every_moment_within_keep() {
         moments.push(shop.put("a"));
         let mut writer = shop.writer().await;
         writer.renew();
-        writer
-            .back_up(&format!("day-{day}").parse().unwrap(), shop.now())
-            .await
-            .unwrap();
+        shop.back_up(&mut writer, &format!("day-{day}")).await;
+        shop.date_objects();
     }
     let (before, mut writer) = (files(shop.folder.path()).len(), shop.writer().await);
     writer
@@ -356,7 +383,7 @@ async fn pruning_keeps_every_moment_within_keep() {
         .await
         .unwrap();
     assert!(files(shop.folder.path()).len() < before - 8);
-    assert_eq!(writer.archive.list().await.unwrap().backups.len(), 3);
+    assert_eq!(writer.archive.list().await.unwrap().list.backups.len(), 3);
     shop.verify().await.unwrap();
     for (day, (wanted, digest)) in moments.iter().enumerate() {
         assert_eq!(
@@ -375,14 +402,14 @@ fn server(status: u16, words: &'static str) -> (String, mpsc::Receiver<String>) 
     );
     let address = format!("http://{}", listener.local_addr().unwrap());
     std::thread::spawn(move || {
-        for mut stream in listener.incoming().flatten().take(16) {
+        for mut stream in listener.incoming().flatten().take(500) {
             let head = Vec::from_iter(
                 BufReader::new(&stream)
                     .lines()
                     .map_while(Result::ok)
                     .take_while(|line| !line.is_empty()),
             );
-            let _ = tell.send(head.join("\n"));
+            let _ = tell.try_send(head.join("\n"));
             let _ = write!(
                 stream,
                 "HTTP/1.1 {status} No\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{words}",
@@ -429,14 +456,12 @@ async fn google_is_asked_to_create_only() {
     let bucket = crate::bucket::Bucket::open(
         &"gs://backups/shop".parse().unwrap(),
         &variables(&[("GOOGLE_SERVICE_ACCOUNT_KEY", &account.to_string())]),
+        Patience::Short,
     )
     .unwrap();
-    assert_eq!(
-        bucket
-            .put("latest", Bytes::new(), object_store::PutMode::Create)
-            .await,
-        Err(ArchiveError::Overtaken)
-    );
+    let put = bucket.put("latest", Bytes::new(), object_store::PutMode::Create);
+    let refused = put.await.unwrap_err().to_string();
+    assert!(refused.contains("ConditionNotMet"), "{refused}");
     let head = told.recv().unwrap();
     assert!(
         head.starts_with("PUT /backups/shop%2Flatest")

@@ -35,10 +35,22 @@ impl Archive {
     /// # Errors
     /// [`ArchiveError::Unusable`] names those that are not.
     pub async fn verify(&self) -> Result<(), ArchiveError> {
+        self.verify_by(AT_ONCE).await
+    }
+
+    /// The same, one object after the other.
+    ///
+    /// # Errors
+    /// As [`Archive::verify`].
+    pub async fn verify_slowly(&self) -> Result<(), ArchiveError> {
+        self.verify_by(1).await
+    }
+
+    async fn verify_by(&self, at_once: usize) -> Result<(), ArchiveError> {
         let mut faults = Faults::default();
         let latest: Option<Latest> = faults.note(self.latest().await)?;
         let first =
-            match latest {
+            match &latest {
                 Some(latest) => latest.first,
                 None => self.wholes().await?.first().copied().ok_or_else(|| {
                     ArchiveError::of(LATEST, "is missing, as are all whole copies")
@@ -47,11 +59,11 @@ impl Archive {
         let last = self
             .last_segment()
             .await?
-            .max(latest.map_or(0, |latest| latest.last_segment));
+            .max(latest.as_ref().map_or(0, |latest| latest.last_segment));
         let mut wholes = BTreeSet::from([first]);
         let mut segments = stream::iter(first.segment..=last)
             .map(|number| self.segment(number))
-            .buffered(AT_ONCE)
+            .buffered(at_once)
             .boxed();
         while let Some(segment) = segments.next().await {
             wholes.extend(faults.note(segment)?.map(|segment| segment.whole));
@@ -65,7 +77,8 @@ impl Archive {
             );
         }
         let mut names = BTreeSet::new();
-        for id in wholes {
+        // The first segments may name a copy that is gone: they were written while the next one was.
+        for id in wholes.into_iter().filter(|id| *id >= first) {
             let chunks = faults
                 .note(self.read::<Whole>(&id.name()).await)?
                 .map(|whole| whole.chunks)
@@ -74,7 +87,7 @@ impl Archive {
         }
         let mut chunks = stream::iter(names)
             .map(|name| async move { self.read::<Chunk>(&name).await })
-            .buffered(AT_ONCE)
+            .buffered(at_once)
             .boxed();
         while let Some(chunk) = chunks.next().await {
             faults.note(chunk)?;

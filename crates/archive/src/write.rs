@@ -1,46 +1,62 @@
-//! Adds a region's entries to its archive, and whole copies of its state where those are needed.
+//! Adds a region's entries to its archive.
 //!
 //! Segments are numbered, and written only if their number is free. So two leaders cannot both go on, and whatever one leaves
 //! half done is part of no backup.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::PutMode;
 use prost::Message as _;
-use ring::rand::{self, SystemRandom};
+use tokio::time::Instant;
 
-use atoll_api::manifest::{BackupName, Moment};
-use atoll_core::{Level, RegionName, VersionVector, wire};
+use atoll_api::manifest::{ArchiveService, BackupName, Moment};
+use atoll_core::{Level, RegionName, ReplicaId, VersionVector, wire};
 use atoll_store::engine::{Engine, Read};
-use atoll_store::records::recovery;
-use atoll_store::restore::{self, Chunks};
-use atoll_store::{StoreError, copy, log, query};
+use atoll_store::{StoreError, log, query, restore};
 
-use crate::archive::{AT_ONCE, Archive, vector};
-use crate::error::{ArchiveError, aside};
-use crate::layout::{self, LATEST, Latest, Point, Segment, Whole, WholeId};
+use crate::archive::{Archive, Progress, vector};
+use crate::coverage::Round;
+use crate::error::{ArchiveError, aside, unless_damaged};
+use crate::layout::{self, LATEST, Latest, Point, Segment};
+use crate::whole::Copying;
 
 /// Bytes of entries in a segment; the last one may go beyond.
 const SEGMENT_BYTES: usize = 4 << 20;
-/// Fewer entries than this are never worth a whole copy.
-const WORTH_A_WHOLE_BYTES: u64 = 16 << 20;
+/// Google Cloud Storage and R2 take one write of a name in a second.
+const LATEST_EVERY: Duration = Duration::from_millis(1100);
+/// A region that was heard so recently will send what this one lacks.
+const HEARD_WITHIN_MS: u64 = 30_000;
 
 /// Writes one archive. After an error it has to be made anew.
 pub struct Writer {
     /// Where it writes.
     pub archive: Archive,
-    engine: Arc<dyn Engine>,
-    region: RegionName,
+    pub(crate) engine: Arc<dyn Engine>,
+    pub(crate) region: RegionName,
     /// The number of the last segment.
-    number: u64,
+    pub(crate) number: u64,
     /// That segment without its entries; `None` when there is none to go on from.
-    last: Option<Segment>,
-    pub(crate) latest: Option<Latest>,
-    archived: VersionVector,
+    pub(crate) last: Option<Segment>,
+    /// As it will be written next. Its first whole copy is the default while there is none.
+    pub(crate) latest: Latest,
+    /// As it was last read or written.
+    in_bucket: Option<Latest>,
+    latest_written: Option<Instant>,
+    pub(crate) archived: VersionVector,
     /// Whether its last whole copy was found to be damaged.
-    is_whole_due: bool,
+    pub(crate) is_whole_due: bool,
+    pub(crate) copying: Option<Copying>,
+}
+
+/// A named backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BackedUp {
+    /// It has all writes up to this time.
+    pub time: Moment,
+    /// But for those of these regions.
+    pub lacks: Vec<String>,
 }
 
 impl Writer {
@@ -53,42 +69,35 @@ impl Writer {
         engine: Arc<dyn Engine>,
         region: RegionName,
     ) -> Result<Writer, ArchiveError> {
-        let mut latest = unless_damaged(archive.find::<Latest>(LATEST).await)?;
-        let number = archive
-            .last_segment()
-            .await?
-            .max(latest.map_or(0, |latest| latest.last_segment));
+        let in_bucket = unless_damaged(archive.find::<Latest>(LATEST).await)?;
+        let mut latest = in_bucket.clone().unwrap_or_default();
+        let number = archive.last_segment().await?.max(latest.last_segment);
         let name = layout::segment_name(number);
         let last = unless_damaged(archive.find::<Segment>(&name).await)?.map(|last| Segment {
             frames: Bytes::new(),
             ..last
         });
-        if latest.is_none() {
-            let first = archive
-                .wholes()
-                .await?
-                .into_iter()
-                .find(|id| id.segment <= number);
-            latest = first.map(|first| Latest {
-                first,
-                last_segment: number,
-                until_ms: 0,
-            });
+        if in_bucket.is_none() {
+            let mut wholes = archive.wholes().await?.into_iter();
+            latest.first = wholes.find(|id| id.segment <= number).unwrap_or_default();
         }
-        let archived = last
-            .as_ref()
-            .map(|last| vector(&name, &last.to))
-            .transpose()?
-            .unwrap_or_default();
+        if let Some(last) = last.as_ref().filter(|_| number > latest.last_segment) {
+            latest.coverage.clone_from(&last.coverage);
+            latest.until_ms = latest.until_ms.max(last.until_ms);
+        }
+        let archived = last.as_ref().map(|last| vector(&name, &last.to));
         Ok(Writer {
             archive,
             engine,
             region,
             number,
-            last,
             latest,
-            archived,
+            in_bucket,
+            latest_written: None,
+            archived: archived.transpose()?.unwrap_or_default(),
+            last,
             is_whole_due: false,
+            copying: None,
         })
     }
 
@@ -98,15 +107,10 @@ impl Writer {
         &self.archived
     }
 
-    /// The earliest and the latest moment that it has.
+    /// `None` until its first copy is whole.
     #[must_use]
-    pub fn moments(&self) -> Option<(Moment, Moment)> {
-        self.latest.map(|latest| {
-            (
-                Moment::from_millis(latest.first.time_ms),
-                Moment::from_millis(latest.until_ms),
-            )
-        })
+    pub fn progress(&self) -> Option<Progress> {
+        self.in_bucket.as_ref().map(Progress::from)
     }
 
     /// The latest named backup, unless one is damaged.
@@ -118,194 +122,129 @@ impl Writer {
         Ok(last.map(|(name, point)| (name, Moment::from_millis(point.time_ms))))
     }
 
-    /// Has the next [`Writer::catch_up`] write a whole copy, which replaces the damaged chunks among its own.
-    pub fn renew(&mut self) {
-        self.is_whole_due = true;
-    }
-
-    /// Archives all that the region has applied. The caller read its clock before.
+    /// Archives all that the region has applied.
     ///
     /// # Errors
     /// [`ArchiveError`].
-    pub async fn catch_up(&mut self, now: Moment) -> Result<(), ArchiveError> {
+    pub async fn catch_up(&mut self, round: &Round) -> Result<(), ArchiveError> {
+        match unless_damaged(self.archive.find::<Latest>(LATEST).await)? {
+            None => self.audit(round.now).await?,
+            found if found != self.in_bucket => return Err(ArchiveError::Overtaken),
+            Some(_) => {}
+        }
         let wanted = query::applied(&*self.engine)?.vector;
-        let mut is_at_end = false;
-        while !is_at_end {
-            let Some(last) = self.last.clone() else {
-                return self.write_whole(now, false).await;
-            };
-            let (engine, from, declared) = (
-                Arc::clone(&self.engine),
-                self.archived.clone(),
-                last.collections.clone(),
-            );
-            let (segment, level) = match aside(move || {
-                Ok(engine.snapshot(|read| next_segment(read, &from, &last, now))?)
-            })
-            .await
-            {
-                Err(ArchiveError::Store(StoreError::Truncated)) => {
-                    return self.write_whole(now, false).await;
-                }
-                next => next?,
-            };
-            is_at_end = segment.until_ms > 0;
-            if !segment.frames.is_empty() || segment.collections != declared {
-                self.append(segment, level).await?;
-            }
-            is_at_end |= self.archived.covers_all(&wanted);
+        if self.goes_on(round, &wanted)? && self.append_entries(round, &wanted).await? {
+            self.tend_wholes(round).await?;
+        } else {
+            self.begin_anew(round).await?;
         }
-        self.write_latest(now.as_millis()).await?;
-        if self.is_whole_due
-            || self
-                .last
-                .as_ref()
-                .is_some_and(|last| last.bytes_since > last.whole_bytes.max(WORTH_A_WHOLE_BYTES))
-        {
-            self.write_whole(now, true).await?;
-        }
-        Ok(())
+        self.latest.until_ms = self.latest.until_ms.max(round.now.as_millis());
+        self.write_latest().await
     }
 
-    /// Archives all that the region has applied, under a name. A name that is taken stays what it is. Answers with its time.
+    /// Archives all that the region has applied, as the backup of a time before the round. It counts once the bucket lists all
+    /// that it needs. A name that is taken stays what it is.
     ///
     /// # Errors
     /// [`ArchiveError`].
     pub async fn back_up(
         &mut self,
         name: &BackupName,
-        now: Moment,
-    ) -> Result<Moment, ArchiveError> {
+        time: Moment,
+        round: &Round,
+    ) -> Result<BackedUp, ArchiveError> {
         let name = layout::point_name(name);
-        if let Some(point) = self.archive.find::<Point>(&name).await? {
-            return Ok(Moment::from_millis(point.time_ms));
-        }
-        self.catch_up(now).await?;
-        let whole = self
-            .last
-            .as_ref()
-            .map(|last| last.whole)
-            .unwrap_or_default();
-        let point = Point {
-            time_ms: now.as_millis(),
-            whole,
-            last_segment: self.number,
-        };
-        self.archive
-            .write(
-                &name,
-                Level::FIRST,
-                point.encode_to_vec().into(),
-                PutMode::Create,
-            )
-            .await?;
-        Ok(now)
-    }
-
-    /// `goes_on` says that the log reaches back to the last segment. Otherwise the moments in between are in no segment.
-    async fn write_whole(&mut self, now: Moment, goes_on: bool) -> Result<(), ArchiveError> {
-        let (engine, region) = (Arc::clone(&self.engine), self.region.clone());
-        let number = rand::generate(&SystemRandom::new())
-            .map(|bytes| u64::from_le_bytes(bytes.expose()))
-            .unwrap_or_default();
-        let (checkpoint, head, applied, collections) = aside(move || {
-            let checkpoint = engine.checkpoint()?;
-            let read = &*checkpoint;
-            if recovery::read(read)?.is_under_way() {
-                return Err(ArchiveError::Unusable(
-                    "the region has begun to recover, and lacks data".into(),
-                ));
-            }
-            let (head, applied, collections) = (
-                copy::head(read, number, &region)?,
-                query::applied(read)?,
-                restore::declared(read)?,
-            );
-            Ok((checkpoint, head, applied, collections))
-        })
-        .await?;
-        let level = Level::known(head.level).unwrap_or(Level::NEWEST);
-        let (chunks, whole_bytes) = self.write_chunks(checkpoint, level).await?;
-        let id = WholeId {
-            segment: self.number + 1,
-            time_ms: applied.time.millis(),
-            checkpoint: number,
-        };
-        let whole = Whole {
-            head,
-            vector: (&applied.vector).into(),
-            chunks,
-        };
-        self.archive
-            .write(
-                &id.name(),
-                level,
-                whole.encode_to_vec().into(),
-                PutMode::Create,
-            )
-            .await?;
-        let at = if goes_on && applied.vector.covers_all(&self.archived) {
-            &self.archived
-        } else {
-            &applied.vector
-        };
-        let until_ms = self.latest.map_or(0, |latest| latest.until_ms);
-        let segment = Segment {
-            from: at.into(),
-            to: at.into(),
-            whole: id,
-            whole_bytes,
-            until_ms,
-            collections,
-            ..Segment::default()
-        };
-        self.append(segment, level).await?;
-        self.is_whole_due = false;
-        self.latest.get_or_insert(Latest {
-            first: id,
-            ..Latest::default()
-        });
-        self.write_latest(now.as_millis().max(id.time_ms)).await
-    }
-
-    /// Their digests, and the bytes of their records. One that is there and sound is not written again.
-    async fn write_chunks(
-        &self,
-        checkpoint: Arc<dyn Read>,
-        level: Level,
-    ) -> Result<(Vec<Bytes>, u64), ArchiveError> {
-        let cut = stream::try_unfold(Chunks::default(), |mut chunks| {
-            let (checkpoint, seal) = (Arc::clone(&checkpoint), Arc::clone(&self.archive.seal));
-            aside(move || {
-                let content = chunks
-                    .next(&*checkpoint)?
-                    .map(|chunk| Bytes::from(chunk.encode_to_vec()));
-                Ok(content.map(|content| ((seal.digest(&content), content), chunks)))
-            })
-        });
-        let written = cut.map_ok(|(digest, content)| async move {
-            let (name, bytes) = (layout::chunk_name(&digest), content.len() as u64);
-            if unless_damaged(self.archive.content(&name).await)?.is_none() {
+        self.audit(round.now).await?;
+        self.catch_up(round).await?;
+        let found = self.archive.find::<Point>(&name).await?;
+        let point = match found.filter(|point| self.latest.has(point)) {
+            Some(point) => point,
+            None => {
+                let point = Point {
+                    time_ms: time.as_millis(),
+                    whole: self.last.as_ref().map_or(self.latest.first, |l| l.whole),
+                    last_segment: self.number,
+                    lacks: round.lacks(time),
+                };
+                let content = point.encode_to_vec().into();
                 self.archive
-                    .write(&name, level, content, PutMode::Overwrite)
+                    .write(&name, Level::FIRST, content, PutMode::Overwrite)
                     .await?;
+                point
             }
-            Ok((digest, bytes))
-        });
-        let (digests, sizes): (Vec<Bytes>, Vec<u64>) =
-            written.try_buffered(AT_ONCE).boxed().try_collect().await?;
-        Ok((digests, sizes.iter().sum()))
+        };
+        Ok(BackedUp {
+            time: Moment::from_millis(point.time_ms),
+            lacks: self.latest.lacks(&point),
+        })
     }
 
-    async fn append(&mut self, segment: Segment, level: Level) -> Result<(), ArchiveError> {
+    /// Whether this region's entries continue those of the archive. What a retired member has archived may have returned since
+    /// under other dots, or never.
+    fn goes_on(&self, round: &Round, applied: &VersionVector) -> Result<bool, ArchiveError> {
+        let Some(last) = &self.last else {
+            return Ok(false);
+        };
+        let writer = last.writer.map(ReplicaId);
+        if writer.is_some_and(|writer| round.members.is_retired(writer)) {
+            return Ok(false);
+        }
+        if applied.covers_all(&self.archived) {
+            return Ok(true);
+        }
+        let lately = Moment::from_millis(round.now.as_millis().saturating_sub(HEARD_WITHIN_MS));
+        match writer {
+            Some(writer) if !round.lacks(lately).contains(&round.region_of(writer)) => {
+                Err(ArchiveError::Unreachable(
+                    "the archive has entries that this region lacks; it is written again when they have arrived".into(),
+                ))
+            }
+            Some(_) | None => Ok(false),
+        }
+    }
+
+    /// `false` when the log no longer reaches back to the last segment.
+    async fn append_entries(
+        &mut self,
+        round: &Round,
+        wanted: &VersionVector,
+    ) -> Result<bool, ArchiveError> {
+        while let Some(last) = self.last.clone() {
+            let (engine, from) = (Arc::clone(&self.engine), self.archived.clone());
+            let (declared, now) = (last.collections.clone(), round.clone());
+            let last = Segment {
+                coverage: self.latest.coverage.clone(),
+                ..last
+            };
+            let next = move || Ok(engine.snapshot(|read| next_segment(read, &from, last, &now))?);
+            let (mut segment, level) = match aside(next).await {
+                Err(ArchiveError::Store(StoreError::Truncated)) => break,
+                next => next?,
+            };
+            let is_at_end = vector(LATEST, &segment.to)?.covers_all(wanted);
+            if is_at_end {
+                segment.coverage.advance(round, self.latest.until_ms);
+            }
+            self.latest.coverage.clone_from(&segment.coverage);
+            if !segment.frames.is_empty() || segment.collections != declared {
+                self.append(segment, level).await?;
+            }
+            if is_at_end {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    pub(crate) async fn append(
+        &mut self,
+        segment: Segment,
+        level: Level,
+    ) -> Result<(), ArchiveError> {
         let name = layout::segment_name(self.number + 1);
+        let content = segment.encode_to_vec().into();
         self.archive
-            .write(
-                &name,
-                level,
-                segment.encode_to_vec().into(),
-                PutMode::Create,
-            )
+            .write(&name, level, content, PutMode::Create)
             .await?;
         self.archived = vector(&name, &segment.to)?;
         self.last = Some(Segment {
@@ -316,24 +255,23 @@ impl Writer {
         Ok(())
     }
 
-    pub(crate) async fn write_latest(&mut self, until_ms: u64) -> Result<(), ArchiveError> {
-        let Some(before) = self.latest else {
-            return Ok(());
-        };
-        let latest = Latest {
-            last_segment: self.number,
-            until_ms: until_ms.max(before.until_ms),
-            ..before
-        };
+    pub(crate) async fn write_latest(&mut self) -> Result<(), ArchiveError> {
+        let is_on_a_server = self.archive.url.service != ArchiveService::Folder;
+        if let Some(written) = self.latest_written.filter(|_| is_on_a_server) {
+            tokio::time::sleep_until(written + LATEST_EVERY).await;
+        }
+        let latest = &mut self.latest;
+        (latest.last_segment, latest.region) = (self.number, self.region.to_string());
+        let first_ms = latest.first.time_ms;
+        latest.coverage.gaps.retain(|gap| gap.until_ms >= first_ms);
+        if latest.verified_ms == 0 {
+            latest.verified_ms = latest.until_ms;
+        }
+        let content = latest.encode_to_vec().into();
         self.archive
-            .write(
-                LATEST,
-                Level::FIRST,
-                latest.encode_to_vec().into(),
-                PutMode::Overwrite,
-            )
+            .write(LATEST, Level::FIRST, content, PutMode::Overwrite)
             .await?;
-        self.latest = Some(latest);
+        (self.in_bucket, self.latest_written) = (Some(latest.clone()), Some(Instant::now()));
         Ok(())
     }
 }
@@ -342,28 +280,33 @@ impl Writer {
 fn next_segment(
     read: &dyn Read,
     from: &VersionVector,
-    last: &Segment,
-    now: Moment,
+    mut last: Segment,
+    round: &Round,
 ) -> Result<(Segment, Level), StoreError> {
-    let (mut frames, mut to, mut level, applied) = (
-        Vec::new(),
-        from.clone(),
-        Level::FIRST,
-        query::applied(read)?,
-    );
-    let mut failed = None;
+    let (mut frames, mut to, mut level) = (Vec::new(), from.clone(), Level::FIRST);
+    let (applied, mut failed) = (query::applied(read)?, None);
+    let written_ms = round.all_written_ms(applied.time);
     log::read(read, log::start_for(read, from)?, &mut |arrival| {
-        if !from.covers(arrival.dot) {
-            match wire::decode_stamp(&arrival.frame) {
-                Ok((_, returned)) => [arrival.dot]
-                    .into_iter()
-                    .chain(returned)
-                    .for_each(|dot| to.raise(dot)),
-                Err(error) => failed = Some(error),
-            }
-            level = level.max(wire::frame_level(&arrival.frame));
-            frames.extend_from_slice(&arrival.frame);
+        if from.covers(arrival.dot) {
+            return true;
         }
+        match wire::decode_times(&arrival.frame) {
+            Ok(times) => {
+                to.raise(arrival.dot);
+                // No moment between its writing and its return can have it: it now depends on all that came between.
+                if let Some(returned) = times.returns {
+                    to.raise(returned);
+                    last.coverage.add_gap(
+                        &round.region_of(arrival.dot.replica),
+                        times.written.millis().saturating_sub(1),
+                        times.time.millis().min(written_ms).saturating_sub(1),
+                    );
+                }
+            }
+            Err(error) => failed = Some(error),
+        }
+        level = level.max(wire::frame_level(&arrival.frame));
+        frames.extend_from_slice(&arrival.frame);
         failed.is_none() && frames.len() < SEGMENT_BYTES
     })?;
     let is_all = to.covers_all(&applied.vector);
@@ -372,30 +315,23 @@ fn next_segment(
         None if !is_all && frames.len() < SEGMENT_BYTES => return Err(StoreError::Truncated),
         None => {}
     }
+    let stable = if is_all {
+        applied.stable
+    } else {
+        VersionVector::new()
+    };
     let segment = Segment {
         from: from.into(),
         to: (&to).into(),
         bytes_since: last.bytes_since + frames.len() as u64,
-        until_ms: if is_all { now.as_millis() } else { 0 },
-        stable: (&if is_all {
-            applied.stable
-        } else {
-            VersionVector::new()
-        })
-            .into(),
+        until_ms: if is_all { round.now.as_millis() } else { 0 },
+        stable: (&stable).into(),
         collections: restore::declared(read)?,
         frames: frames.into(),
-        ..last.clone()
+        writer: Some(round.me.0),
+        written_ms: Some(written_ms.max(round.now.as_millis())),
+        begins_anew: false,
+        ..last
     };
     Ok((segment, level))
-}
-
-/// A writer goes on past a damaged object as past a missing one; `verify` names both.
-pub(crate) fn unless_damaged<T>(
-    found: Result<Option<T>, ArchiveError>,
-) -> Result<Option<T>, ArchiveError> {
-    match found {
-        Err(ArchiveError::Object { .. }) => Ok(None),
-        found => found,
-    }
 }

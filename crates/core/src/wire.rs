@@ -27,7 +27,7 @@ mod rules;
 mod writes;
 
 pub use frame::EntryFrame;
-pub use returning::decode_stamp;
+pub use returning::{Times, decode_stamp, decode_times};
 
 /// The newest format version of entry frames. A frame's version is its entry's level.
 pub const ENTRY_VERSION: u8 = Level::NEWEST.0;

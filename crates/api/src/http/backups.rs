@@ -3,6 +3,7 @@
 //! What takes long is a job, which the region's leader keeps in memory under its name. Asking again under that name tells how
 //! far it is, and begins it anew at a leader that does not know it.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::raw_json::is_false;
 use crate::manifest::{ArchiveUrl, BackupName, BackupSettings, CollectionName, Moment};
 
-/// The archive as a node knows it. Only the leader of the region that writes it knows more than the settings.
+/// The archive as a node knows it. Only leaders know its age, and only the one that writes it knows its moments.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupStatus {
@@ -28,7 +29,7 @@ pub struct BackupStatus {
     /// Seconds since the archive last had everything, or since this node began to write it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub age_seconds: Option<f64>,
-    /// Why it cannot be written, in the server's own words.
+    /// Why it cannot be written, in the server's own words; or what else is wrong with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
 }
@@ -74,6 +75,79 @@ pub struct BackupList {
     pub until: Option<Moment>,
     /// The named backups, oldest first.
     pub backups: Vec<Backup>,
+}
+
+/// Answer of `GET /v1/admin/backups`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ArchiveContents {
+    /// Its moments and named backups.
+    #[serde(flatten)]
+    pub list: BackupList,
+    /// The named backups that lack writes, with the regions of those writes.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub partial: BTreeMap<String, Vec<String>>,
+    /// The moments that do.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<ArchiveGap>,
+}
+
+/// Moments that may lack writes of a region.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ArchiveGap {
+    /// The region.
+    pub region: String,
+    /// The first of them.
+    pub from: Moment,
+    /// The last.
+    pub until: Moment,
+}
+
+impl ArchiveContents {
+    /// From its parts.
+    #[must_use]
+    pub fn new(
+        list: BackupList,
+        partial: BTreeMap<String, Vec<String>>,
+        gaps: Vec<ArchiveGap>,
+    ) -> Self {
+        ArchiveContents {
+            list,
+            partial,
+            gaps,
+        }
+    }
+}
+
+impl ArchiveGap {
+    /// From its parts.
+    #[must_use]
+    pub fn new(region: String, from: Moment, until: Moment) -> Self {
+        ArchiveGap {
+            region,
+            from,
+            until,
+        }
+    }
+}
+
+/// Query of `POST /v1/admin/backups` and `POST /v1/admin/restores`. Versions before 0.3.0 take none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct JobOptions {
+    /// Whether a moment may lack the writes of some region. By default a backup may, and a restore may not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partial: Option<bool>,
+    /// Of a restore: it does nothing if one with this text has ended before. The archive remembers them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub once: Option<String>,
+}
+
+impl JobOptions {
+    /// Nodes that know this level take them.
+    pub const LEVEL: u8 = 8;
 }
 
 /// A named moment.

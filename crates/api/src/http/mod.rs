@@ -34,8 +34,8 @@ mod write_concern;
 
 pub use admin::{CollectionList, LinkList, LinkRole, LinkState, LinkStatus};
 pub use backups::{
-    Backup, BackupList, BackupQuery, BackupRequest, BackupStatus, Job, JobList, JobState,
-    RestoreMode, RestoreRequest, Restored,
+    ArchiveContents, ArchiveGap, Backup, BackupList, BackupQuery, BackupRequest, BackupStatus, Job,
+    JobList, JobOptions, JobState, RestoreMode, RestoreRequest, Restored,
 };
 pub use batch::{
     BatchAnswer, BatchFault, BatchItem, BatchItems, BatchOperation, BatchRequest, Change,

@@ -46,13 +46,26 @@ pub(super) mod pb {
     }
 }
 
-/// Two fields of an entry.
+/// Three fields of an entry.
 #[derive(Clone, PartialEq, Message)]
 struct Stamp {
     #[prost(fixed64, tag = "3")]
     time: u64,
+    #[prost(fixed64, optional, tag = "13")]
+    written: Option<u64>,
     #[prost(message, optional, tag = "15")]
     returns: Option<pb::Returned>,
+}
+
+/// When an entry was written, and whether it returns another.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Times {
+    /// Its hybrid time.
+    pub time: Timestamp,
+    /// As [`crate::returning::written`].
+    pub written: Timestamp,
+    /// The dot that it returns.
+    pub returns: Option<Dot>,
 }
 
 /// Reads only an entry's time, and the dot that it returns.
@@ -60,14 +73,23 @@ struct Stamp {
 /// # Errors
 /// [`BadFrame`].
 pub fn decode_stamp(frame: &[u8]) -> Result<(Timestamp, Option<Dot>), BadFrame> {
+    decode_times(frame).map(|times| (times.time, times.returns))
+}
+
+/// Reads only an entry's [`Times`].
+///
+/// # Errors
+/// [`BadFrame`].
+pub fn decode_times(frame: &[u8]) -> Result<Times, BadFrame> {
     let message = frame
         .get(FRAME_HEADER_BYTES..)
         .ok_or(BadFrame::NotAnEntry)?;
-    let Stamp { time, returns } = Stamp::decode(message).map_err(malformed)?;
-    Ok((
-        Timestamp(time),
-        returns.map(|r| Dot::new(ReplicaId(r.replica), r.seq)),
-    ))
+    let stamp = Stamp::decode(message).map_err(malformed)?;
+    Ok(Times {
+        time: Timestamp(stamp.time),
+        written: Timestamp(stamp.written.unwrap_or(stamp.time)),
+        returns: (stamp.returns).map(|r| Dot::new(ReplicaId(r.replica), r.seq)),
+    })
 }
 
 impl From<&Quote> for pb::Quote {
