@@ -123,6 +123,29 @@ impl Client {
         self.json(&self.ask(request.safe()).await?)
     }
 
+    /// The region's settings.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn region_settings(&self) -> Result<RegionSettings, ClientError> {
+        let url = self.address(&["v1", "admin", "settings"])?;
+        self.json(&self.ask(Request::new(Method::GET, url)).await?)
+    }
+
+    /// Changes some of the region's settings by a JSON Merge Patch. `null` gives one its default.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn patch_settings(
+        &self,
+        patch: &serde_json::Value,
+    ) -> Result<RegionSettings, ClientError> {
+        let url = self.address(&["v1", "admin", "settings"])?;
+        let request =
+            Request::new(Method::PATCH, url).body(media_type::MERGE_PATCH, to_json(patch));
+        self.json(&self.ask(request.safe()).await?)
+    }
+
     /// Whether requests are welcome; a refusal with a readable state is an answer, too.
     ///
     /// # Errors

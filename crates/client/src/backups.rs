@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use atoll_api::http::{
-    BackupList, BackupRequest, Comparison, ComparisonRequest, DifferenceList, Job, JobList,
-    RestoreRequest, media_type,
+    ArchiveContents, BackupList, BackupRequest, Comparison, ComparisonRequest, DifferenceList, Job,
+    JobList, JobOptions, RestoreRequest, media_type,
 };
 use atoll_api::manifest::ArchiveUrl;
 use http::Method;
@@ -25,6 +25,17 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn backups(&self, archive: Option<&ArchiveUrl>) -> Result<BackupList, ClientError> {
+        Ok(self.archive_contents(archive).await?.list)
+    }
+
+    /// The same, with the moments that lack writes of some region.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn archive_contents(
+        &self,
+        archive: Option<&ArchiveUrl>,
+    ) -> Result<ArchiveContents, ClientError> {
         let request = Request::new(Method::GET, self.address(&["v1", "admin", "backups"])?)
             .patience(PATIENCE);
         self.json(
@@ -39,7 +50,20 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn create_backup(&self, request: &BackupRequest) -> Result<Job, ClientError> {
-        self.order(&["v1", "admin", "backups"], request, None).await
+        self.create_backup_with(request, &JobOptions::default())
+            .await
+    }
+
+    /// The same with options.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn create_backup_with(
+        &self,
+        request: &BackupRequest,
+        options: &JobOptions,
+    ) -> Result<Job, ClientError> {
+        self.job("backups", request, options).await
     }
 
     /// Reads and checks every object of an archive.
@@ -56,8 +80,20 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn restore_keys(&self, request: &RestoreRequest) -> Result<Job, ClientError> {
-        self.order(&["v1", "admin", "restores"], request, None)
+        self.restore_keys_with(request, &JobOptions::default())
             .await
+    }
+
+    /// The same with options.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn restore_keys_with(
+        &self,
+        request: &RestoreRequest,
+        options: &JobOptions,
+    ) -> Result<Job, ClientError> {
+        self.job("restores", request, options).await
     }
 
     /// The restores that the region's leader remembers.
@@ -97,6 +133,20 @@ impl Client {
     pub async fn compare(&self, request: &ComparisonRequest) -> Result<Comparison, ClientError> {
         self.order(&["v1", "admin", "comparisons"], request, PATIENCE)
             .await
+    }
+
+    async fn job(
+        &self,
+        kind: &str,
+        body: &impl Serialize,
+        options: &JobOptions,
+    ) -> Result<Job, ClientError> {
+        let partial = options.partial.map(|partial| partial.to_string());
+        let request = Request::new(Method::POST, self.address(&["v1", "admin", kind])?)
+            .query("partial", partial.as_deref())
+            .query("once", options.once.as_deref())
+            .body(media_type::JSON, to_json(body));
+        self.json(&self.ask(request.safe()).await?)
     }
 
     /// All of these may be sent twice.

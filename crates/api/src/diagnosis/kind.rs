@@ -76,7 +76,7 @@ kinds! {
     LinkPaused,
     /// A link lags more than the store is to.
     LagAboveObjective,
-    /// The archive cannot be written, or has not caught up.
+    /// The archive cannot be written, has not caught up, or has lost objects.
     BackupBehind,
     /// A certificate is nearly over.
     CertificateExpiring,

@@ -106,21 +106,15 @@ fn differences(status: &Status) -> Option<Found> {
 
 fn backup(status: &Status) -> Option<Found> {
     let backup = status.backup.as_ref()?;
-    let found = Found::new(
-        Kind::BackupBehind,
-        of(status),
-        format!(
-            "the archive at {} is behind; clients notice nothing",
-            backup.settings.to
-        ),
+    let summary = format!(
+        "the archive at {} is behind or at risk; clients notice nothing",
+        backup.settings.to
     );
     Some(
-        found
+        Found::new(Kind::BackupBehind, of(status), summary)
             .lasting(backup.age_seconds)
             .seen([backup.why_behind()?])
-            .remedy(
-                "put the bucket or its credentials right: the archive then catches up by itself",
-            ),
+            .remedy("put right what it names: the archive then catches up by itself"),
     )
 }
 

@@ -3,10 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use crate::manifest::{
-    BackupSettings, ByteSize, LogRetention, Objectives, Origin, StoreManifest, TimeSpan,
+    BackupPolicy, BackupSettings, ByteSize, LogRetention, Objectives, Origin, StoreManifest,
+    TimeSpan,
 };
 
-/// Body and answer of `PUT /v1/admin/settings`. What is left out gets its default.
+/// Body and answer of `/v1/admin/settings`. What is left out gets its default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -28,6 +29,9 @@ pub struct RegionSettings {
     /// Its `backup`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupSettings>,
+    /// Who may write that archive, and how.
+    #[serde(skip_serializing_if = "BackupPolicy::is_default")]
+    pub backup_policy: BackupPolicy,
 }
 
 /// What a region keeps, and how fast it gives its state to others.
@@ -53,6 +57,7 @@ impl RegionSettings {
             catch_up_rate: None,
             browser_origins: Vec::new(),
             backup: None,
+            backup_policy: BackupPolicy::default(),
         }
     }
 

@@ -29,9 +29,12 @@ pub struct BackupSpec {
     /// How far back any moment can be restored; at least a day is kept. Default: 720h.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep: Option<TimeSpan>,
-    /// The region that writes it. Default: the first one that takes no writes, else the last one.
+    /// The only region that writes it. Default: the first one that takes no writes, else the last one; and while that one does not, another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<RegionName>,
+    /// Whether nothing is written without an `encryptionKey`. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub encrypted: Option<bool>,
 }
 
 /// What a new store begins with. It has no effect on one that has begun.
@@ -50,6 +53,9 @@ pub struct RestoreFromSpec {
     /// A named backup, in place of a moment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup: Option<BackupName>,
+    /// Whether `at` may be a moment that lacks the writes of some region. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partial: Option<bool>,
 }
 
 /// A [`BackupSpec`] as regions are told it, with its defaults filled in.
@@ -69,6 +75,32 @@ pub struct BackupSettings {
     /// The Secret that nodes must have been started with. Until they are, they write nothing: it may hold the key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret: Option<String>,
+}
+
+/// What regions from version 0.3.0 on are told beside [`BackupSettings`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct BackupPolicy {
+    /// Whether another region writes the archive while the one that is named does not.
+    pub any_region: bool,
+    /// Whether nothing is written without a key.
+    pub encrypted: bool,
+}
+
+impl BackupPolicy {
+    pub(super) fn of(backup: Option<&BackupSpec>) -> BackupPolicy {
+        backup.map_or_else(BackupPolicy::default, |backup| BackupPolicy {
+            any_region: backup.region.is_none(),
+            encrypted: backup.encrypted.unwrap_or_default(),
+        })
+    }
+
+    /// Whether it is as in version 0.2.0.
+    #[must_use]
+    pub fn is_default(&self) -> bool {
+        *self == BackupPolicy::default()
+    }
 }
 
 impl BackupSettings {

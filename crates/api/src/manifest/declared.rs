@@ -1,6 +1,6 @@
 //! Manifests as declared: checked, with defaults filled in. What the rest of Atoll works from.
 
-use super::backup::{BackupSettings, RestoreFromSpec};
+use super::backup::{BackupPolicy, BackupSettings, RestoreFromSpec};
 use super::byte_size::ByteSize;
 use super::collection::{DataType, UpdateDelete};
 use super::geostore::{Location, Replicas, Role, TelemetrySpec};
@@ -34,6 +34,8 @@ pub struct StoreManifest {
     pub browser_origins: Vec<Origin>,
     /// Its archive.
     pub backup: Option<BackupSettings>,
+    /// Who may write that, and how.
+    pub backup_policy: BackupPolicy,
     /// The archive that it begins with.
     pub restore_from: Option<RestoreFromSpec>,
     /// The collections in the order written.

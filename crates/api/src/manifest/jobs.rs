@@ -100,6 +100,9 @@ pub struct StoreRestoreSpec {
     /// Whether keys are only counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<bool>,
+    /// Whether the moment may lack the writes of some region. No key is deleted then. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub partial: Option<bool>,
 }
 
 /// How far a backup or a restore is.

@@ -55,7 +55,7 @@ mod tls;
 mod topology;
 
 pub use archive_url::{ArchiveService, ArchiveUrl, InvalidArchiveUrl};
-pub use backup::{BackupSettings, BackupSpec, RestoreFromSpec};
+pub use backup::{BackupPolicy, BackupSettings, BackupSpec, RestoreFromSpec};
 pub use byte_size::{ByteSize, InvalidByteSize};
 #[cfg(feature = "k8s")]
 pub use collection::Collection;

@@ -81,6 +81,7 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         failover_after: topology.failover_after.unwrap_or(FAILOVER_AFTER_DEFAULT),
         regions,
         backup,
+        backup_policy: backup::BackupPolicy::of(document.object.spec.backup.as_ref()),
         restore_from: restore_from.clone(),
         objectives: declare_objectives(objectives.as_ref()),
         log_retention: declare_log_retention(retention.as_ref()),

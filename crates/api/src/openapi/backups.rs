@@ -1,10 +1,14 @@
 //! Schemas of archives, restores and comparisons.
 
 use super::reference as of;
-use super::schema::{Shape, choice, flag, integer, list, number, object, text, time};
+use super::schema::{Shape, by_name, choice, flag, integer, list, number, object, text, time};
 
 pub(super) fn all() -> Vec<Shape> {
     let backup = object(vec![("name", text()), ("time", time())], vec![]);
+    let gap = object(
+        vec![("region", text()), ("from", time()), ("until", time())],
+        vec![],
+    );
     let counts =
         ["broughtBack", "reverted", "deleted", "kept", "refused"].map(|name| (name, integer()));
     let restored = object(
@@ -44,7 +48,12 @@ pub(super) fn all() -> Vec<Shape> {
                 ("encrypted", flag()),
                 ("backups", list(&backup)),
             ],
-            vec![("from", time()), ("until", time())],
+            vec![
+                ("from", time()),
+                ("until", time()),
+                ("partial", by_name(&list(&text()))),
+                ("gaps", list(&gap)),
+            ],
         ),
         (
             "BackupRequest",

@@ -1,7 +1,7 @@
 //! Schemas of the overview, and of how a node is.
 
 use super::reference as of;
-use super::schema::{Shape, by_name, integer, list, number, text};
+use super::schema::{Shape, by_name, flag, integer, list, number, object, text};
 
 pub(crate) fn all() -> Vec<Shape> {
     vec![
@@ -63,6 +63,10 @@ pub(crate) fn all() -> Vec<Shape> {
                 ("catchUpRate", text()),
                 ("browserOrigins", list(&text())),
                 ("backup", of("BackupSettings")),
+                (
+                    "backupPolicy",
+                    object(vec![], vec![("anyRegion", flag()), ("encrypted", flag())]),
+                ),
             ],
         ),
         (

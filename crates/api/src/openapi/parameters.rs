@@ -94,6 +94,18 @@ pub(crate) fn all() -> Value {
             text(),
             "Another archive than the store's.",
         ),
+        (
+            "partial",
+            "partial",
+            flag(),
+            "Whether the moment may lack the writes of some region. By default a backup may, and a restore may not.",
+        ),
+        (
+            "once",
+            "once",
+            text(),
+            "Do nothing if a restore with this text has ended before.",
+        ),
         ("prefix", "prefix", text(), "Only keys that begin so."),
         (
             "start",

@@ -217,6 +217,10 @@ const fn ok(meaning: &'static str, content: Content) -> Answer {
     }
 }
 
+const SETTINGS: &[Answer] = &[ok(
+    "The settings as they are now.",
+    Content::Json("RegionSettings"),
+)];
 const JOB: &[Answer] = &[ok(
     "The job of that name; ask again until it has ended.",
     Content::Json("Job"),
@@ -657,15 +661,37 @@ pub const ROUTES: &[Route] = &[
         tag: "admin",
         answered_by: AnsweredBy::Any,
         body: Content::Json("RegionSettings"),
-        answers: &[ok(
-            "The settings as they are now.",
-            Content::Json("RegionSettings"),
-        )],
+        answers: SETTINGS,
         reasons: ADMIN_REASONS,
         ..route(
             "/v1/admin/settings",
             "putSettings",
-            "Sets the region's roll-back window, retention, origins and archive.",
+            "Replaces all of the region's settings: roll-back window, retention, origins and archive.",
+        )
+    },
+    Route {
+        method: Method::Patch,
+        tag: "admin",
+        answered_by: AnsweredBy::Any,
+        body: Content::MergePatch,
+        answers: SETTINGS,
+        reasons: ADMIN_REASONS,
+        ..route(
+            "/v1/admin/settings",
+            "patchSettings",
+            "Changes some of the region's settings.",
+        )
+    },
+    Route {
+        method: Method::Get,
+        tag: "admin",
+        answered_by: AnsweredBy::Any,
+        answers: SETTINGS,
+        reasons: ADMIN_REASONS,
+        ..route(
+            "/v1/admin/settings",
+            "getSettings",
+            "Shows the region's settings.",
         )
     },
     Route {
@@ -683,6 +709,7 @@ pub const ROUTES: &[Route] = &[
     Route {
         method: Method::Post,
         tag: "admin",
+        parameters: &["partial"],
         body: Content::Json("BackupRequest"),
         answers: JOB,
         reasons: BACKUP_REASONS,
@@ -714,6 +741,7 @@ pub const ROUTES: &[Route] = &[
     Route {
         method: Method::Post,
         tag: "admin",
+        parameters: &["partial", "once"],
         body: Content::Json("RestoreRequest"),
         answers: JOB,
         reasons: BACKUP_REASONS,
@@ -798,9 +826,11 @@ mod tests {
             "compare",
             "createBackup",
             "drainRegion",
+            "getSettings",
             "listBackups",
             "listDifferences",
             "listRestores",
+            "patchSettings",
             "pauseLink",
             "previewPolicy",
             "putCollections",

@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-const SETTINGS: &str = r#"{"backup":{"to":"s3://backups/shop","region":"eu"},"changes": "1h", "maxAge": "72h", "catchUpRate": "50Mi",
+const SETTINGS: &str = r#"{"backup":{"to":"s3://backups/shop","region":"eu"},"backupPolicy":{"anyRegion":true,"encrypted":true},"changes": "1h", "maxAge": "72h", "catchUpRate": "50Mi",
     "browserOrigins": ["https://app.example.org"]}"#;
 
 fn text(word: &str) -> Option<String> {
@@ -412,9 +412,10 @@ fn of_backups() -> [(&'static str, Value); 12] {
         of::<atoll_api::manifest::BackupSettings>("BackupSettings", &backup_settings()),
         of::<http::BackupStatus>("BackupStatus", &json!(status().backup)),
         of::<http::ComparedStatus>("ComparedStatus", &json!(status().compared)),
-        of::<http::BackupList>(
+        of::<http::ArchiveContents>(
             "BackupList",
-            &json!({"archive": url, "store": "shop", "encrypted": true, "from": TIME, "until": TIME, "backups": [{"name": "a", "time": TIME}]}),
+            &json!({"archive": url, "store": "shop", "encrypted": true, "from": TIME, "until": TIME, "backups": [{"name": "a", "time": TIME}],
+                "partial": {"a": ["us"]}, "gaps": [{"region": "us", "from": TIME, "until": TIME}]}),
         ),
         of::<http::BackupRequest>(
             "BackupRequest",
