@@ -2,26 +2,35 @@
 //!
 //! | file | does |
 //! |---|---|
-//! | [`writing`] | keeps the archive up to date; makes and verifies backups |
+//! | [`writing`] | keeps the archive up to date, when it is this region's [`turn`]; [`tending`] checks and prunes it |
+//! | [`hearing`] | knows up to when the writes of each region have arrived |
+//! | [`creating`] | makes and verifies backups |
 //! | [`seeding`] | has a new store begin with a moment of an archive |
-//! | [`restoring`] | writes keys of a moment into the running store; [`scratch`] holds that moment, [`reverting`] decides for one key |
+//! | [`restoring`] | writes keys of a moment into the running store; [`scratch`] holds that moment, [`reverting`] decides for one key, [`writing_back`] writes many |
 //! | [`jobs`] | remembers what was asked for, and how far it is |
 
+pub(crate) mod creating;
+mod hearing;
 pub(crate) mod jobs;
 pub(crate) mod restoring;
 mod reverting;
 pub(crate) mod scratch;
 mod seeding;
+mod tending;
+mod turn;
 pub(crate) mod writing;
+mod writing_back;
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use atoll_api::http::{BackupStatus, Reason};
 use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings, Moment, RestoreFromSpec};
-use atoll_archive::{Archive, Variables, Writer};
+use atoll_archive::{Archive, Progress, Variables, Writer};
 use atoll_core::VersionVector;
 
+use self::hearing::Beats;
 use self::jobs::{Failure, Jobs};
 use crate::node::Inner;
 
@@ -31,20 +40,30 @@ pub(crate) struct Backups {
     /// Held for as long as the store's archive is written to.
     writer: tokio::sync::Mutex<Option<(ArchiveUrl, Writer)>>,
     written: Mutex<Option<Written>>,
+    beats: Mutex<Beats>,
+    /// Whether the weekly verification runs.
+    is_verifying: AtomicBool,
     pub(crate) jobs: Jobs,
     /// How far the store is with beginning from an archive.
     seeding: Mutex<Option<String>>,
 }
 
-/// The store's archive, while this node writes it.
+/// The store's archive, while this node leads its region.
 struct Written {
     url: ArchiveUrl,
-    /// When it last had everything, or when this node began.
+    /// Whether this region writes it in place of the one that is named.
+    stands_in: bool,
+    /// When it last had all of this region, as far as is known; or when this node began.
     complete_at: Duration,
     archived: VersionVector,
-    moments: Option<(Moment, Moment)>,
+    progress: Option<Progress>,
     last: Option<(BackupName, Moment)>,
+    /// Why it cannot be written.
     problem: Option<String>,
+    /// What is wrong although it is written.
+    warning: Option<String>,
+    /// Why it was not pruned.
+    unpruned: Option<String>,
 }
 
 impl Backups {
@@ -59,24 +78,23 @@ impl Backups {
 
 impl Inner {
     pub(crate) fn backup_status(&self) -> Option<BackupStatus> {
-        let (settings, leads) = (self.backup_settings()?, self.group.leads());
+        let (leads, writes) = (self.group.leads(), self.own_archive().is_some());
+        let Some(settings) = self.backup_settings() else {
+            return self.dropped_backup_status().filter(|_| leads);
+        };
         let written = self.backups.written();
-        let written = written
-            .as_ref()
-            .filter(|written| leads && written.url == settings.to);
-        let moments = written.and_then(|written| written.moments);
+        let written = (written.as_ref()).filter(|written| leads && written.url == settings.to);
+        let own = written.filter(|_| writes);
+        let progress = own.and_then(|written| written.progress.as_ref());
+        let age = written.map(|written| self.clock.elapsed().saturating_sub(written.complete_at));
+        let problems = own.map(|own| [&own.problem, &own.warning, &own.unpruned]);
         Some(BackupStatus {
             settings,
-            from: moments.map(|(from, _)| from),
-            until: moments.map(|(_, until)| until),
-            last: written.and_then(|written| Some(written.last.clone()?.0)),
-            age_seconds: written.map(|written| {
-                self.clock
-                    .elapsed()
-                    .saturating_sub(written.complete_at)
-                    .as_secs_f64()
-            }),
-            problem: written.and_then(|written| written.problem.clone()),
+            from: progress.map(|progress| progress.from),
+            until: progress.map(|progress| progress.until),
+            last: own.and_then(|written| Some(written.last.clone()?.0)),
+            age_seconds: age.map(|age| age.as_secs_f64()),
+            problem: problems.into_iter().flatten().find_map(Clone::clone),
         })
     }
 
@@ -121,13 +139,46 @@ impl Inner {
         .await?)
     }
 
+    fn dropped_backup_status(&self) -> Option<BackupStatus> {
+        let problem = "it is no longer written: a PUT of the region's settings has left it out. Set it again, or confirm its end with `atoll settings backup=null`";
+        Some(BackupStatus {
+            settings: self.group.levels().dropped_backup()?,
+            from: None,
+            until: None,
+            last: None,
+            age_seconds: Some(0.0),
+            problem: Some(problem.into()),
+        })
+    }
+
     fn backup_settings(&self) -> Option<BackupSettings> {
         self.group.levels().settings().backup
     }
 
     /// The settings, if this is the region that writes the archive.
     fn own_archive(&self) -> Option<BackupSettings> {
-        self.backup_settings()
-            .filter(|settings| settings.region.as_str() == self.identity.region.as_str())
+        let stands_in = (self.backups.written().as_ref()).is_some_and(|written| written.stands_in);
+        (self.backup_settings()).filter(|settings| stands_in || self.is_named_in(settings))
+    }
+
+    fn is_named_in(&self, settings: &BackupSettings) -> bool {
+        settings.region.as_str() == self.identity.region.as_str()
+    }
+
+    /// Looks at, or changes, what is known of an archive.
+    fn with_written<T>(&self, url: &ArchiveUrl, change: impl FnOnce(&mut Written) -> T) -> T {
+        let mut written = self.backups.written();
+        written.take_if(|written| written.url != *url);
+        change(written.get_or_insert_with(|| Written {
+            url: url.clone(),
+            stands_in: false,
+            complete_at: self.clock.elapsed(),
+            archived: VersionVector::new(),
+            progress: None,
+            last: None,
+            problem: None,
+            warning: None,
+            unpruned: None,
+        }))
     }
 }

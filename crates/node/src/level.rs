@@ -39,7 +39,7 @@ impl Node {
         self.0
             .group
             .levels()
-            .set(settings)
+            .set(settings, crate::raft::levels::Dropping::Meant)
             .map_err(WriteError::Failed)
     }
 }

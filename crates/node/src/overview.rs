@@ -51,6 +51,11 @@ impl Node {
         overview
     }
 
+    /// The next overview shows what has just changed.
+    pub(crate) async fn forget_overview(&self) {
+        *self.0.asking.last.lock().await = None;
+    }
+
     async fn ask(&self, region: &RegionName) -> RegionOverview {
         let inner = &self.0;
         let is_own = *region == inner.identity.region;

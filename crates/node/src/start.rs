@@ -126,11 +126,14 @@ impl Running {
 
     /// Stops in order: no new requests, those under way are answered, the state is flushed.
     pub async fn stop(self) {
-        self.hand_over().await;
         let inner = &self.node.0;
+        // The node that leads next may be about to stop, too.
+        inner.archive_at_stop().await;
+        self.hand_over().await;
         inner.draining.store(true, Ordering::Relaxed);
         inner.closing.cancel();
         let _ = tokio::time::timeout(STOP_WITHIN, self.serving).await;
+        inner.archive_at_stop().await;
         inner.tasks.token.cancel();
         inner.tasks.tracker.close();
         let _ = tokio::time::timeout(STOP_WITHIN, inner.tasks.tracker.wait()).await;

@@ -133,6 +133,8 @@ pub struct PageBounds {
     pub bytes_max: usize,
     /// Keys that have expired by then are absent.
     pub now_ms: u64,
+    /// Whether soft-deleted Documents count as present.
+    pub with_soft_deleted: bool,
 }
 
 /// Keys with their slots, and where the next page starts.
@@ -235,7 +237,11 @@ impl Paging<'_> {
     fn finish_key(&mut self) {
         if let Some((key, mut slots)) = self.current.take() {
             expiry::hide(&mut slots, || self.bounds.now_ms);
-            if types::is_present(self.lens, &slots) {
+            let is_kept = self.bounds.with_soft_deleted
+                && slots
+                    .first()
+                    .is_some_and(|(path, root)| path.is_root() && root.is_soft_deleted());
+            if is_kept || types::is_present(self.lens, &slots) {
                 self.done.push((key, slots));
             }
         }

@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_api::http::{Job, Reason, RestoreRequest, Restored};
+use atoll_api::http::{Job, JobOptions, Reason, RestoreRequest, Restored};
 use atoll_api::manifest::{ArchiveUrl, Moment};
-use atoll_archive::Wanted;
-use atoll_core::intent::{Intent, Rejection};
+use atoll_archive::{Archive, ArchiveError, KeysWritten, Wanted};
 use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, DataType, Key, expiry};
 use atoll_store::engine::Read;
@@ -18,33 +17,45 @@ use atoll_store::{Catalog, StoreError, restore};
 use super::jobs::{Failure, Kind, Progress};
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
-use crate::data::{self, Data, DataError, Write};
-use crate::write_error::WriteError;
+use super::writing_back::{KeyWrite, WritingBack};
+use crate::data::{self, Data};
 
 /// Keys of each side that are compared at once. What differs among them is one write.
 const PAGE_KEYS: usize = 500;
 const PAGE_BYTES: usize = 1 << 20;
-/// Keys that are named for each kind of change.
-const EXAMPLES_MAX: u64 = 5;
 
 struct Restore {
     data: Data,
     request: RestoreRequest,
+    options: JobOptions,
     collections: Vec<CollectionName>,
     newer: Newer,
     job: Arc<Progress>,
+}
+
+/// The moment, and what is known of the time since.
+struct Past {
+    scratch: Arc<Scratch>,
+    /// A key that it lacks may have been there.
+    is_partial: bool,
+    /// The keys that were written after `keepAfter`.
+    later: KeysWritten,
 }
 
 /// Each key's slots then and now, and where the next page starts.
 type Page = (BTreeMap<Key, (Slots, Slots)>, Option<Key>);
 
 /// Refuses what needs no archive to be refused, and begins the job.
-pub(crate) fn begin(data: &Data, request: RestoreRequest) -> Result<Job, Failure> {
+pub(crate) fn begin(
+    data: &Data,
+    request: RestoreRequest,
+    options: JobOptions,
+) -> Result<Job, Failure> {
     let inner = &data.node().0;
     inner.job(
         Kind::Restore,
         request.name.clone(),
-        format!("{request:?}"),
+        format!("{request:?} {options:?}"),
         |job| {
             if request.at.is_some() == request.backup.is_some() {
                 return Err(Failure::new(
@@ -66,6 +77,7 @@ pub(crate) fn begin(data: &Data, request: RestoreRequest) -> Result<Job, Failure
             Ok(Restore {
                 data: data.clone(),
                 request,
+                options,
                 collections,
                 newer,
                 job,
@@ -140,37 +152,98 @@ impl Restore {
         let inner = &self.data.node().0;
         let mut archive = inner.open_archive(&url).await?;
         archive.count_in(Arc::clone(&self.job.traffic));
-        let mut replay = archive
-            .replay(&Wanted::of(self.request.at, self.request.backup.clone()))
-            .await?;
-        let scratch =
-            Arc::new(Box::pin(Scratch::build(inner, &mut replay, &self.collections)).await?);
-        self.check_types(replay.collections())?;
-        let mut told = Vec::new();
+        let once = self.options.once.as_ref().filter(|_| !self.request.plan);
+        if let Some(once) = once
+            && let Some(note) = archive.restore_note(once).await?
+        {
+            let restored: Vec<Restored> = serde_json::from_str(&note).unwrap_or_default();
+            let told = self.tell(&restored);
+            return Ok(format!(
+                "nothing was written now; it has run before: {told}"
+            ));
+        }
+        let (past, lacks) = Box::pin(self.read_past(&archive)).await?;
+        let mut writing = WritingBack::new(self.data.clone(), &self.collections);
         for collection in &self.collections {
-            let mut restored = Restored {
-                collection: collection.to_string(),
-                ..Restored::default()
-            };
             let mut start = Some(Bytes::new());
             while let Some(from) = start {
-                start = Box::pin(self.restore_page(&scratch, collection, from, &mut restored))
-                    .await?
-                    .map(|next| next.bytes());
-                self.job.note(&restored);
+                let page = self.restore_page(&past, collection, from, &mut writing);
+                start = Box::pin(page).await?.map(|next| next.bytes());
+                self.job.note(&writing.restored[collection]);
             }
-            told.push(restored.to_string());
         }
-        let _ = inner.surroundings.work.run(move || drop(scratch)).await;
-        Ok(format!(
-            "{}{}",
-            if self.request.plan {
-                "nothing was written; the plan is "
-            } else {
-                ""
+        writing.finish().await?;
+        let _ = inner.surroundings.work.run(move || drop(past)).await;
+        let in_order = self.collections.iter();
+        let restored = Vec::from_iter(in_order.filter_map(|name| writing.restored.remove(name)));
+        if let Some(once) = once {
+            let note = serde_json::json!(restored).to_string();
+            archive.note_restore(once, note).await?;
+        }
+        let mut told = self.tell(&restored);
+        if !lacks.is_empty() {
+            told = format!("{told}; the moment may lack writes of {lacks}, so no key is deleted");
+        }
+        Ok(match self.request.plan {
+            true => format!("nothing was written; the plan is {told}"),
+            false => told,
+        })
+    }
+
+    fn tell(&self, restored: &[Restored]) -> String {
+        restored.iter().for_each(|one| self.job.note(one));
+        Vec::from_iter(restored.iter().map(ToString::to_string)).join("; ")
+    }
+
+    /// Also answers with the regions of which the moment may lack writes.
+    async fn read_past(&self, archive: &Archive) -> Result<(Past, String), Failure> {
+        let wanted = Wanted::of(self.request.at, self.request.backup.clone());
+        let mut replay = archive.replay(&wanted).await?;
+        let lacks = replay.lacks().join(", ");
+        if !lacks.is_empty() && self.options.partial != Some(true) {
+            let detail = format!(
+                "that moment may lack writes of {lacks}, which had not reached the archive. Take one that `atoll backup list` shows as complete, or accept this one with --partial"
+            );
+            return Err(Failure::new(Reason::BackupUnusable, detail));
+        }
+        let later = self.written_later(archive).await?;
+        let scratch = Scratch::build(&self.data.node().0, &mut replay, &self.collections).await?;
+        self.check_types(replay.collections())?;
+        let past = Past {
+            scratch: Arc::new(scratch),
+            is_partial: !lacks.is_empty(),
+            later,
+        };
+        Ok((past, lacks))
+    }
+
+    /// The store knows of deletes for `retention.changes`. Its archive has to know of those before.
+    async fn written_later(&self, source: &Archive) -> Result<KeysWritten, Failure> {
+        let (inner, Some(after)) = (&self.data.node().0, self.request.keep_after) else {
+            return Ok(KeysWritten::default());
+        };
+        let changes_ms = inner.retention().changes.as_millis();
+        let known_from = Moment::from_millis(inner.expiry_time().saturating_sub(changes_ms));
+        let is_known = after >= known_from;
+        let later = match (&self.request.archive, inner.backup_settings()) {
+            (None, _) => match source.written_after(after, &self.collections).await {
+                // A damaged end must not keep an older moment from being restored.
+                Err(ArchiveError::Object { .. }) if is_known => KeysWritten::default(),
+                later => later?,
             },
-            told.join("; ")
-        ))
+            (Some(_), Some(own)) if !is_known => {
+                let own = inner.open_archive(&own.to).await?;
+                own.written_after(after, &self.collections).await?
+            }
+            (Some(_), _) => KeysWritten::default(),
+        };
+        if is_known || later.until.is_some_and(|until| until >= known_from) {
+            return Ok(later);
+        }
+        let detail = format!(
+            "the store's archive does not have all that was written after {after}, so keys that were deleted since would come back. Run `atoll backup create`, or give a keepAfter from {known_from} on"
+        );
+        Err(Failure::new(Reason::BackupUnusable, detail))
     }
 
     fn check_types(&self, declared: Bytes) -> Result<(), Failure> {
@@ -200,10 +273,10 @@ impl Restore {
 
     async fn restore_page(
         &self,
-        scratch: &Arc<Scratch>,
+        past: &Past,
         collection: &CollectionName,
         start: Bytes,
-        restored: &mut Restored,
+        writing: &mut WritingBack,
     ) -> Result<Option<Key>, Failure> {
         let (inner, catalog) = (&self.data.node().0, self.data.node().catalog());
         if !inner.group.leads() || inner.published.is_recovering() {
@@ -212,7 +285,7 @@ impl Restore {
                 "this node no longer leads its region; ask again, and the new leader goes on",
             ));
         }
-        let now = data::lens(&catalog, collection)?;
+        let (scratch, now) = (&past.scratch, data::lens(&catalog, collection)?);
         let then = Lens {
             regions: &scratch.region().catalog().regions,
             ..now
@@ -224,6 +297,7 @@ impl Restore {
             limit: PAGE_KEYS,
             bytes_max: PAGE_BYTES,
             now_ms: inner.expiry_time(),
+            with_soft_deleted: now.spec.rules.has_soft_deletes,
             ..PageBounds::default()
         };
         let (old, declared, name) = (
@@ -241,73 +315,37 @@ impl Restore {
             .map_err(|why| Failure::new(Reason::StorageFailed, why))?;
         let mut writes = Vec::new();
         for (key, (mut old, mut live)) in keys {
-            let (seen, is_newer) = (view::fingerprint(&live), self.newer.is_in(&live));
+            let seen = view::fingerprint(&live);
+            let is_newer = self.newer.is_in(&live) || past.later.contains(collection, &key);
             self.data.merge(&then, &mut old).await?;
             self.data.merge(&now, &mut live).await?;
-            let old = Shown::of(&then, &old);
-            match reverting::decide(
-                self.request.mode,
-                old.as_ref(),
-                Shown::of(&now, &live).as_ref(),
-                is_newer,
-            ) {
-                None => {}
-                Some(change) if change == Change::Keep || self.request.plan => {
-                    count(restored, Ok(change), &key);
-                }
-                Some(change) => match reverting::intents(&now, &key, old.as_ref(), seen) {
-                    Ok(intents) => writes.push((key, change, intents)),
-                    Err(error) => count(restored, Err(error.to_string()), &key),
-                },
-            }
-        }
-        self.write_all(writes, restored).await?;
-        Ok(next)
-    }
-
-    /// At once, or else one by one.
-    async fn write_all(
-        &self,
-        writes: Vec<(Key, Change, Vec<Intent>)>,
-        restored: &mut Restored,
-    ) -> Result<(), Failure> {
-        let is_written = writes.is_empty()
-            || self
-                .write(
-                    writes
-                        .iter()
-                        .flat_map(|(.., intents)| intents)
-                        .cloned()
-                        .collect(),
-                )
-                .await?
-                .is_none();
-        for (key, change, intents) in writes {
-            let outcome = match if is_written {
-                None
-            } else {
-                self.write(intents).await?
-            } {
-                None => Ok(change),
-                Some(Rejection::PreconditionFailed(_)) => Ok(Change::Keep),
-                Some(rejection) => Err(rejection.to_string()),
+            let (old, live) = (Shown::of(&then, old), Shown::of(&now, live));
+            let change =
+                reverting::decide(self.request.mode, old.as_ref(), live.as_ref(), is_newer);
+            let change = match change {
+                None => continue,
+                Some(Change::Delete) if past.is_partial => Change::Keep,
+                Some(change) => change,
             };
-            count(restored, outcome, &key);
-        }
-        Ok(())
-    }
-
-    /// Answers with why these keys are refused, if they are.
-    async fn write(&self, intents: Vec<Intent>) -> Result<Option<Rejection>, Failure> {
-        match Box::pin(self.data.write(Write::of(intents))).await.result {
-            Ok(_) => Ok(None),
-            Err(DataError::Write(WriteError::Rejected(rejection)))
-                if self.data.node().0.may_originate().is_ok() =>
-            {
-                Ok(Some(rejection))
+            if change == Change::Keep || self.request.plan {
+                writing.count(collection, &key, Ok(change));
+                continue;
             }
-            Err(error) => Err(error.into()),
+            match reverting::intents(&now, &key, old.as_ref(), seen) {
+                Ok(intents) => writes.push(KeyWrite {
+                    collection: collection.clone(),
+                    key,
+                    change,
+                    intents,
+                }),
+                Err(error) => writing.count(collection, &key, Err(error.to_string())),
+            }
         }
+        match now.spec.data_type {
+            DataType::Counter | DataType::Map => writing.write_sums(writes).await?,
+            _ => writing.write_all(writes).await?,
+        }
+        Ok(next)
     }
 }
 
@@ -342,18 +380,4 @@ fn page(
         expiry::hide(now, || bounds.now_ms);
     }
     Ok((keys, next))
-}
-
-fn count(restored: &mut Restored, outcome: Result<Change, String>, key: &Key) {
-    let (number, what) = match outcome {
-        Ok(Change::BringBack) => (&mut restored.brought_back, "brought back".to_owned()),
-        Ok(Change::Revert) => (&mut restored.reverted, "reverted".to_owned()),
-        Ok(Change::Delete) => (&mut restored.deleted, "deleted".to_owned()),
-        Ok(Change::Keep) => (&mut restored.kept, "kept".to_owned()),
-        Err(why) => (&mut restored.refused, format!("refused: {why}")),
-    };
-    *number += 1;
-    if *number <= EXAMPLES_MAX {
-        restored.examples.push(format!("{:?} {what}", key.as_str()));
-    }
 }

@@ -18,6 +18,7 @@ pub(super) struct Shown {
     value: Value,
     kinds: BTreeMap<String, FieldKind>,
     expires: Option<u64>,
+    is_soft_deleted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +39,12 @@ pub(super) struct Newer {
 
 impl Shown {
     /// Of siblings, the one that last-writer-wins would show.
-    pub(super) fn of(lens: &Lens<'_>, slots: &Slots) -> Option<Shown> {
+    pub(super) fn of(lens: &Lens<'_>, mut slots: Slots) -> Option<Shown> {
+        let root = slots.first_mut().filter(|(path, _)| path.is_root());
+        let hidden =
+            root.filter(|(_, root)| lens.spec.rules.has_soft_deletes && root.is_soft_deleted());
+        let is_soft_deleted = hidden.map(|(_, root)| root.reveal()).is_some();
+        let slots = &slots;
         let value = match types::answer(lens, slots) {
             Answer::Absent => return None,
             Answer::One(value) => value,
@@ -54,6 +60,7 @@ impl Shown {
             value,
             kinds: types::field_kinds(lens, slots),
             expires: expiry::of_key(slots),
+            is_soft_deleted,
         })
     }
 }
@@ -82,11 +89,13 @@ pub(super) fn decide(
 ) -> Option<Change> {
     let change = match (then, now) {
         (None, None) => return None,
-        (Some(then), Some(now)) if (&then.value, &then.kinds) == (&now.value, &now.kinds) => {
-            return None;
-        }
+        (Some(then), Some(now)) if then == now => return None,
         (Some(_), None) => Change::BringBack,
-        (Some(_), Some(_)) => Change::Revert,
+        (Some(then), Some(now)) => match (then.is_soft_deleted, now.is_soft_deleted) {
+            (false, true) => Change::BringBack,
+            (true, false) => Change::Delete,
+            (true, true) | (false, false) => Change::Revert,
+        },
         (None, Some(_)) => Change::Delete,
     };
     Some(
@@ -106,7 +115,9 @@ pub(super) fn intents(
     seen: u128,
 ) -> serde_json::Result<Vec<Intent>> {
     let mut actions = Vec::new();
-    if then.is_none()
+    if then.is_none() && lens.spec.rules.has_soft_deletes {
+        actions.push(Action::Ops(r#"{"purge":true}"#.into()));
+    } else if then.is_none()
         || matches!(
             lens.spec.data_type,
             DataType::Counter | DataType::Set | DataType::Map
@@ -116,6 +127,7 @@ pub(super) fn intents(
     }
     if let Some(then) = then {
         actions.extend(writes(lens.spec.data_type, then)?);
+        actions.extend(then.is_soft_deleted.then_some(Action::Delete));
     }
     let stays = lens.spec.rules.expires_after_ms.map(|_| Expiry::Never);
     let expiry = then.and_then(|then| then.expires.map(Expiry::At).or(stays));

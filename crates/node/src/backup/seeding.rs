@@ -86,6 +86,18 @@ impl Inner {
             .replay(&Wanted::of(from.at, from.backup.clone()))
             .await
             .map_err(|e| e.to_string())?;
+        let lacks = replay.lacks().join(", ");
+        if !lacks.is_empty() {
+            if from.at.is_some() && from.partial != Some(true) {
+                return Err(format!(
+                    "that moment may lack writes of {lacks}: take one that `atoll backup list` shows as complete, or set restoreFrom.partial"
+                ));
+            }
+            tracing::warn!(
+                regions = lacks,
+                "the moment may lack writes of these regions"
+            );
+        }
         self.check_nodes_know(Level::SEVENTH)?;
         let mut next = Some(Step::Begin(()));
         while let Some(step) = next {

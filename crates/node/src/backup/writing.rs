@@ -3,28 +3,40 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use atoll_api::http::{BackupRequest, Job, Reason};
+use atoll_api::http::Reason;
 use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings, Moment};
-use atoll_archive::{Archive, Owner, Traffic, Variables, Writer};
-use atoll_core::{Level, MemberState, VersionVector};
+use atoll_archive::{Archive, BackedUp, Owner, Traffic, Variables, Writer};
+use atoll_core::{Level, MemberState};
 
-use super::Written;
-use super::jobs::{Failure, Kind};
+use super::jobs::Failure;
+use super::tending;
 use crate::node::Inner;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// So often entries are archived, unless backups are made more often.
 const ARCHIVED_EVERY: Duration = Duration::from_secs(60);
 const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(5);
-const PRUNED_EVERY: Duration = Duration::from_secs(3600);
+/// Also before the first time: a clock that is wrong from the start is mostly right by then.
+const TENDED_EVERY: Duration = Duration::from_secs(3600);
+/// A backup that may be partial waits so long for other regions.
+pub(super) const HEARD_WITHIN: Duration = Duration::from_secs(5);
+const AT_STOP_WITHIN: Duration = Duration::from_secs(5);
+/// S3 itself allows as much.
+const AHEAD_OF_BUCKET_MS_MAX: u64 = 15 * 60_000;
 /// What the names of scheduled backups begin with.
 const SCHEDULED: &str = "scheduled-";
 
+/// A backup to be made.
+pub(super) struct Named {
+    pub(super) name: BackupName,
+    pub(super) time: Moment,
+}
+
 pub(crate) async fn drive(inner: Arc<Inner>) {
-    let (mut due_at, mut pruned_at, mut known) = (Duration::ZERO, None, None);
+    let (mut due_at, mut tended_at, mut known) = (Duration::ZERO, Duration::ZERO, None);
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
-        let Some(settings) = inner.own_archive().filter(|_| inner.group.leads()) else {
+        let Some(settings) = inner.backup_settings().filter(|_| inner.group.leads()) else {
             if known.take().is_some() {
                 *inner.backups.writer.lock().await = None;
                 *inner.backups.written() = None;
@@ -32,199 +44,147 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
             continue;
         };
         let began = inner.clock.elapsed();
-        if (known.replace(settings.clone()).as_ref() == Some(&settings) && began < due_at)
-            || inner.check_has_all().is_err()
-        {
-            inner.begin_written(&settings.to);
+        inner.with_written(&settings.to, |_| ());
+        inner.hear_beats();
+        if known.replace(settings.clone()).as_ref() != Some(&settings) {
+            due_at = began;
+        }
+        if began < due_at || inner.check_has_all().is_err() {
             continue;
         }
-        let prunes = pruned_at.is_none_or(|at| began >= at + PRUNED_EVERY);
-        due_at = match Box::pin(inner.tend(&settings, prunes)).await {
-            Ok(()) => {
-                pruned_at = if prunes { Some(began) } else { pruned_at };
-                began + ARCHIVED_EVERY.min(settings.every.as_duration())
-            }
-            Err(_) => inner.clock.elapsed() + TRIED_AGAIN_AFTER,
-        };
+        due_at = began + archived_every(&settings);
+        if !Box::pin(inner.takes_turn(&settings)).await {
+            continue;
+        }
+        if Box::pin(inner.keep_up(&settings)).await.is_err() {
+            due_at = inner.clock.elapsed() + TRIED_AGAIN_AFTER;
+        } else if began >= tended_at + TENDED_EVERY {
+            tended_at = began;
+            Box::pin(tending::tend(&inner, &settings)).await;
+        }
     }
 }
 
-/// Makes a named backup: in the store's archive, or in another one.
-pub(crate) fn create(inner: &Arc<Inner>, request: BackupRequest) -> Result<Job, Failure> {
-    let BackupRequest {
-        name,
-        archive,
-        since,
-    } = request;
-    let url = inner.archive_url(archive)?;
-    inner.job(
-        Kind::Backup,
-        name.clone(),
-        format!("{url} {since:?}"),
-        |job| {
-            let settings = inner
-                .backup_settings()
-                .filter(|settings| settings.to == url);
-            if let Some(settings) = settings.as_ref().filter(|_| inner.own_archive().is_none()) {
-                return Err(Failure::new(
-                    Reason::WrongState,
-                    format!(
-                        "region {} writes the archive: ask that one",
-                        settings.region
-                    ),
-                ));
-            }
-            let inner = Arc::clone(inner);
-            Ok(async move {
-                // A store that has just begun needs a moment.
-                let deadline = inner.clock.elapsed() + TRIED_AGAIN_AFTER;
-                while inner.check_has_all().is_err() && inner.clock.elapsed() < deadline {
-                    tokio::time::sleep(LOOKED_AT_EVERY).await;
-                }
-                inner.check_has_all()?;
-                let (traffic, began) = (
-                    Arc::clone(&job.traffic),
-                    Moment::from_millis(inner.expiry_time()),
-                );
-                let time = match settings {
-                    Some(_) => inner.archive_own(&url, traffic, Some(&name)).await?,
-                    None => {
-                        let mut writer = inner.resume(&url).await?;
-                        writer.archive.count_in(traffic);
-                        writer.back_up(&name, inner.moment().await?).await?
-                    }
-                };
-                if since.is_some_and(|since| time < since.min(began)) {
-                    return Err(Failure::new(
-                        Reason::InvalidValue,
-                        format!(
-                            "{url} has a backup {name} already, as of {time}: choose another name"
-                        ),
-                    ));
-                }
-                Ok(format!("{url} has the store as of {time}"))
-            })
-        },
-    )
-}
-
-/// Reads every object. Where the store's archive is damaged, its writer adds a whole copy, so that later moments are sound.
-pub(crate) fn verify(inner: &Arc<Inner>, request: BackupRequest) -> Result<Job, Failure> {
-    let url = inner.archive_url(request.archive)?;
-    inner.job(Kind::Verification, request.name, url.to_string(), |job| {
-        let inner = Arc::clone(inner);
-        Ok(async move {
-            let mut archive = inner.open_archive(&url).await?;
-            archive.count_in(Arc::clone(&job.traffic));
-            let verified = archive.verify().await;
-            if verified
-                .as_ref()
-                .is_err_and(|error| error.reason() == Reason::BackupUnusable)
-                && let Some((_, writer)) = inner
-                    .backups
-                    .writer
-                    .lock()
-                    .await
-                    .as_mut()
-                    .filter(|(own, _)| *own == url)
-            {
-                writer.renew();
-            }
-            verified?;
-            Ok(format!("every object of {url} is as it was written"))
-        })
-    })
+pub(super) fn archived_every(settings: &BackupSettings) -> Duration {
+    ARCHIVED_EVERY.min(settings.every.as_duration())
 }
 
 impl Inner {
-    /// Archives new entries, under a name if a backup is due.
-    async fn tend(&self, settings: &BackupSettings, prunes: bool) -> Result<(), Failure> {
-        let now = self.archive_own(&settings.to, Arc::default(), None).await?;
-        let last = self
-            .backups
-            .written()
-            .as_ref()
-            .and_then(|written| Some(written.last.as_ref()?.1));
-        if last.is_none_or(|last| now.as_millis() >= last.as_millis() + settings.every.as_millis())
-        {
-            let digits: String = now
-                .to_string()
-                .chars()
-                .filter(char::is_ascii_digit)
-                .collect();
-            let name = format!("{SCHEDULED}{}-{}", &digits[..8], &digits[8..14])
-                .parse()
-                .ok();
-            self.archive_own(&settings.to, Arc::default(), name.as_ref())
-                .await?;
+    /// Archives the last entries before the node stops, if the bucket takes them soon.
+    pub(crate) async fn archive_at_stop(&self) {
+        let Some(settings) = self.own_archive().filter(|_| self.group.leads()) else {
+            return;
+        };
+        let is_due = self.with_written(&settings.to, |written| {
+            written.problem.is_none() && !written.archived.covers_all(&self.published.vector())
+        });
+        if is_due && self.check_has_all().is_ok() {
+            let archiving = Box::pin(self.archive_own(&settings.to, Arc::default(), None));
+            if tokio::time::timeout(AT_STOP_WITHIN, archiving)
+                .await
+                .is_err()
+            {
+                tracing::warn!("the last entries were not archived before the stop");
+            }
         }
-        if prunes
-            && let Some((_, writer)) = self.backups.writer.lock().await.as_mut()
-            && let Err(error) = writer.prune(settings.keep, now).await
-        {
-            tracing::warn!(%error, "old backups were not removed");
-        }
-        Ok(())
     }
 
-    /// Brings the store's archive up to date, and notes how that went. Answers with the moment that it has then.
-    async fn archive_own(
+    /// Archives new entries, under a name if a backup is due.
+    async fn keep_up(&self, settings: &BackupSettings) -> Result<(), Failure> {
+        let url = &settings.to;
+        let time = self.archive_own(url, Arc::default(), None).await?.time;
+        let last = self.with_written(url, |written| Some(written.last.as_ref()?.1));
+        // One from the future was made by a wrong clock.
+        let since_ms = last.map(|last| time.as_millis().abs_diff(last.as_millis()));
+        if since_ms.is_some_and(|since_ms| since_ms < settings.every.as_millis()) {
+            return Ok(());
+        }
+        let digits = String::from_iter(time.to_string().chars().filter(char::is_ascii_digit));
+        let name = format!("{SCHEDULED}{}-{}", &digits[..8], &digits[8..14]).parse();
+        let named = name.ok().map(|name| Named { name, time });
+        self.hear_all(time, HEARD_WITHIN).await;
+        self.archive_own(url, Arc::default(), named.as_ref())
+            .await
+            .map(drop)
+    }
+
+    /// Brings the store's archive up to date, and notes how that went.
+    pub(super) async fn archive_own(
         &self,
         url: &ArchiveUrl,
         traffic: Arc<Traffic>,
-        name: Option<&BackupName>,
-    ) -> Result<Moment, Failure> {
+        named: Option<&Named>,
+    ) -> Result<BackedUp, Failure> {
         let mut held = self.backups.writer.lock().await;
-        self.begin_written(url);
         let began = self.clock.elapsed();
         let attempt = async {
-            let (mut writer, mut last) = match held.take().filter(|(known, _)| known == url) {
-                Some((_, writer)) => (writer, None),
-                None => {
-                    let writer = self.resume(url).await?;
-                    let last = writer.last_backup().await?;
-                    (writer, last)
-                }
+            let mut writer = match held.take().filter(|(known, _)| known == url) {
+                Some((_, writer)) => writer,
+                None => self.resume_own(url).await?,
             };
             writer.archive.count_in(traffic);
-            let mut time = self.moment().await?;
-            match name {
-                Some(name) => {
-                    time = writer.back_up(name, time).await?;
-                    last = Some((name.clone(), time));
-                }
-                None => writer.catch_up(time).await?,
-            }
-            Ok::<_, Failure>((writer, last, time))
+            let made = self.archive_with(&mut writer, named).await?;
+            Ok::<_, Failure>((writer, made))
         };
         let outcome = Box::pin(attempt).await;
-        let mut written = self.backups.written();
-        let written = written.get_or_insert_with(|| Written::new(url, began));
-        let (writer, last, time) = outcome.inspect_err(|failure| {
-            if written.problem.replace(failure.detail.clone()).is_none() {
-                tracing::error!(archive = %url, why = failure.detail, "the archive cannot be written");
+        self.with_written(url, |written| {
+            let (writer, made) = outcome.inspect_err(|failure| {
+                if written.problem.replace(failure.detail.clone()).is_none() {
+                    tracing::error!(archive = %url, why = failure.detail, "the archive cannot be written");
+                }
+            })?;
+            (written.complete_at, written.problem) = (began, None);
+            written.progress = writer.progress();
+            written.warning = writer.warning(self.archive_time());
+            written.archived.clone_from(writer.archived());
+            if let Some(named) = named.filter(|named| named.time == made.time) {
+                written.last = Some((named.name.clone(), made.time));
             }
-        })?;
-        (written.complete_at, written.problem, written.moments) = (began, None, writer.moments());
-        written.archived.clone_from(writer.archived());
-        written.last = written
-            .last
-            .take()
-            .into_iter()
-            .chain(last)
-            .max_by_key(|(_, time)| *time);
-        *held = Some((url.clone(), writer));
-        Ok(time)
+            *held = Some((url.clone(), writer));
+            Ok(made)
+        })
     }
 
-    fn begin_written(&self, url: &ArchiveUrl) {
-        let mut written = self.backups.written();
-        if written.as_ref().is_none_or(|written| written.url != *url) {
-            *written = Some(Written::new(url, self.clock.elapsed()));
+    /// A clock that is far ahead would have the archive offer moments that are still to come.
+    pub(super) async fn archive_with(
+        &self,
+        writer: &mut Writer,
+        named: Option<&Named>,
+    ) -> Result<BackedUp, Failure> {
+        let round = self.round().await?;
+        let is_far_behind =
+            |theirs: &Moment| theirs.as_millis() + AHEAD_OF_BUCKET_MS_MAX < round.now.as_millis();
+        if let Some(theirs) = writer.archive.clock().filter(is_far_behind) {
+            let detail = format!(
+                "this node's clock shows {}, and the bucket's {theirs}: nothing is written or removed until they agree",
+                round.now
+            );
+            return Err(Failure::new(Reason::WrongState, detail));
         }
+        if let Some(Named { name, time }) = named {
+            return Ok(writer.back_up(name, *time, &round).await?);
+        }
+        writer.catch_up(&round).await?;
+        Ok(BackedUp {
+            time: round.now,
+            lacks: round.lacks(round.now),
+        })
     }
 
-    async fn resume(&self, url: &ArchiveUrl) -> Result<Writer, Failure> {
+    async fn resume_own(&self, url: &ArchiveUrl) -> Result<Writer, Failure> {
+        let mut writer = self.resume(url).await?;
+        let last = writer.last_backup().await?;
+        let had_moments = self.with_written(url, |written| {
+            written.last = last;
+            written.progress.is_some()
+        });
+        if had_moments && writer.progress().is_none() {
+            writer.note_damage(self.archive_time(), "the bucket had been emptied");
+        }
+        Ok(writer)
+    }
+
+    pub(super) async fn resume(&self, url: &ArchiveUrl) -> Result<Writer, Failure> {
         if let Some(secret) = self.backup_settings().and_then(|settings| settings.secret)
             && std::env::var(BackupSettings::SECRET_VARIABLE).ok().as_ref() != Some(&secret)
         {
@@ -245,13 +205,13 @@ impl Inner {
             id: self.identity.store,
             replica: self.replica(),
             members,
+            demands_encryption: self.group.levels().settings().backup_policy.encrypted,
         };
-        let archive = Archive::claim(
-            url,
-            &Variables::of_process(BackupSettings::VARIABLES),
-            &owner,
-        )
-        .await?;
+        let variables = Variables::of_process(BackupSettings::VARIABLES);
+        let archive = Archive::claim(url, &variables, &owner).await?;
+        for name in variables.unused() {
+            tracing::warn!(name, "this variable of the archive has no effect");
+        }
         Ok(Writer::resume(
             archive,
             Arc::clone(&self.engine),
@@ -260,17 +220,7 @@ impl Inner {
         .await?)
     }
 
-    /// A time up to which this node has all that its region has acknowledged.
-    async fn moment(&self) -> Result<Moment, Failure> {
-        let now = Moment::from_millis(self.expiry_time());
-        self.group
-            .current()
-            .await
-            .map_err(|_| Failure::new(Reason::NoLeader, "this node no longer leads its region"))?;
-        self.check_has_all().map(|()| now)
-    }
-
-    fn check_has_all(&self) -> Result<(), Failure> {
+    pub(super) fn check_has_all(&self) -> Result<(), Failure> {
         let catalog = self.published.catalog();
         let is_member = matches!(
             catalog.regions.state(self.replica()),
@@ -293,18 +243,5 @@ impl Inner {
             ));
         }
         Ok(())
-    }
-}
-
-impl Written {
-    fn new(url: &ArchiveUrl, now: Duration) -> Written {
-        Written {
-            url: url.clone(),
-            complete_at: now,
-            archived: VersionVector::new(),
-            moments: None,
-            last: None,
-            problem: None,
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! What administrators change: links paused and resumed, collections declared, settings.
+//! What administrators change: links paused and resumed, collections declared.
 
 use std::collections::BTreeSet;
 
@@ -6,7 +6,7 @@ use axum::extract::{Request, State};
 use http::StatusCode;
 use serde::de::DeserializeOwned;
 
-use atoll_api::http::{DefinitionList, REQUEST_BYTES_MAX, Reason, RegionSettings};
+use atoll_api::http::{DefinitionList, REQUEST_BYTES_MAX, Reason};
 use atoll_api::manifest::{
     CollectionDefinition, DeclaredCollection, RegionName, declare_collections,
 };
@@ -56,21 +56,22 @@ pub(crate) async fn put_collections(State(http): State<Http>, request: Request) 
     reply::json(StatusCode::OK, &DefinitionList { collections })
 }
 
-pub(crate) async fn put_settings(State(http): State<Http>, request: Request) -> Answer {
-    let settings: RegionSettings = body_of(&http, request).await?;
-    settings.check().map_err(invalid)?;
-    http.node().set_settings(&settings)?;
-    reply::json(StatusCode::OK, &settings)
-}
-
 /// What a request of an administrator asks for.
 pub(super) async fn body_of<T: DeserializeOwned>(
     http: &Http,
     request: Request,
 ) -> Result<T, Refused> {
+    query::none(request.uri())?;
+    body_beside_query(http, request).await
+}
+
+/// The same where the caller reads the query.
+pub(super) async fn body_beside_query<T: DeserializeOwned>(
+    http: &Http,
+    request: Request,
+) -> Result<T, Refused> {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
-    query::none(&parts.uri)?;
     head.media.json_only()?;
     let body = body::read_json(http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     json::shape(&body)

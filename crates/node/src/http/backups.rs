@@ -8,7 +8,7 @@ use atoll_api::http::{BackupQuery, JobList};
 use super::problem::Refused;
 use super::{Answer, Http, admin, query, reply};
 use crate::backup::jobs::{Failure, Kind};
-use crate::backup::{restoring, writing};
+use crate::backup::{creating, restoring};
 
 pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
     let BackupQuery { archive } = query::read(request.uri())?;
@@ -21,16 +21,16 @@ pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
 }
 
 pub(super) async fn create(State(http): State<Http>, request: Request) -> Answer {
-    reply::json(
-        StatusCode::OK,
-        &writing::create(&http.node().0, admin::body_of(&http, request).await?)?,
-    )
+    let options = query::read(request.uri())?;
+    let asked = admin::body_beside_query(&http, request).await?;
+    let job = creating::create(&http.node().0, asked, &options)?;
+    reply::json(StatusCode::OK, &job)
 }
 
 pub(super) async fn verify(State(http): State<Http>, request: Request) -> Answer {
     reply::json(
         StatusCode::OK,
-        &writing::verify(&http.node().0, admin::body_of(&http, request).await?)?,
+        &creating::verify(&http.node().0, admin::body_of(&http, request).await?)?,
     )
 }
 
@@ -45,10 +45,10 @@ pub(super) async fn list_restores(State(http): State<Http>, request: Request) ->
 }
 
 pub(super) async fn restore(State(http): State<Http>, request: Request) -> Answer {
-    reply::json(
-        StatusCode::OK,
-        &restoring::begin(http.data(), admin::body_of(&http, request).await?)?,
-    )
+    let options = query::read(request.uri())?;
+    let asked = admin::body_beside_query(&http, request).await?;
+    let job = restoring::begin(http.data(), asked, options)?;
+    reply::json(StatusCode::OK, &job)
 }
 
 impl From<Failure> for Refused {

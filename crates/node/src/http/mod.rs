@@ -3,7 +3,7 @@
 //! connection ([`server`]) → [`observe`] (admission, metrics, session header) → [`authorize`] → [`router`] → [`forward`]
 //! (here, or at the region's leader) → one file a
 //! subject: [`read`], [`page`], [`read_many`], [`mod@write`], [`text`], [`batch`], [`changes`], [`conflicts`], [`status`],
-//! [`admin`], [`backups`], [`differences`], [`members`], [`probes`]. What they share: [`head`] reads headers, [`body`] bodies, [`path`] and [`query`]
+//! [`admin`], [`backups`], [`settings`], [`differences`], [`members`], [`probes`]. What they share: [`head`] reads headers, [`body`] bodies, [`path`] and [`query`]
 //! the address; [`problem`] is the one mapping of refusals.
 //!
 //! Between clients and nodes stand proxies, caches and browsers: [`unread`], [`other_site`] and [`sending`] are for them.
@@ -49,6 +49,7 @@ mod router;
 mod sending;
 mod server;
 mod session;
+mod settings;
 mod shown;
 mod state;
 mod status;

@@ -45,6 +45,7 @@ fn page_bounds(query: &KeyQuery) -> Result<PageBounds, Refused> {
         prefix: bytes(&query.prefix),
         start: bytes(&query.start),
         end: bytes(&query.end),
+        with_soft_deleted: false,
         limit: super::query::limit(query.limit)?,
         bytes_max: ANSWER_BYTES_MAX / 2, // base64 and names take their share
         ..PageBounds::default()

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_api::http::RegionSettings;
-use atoll_api::manifest::{ByteSize, Origin, TimeSpan};
+use atoll_api::manifest::{BackupSettings, ByteSize, Origin, TimeSpan};
 use atoll_core::Level;
 use atoll_replication::level::Offer;
 use atoll_store::Region;
@@ -54,6 +54,19 @@ struct Settings {
     /// As JSON.
     #[prost(bytes = "bytes", tag = "7")]
     backup: Bytes,
+    /// As JSON.
+    #[prost(bytes = "bytes", tag = "8")]
+    backup_policy: Bytes,
+    /// What `backup` was before it was left out, until somebody says what it is to be.
+    #[prost(bytes = "bytes", tag = "9")]
+    dropped_backup: Bytes,
+}
+
+/// Whether settings without an archive are meant to end it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Dropping {
+    Meant,
+    Unsaid,
 }
 
 /// What a node says of itself.
@@ -130,7 +143,13 @@ impl NodeLevels {
         settings.catch_up_rate = set.catch_up_rate.map(ByteSize::from_bytes);
         settings.browser_origins = origins(&set);
         settings.backup = serde_json::from_slice(&set.backup).ok();
+        settings.backup_policy = serde_json::from_slice(&set.backup_policy).unwrap_or_default();
         settings
+    }
+
+    /// The archive that settings have ended without saying so.
+    pub(crate) fn dropped_backup(&self) -> Option<BackupSettings> {
+        serde_json::from_slice(&lock(&self.kept).settings.as_ref()?.dropped_backup).ok()
     }
 
     /// Only their origins, which every request of a browser asks for.
@@ -143,8 +162,11 @@ impl NodeLevels {
     }
 
     /// Sets them, durably; the other nodes learn them with the next heartbeat.
-    pub(crate) fn set(&self, settings: &RegionSettings) -> Result<(), String> {
+    pub(crate) fn set(&self, settings: &RegionSettings, dropping: Dropping) -> Result<(), String> {
         self.change(|kept| {
+            let is_dropped = settings.backup.is_none() && dropping == Dropping::Unsaid;
+            let before = kept.settings.clone().filter(|_| is_dropped);
+            let dropped = before.map(|before| before.backup.max(before.dropped_backup));
             let after = kept
                 .settings
                 .as_ref()
@@ -167,6 +189,8 @@ impl NodeLevels {
                     .and_then(|backup| serde_json::to_vec(backup).ok())
                     .unwrap_or_default()
                     .into(),
+                backup_policy: serde_json::json!(settings.backup_policy).to_string().into(),
+                dropped_backup: dropped.unwrap_or_default(),
             });
         })
     }
@@ -306,6 +330,8 @@ mod tests {
                 catch_up_rate: None,
                 browser_origins: Bytes::new(),
                 backup: Bytes::new(),
+                backup_policy: Bytes::new(),
+                dropped_backup: Bytes::new(),
                 set_at_ms: 6,
                 window_ms: 7,
             }),

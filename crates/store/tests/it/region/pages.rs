@@ -168,7 +168,7 @@ fn pages_are_what_is_there(kind: Kind, cases: u32) {
                 end,
                 limit,
                 bytes_max,
-                now_ms: 0,
+                ..PageBounds::default()
             };
             check(&seat, COLLECTIONS[nth], &there[nth], &bounds);
             Ok(())

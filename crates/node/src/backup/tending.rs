@@ -1,0 +1,67 @@
+//! What the archive's writer does every hour: it looks for missing objects, prunes, and once a week reads everything.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use atoll_api::http::Reason;
+use atoll_api::manifest::{ArchiveUrl, BackupSettings};
+use atoll_archive::{Archive, ArchiveError};
+
+use crate::node::Inner;
+
+pub(super) async fn tend(inner: &Arc<Inner>, settings: &BackupSettings) {
+    let mut held = inner.backups.writer.lock().await;
+    // A verification would miss what is pruned meanwhile.
+    let is_verifying = inner.backups.is_verifying.load(Ordering::Relaxed);
+    let Some((url, writer)) = held.as_mut().filter(|_| !is_verifying) else {
+        return;
+    };
+    let now = inner.archive_time();
+    let mut tended = writer.audit(now).await;
+    if tended.is_ok() && inner.is_clock_confirmed() {
+        tended = writer.prune(settings.keep, now).await;
+    }
+    let unpruned = tended.err().map(|error| {
+        tracing::warn!(%error, "old backups were not removed");
+        format!("old backups were not removed: {error}")
+    });
+    inner.with_written(url, |written| written.unpruned = unpruned);
+    if writer.is_verification_due(now) {
+        inner.backups.is_verifying.store(true, Ordering::Relaxed);
+        let verifying = verify(Arc::clone(inner), url.clone(), writer.archive.clone());
+        inner.tasks.spawn_until_stopped(verifying);
+    }
+}
+
+async fn verify(inner: Arc<Inner>, url: ArchiveUrl, archive: Archive) {
+    let verified = archive.verify_slowly().await;
+    inner.note_verified(&url, &verified).await;
+    inner.backups.is_verifying.store(false, Ordering::Relaxed);
+}
+
+impl Inner {
+    /// Where the store's archive is damaged, its writer adds a whole copy, so that later moments are sound.
+    pub(super) async fn note_verified(&self, url: &ArchiveUrl, outcome: &Result<(), ArchiveError>) {
+        let mut held = self.backups.writer.lock().await;
+        let Some((_, writer)) = held.as_mut().filter(|(own, _)| own == url) else {
+            return;
+        };
+        match outcome {
+            Ok(()) => {}
+            Err(error) if error.reason() == Reason::BackupUnusable => {
+                writer.renew();
+                let what = format!("a verification found {error}");
+                writer.note_damage(self.archive_time(), &what);
+            }
+            Err(_) => return,
+        }
+        writer.note_verified(self.archive_time());
+    }
+
+    /// By another region, where there is one.
+    fn is_clock_confirmed(&self) -> bool {
+        let is_alone = self.published.catalog().regions.present().count() == 1;
+        self.clock_off_by().is_none()
+            && (is_alone || !self.peers.offsets(self.clock.now()).is_empty())
+    }
+}

@@ -1,0 +1,74 @@
+//! `/v1/admin/settings`.
+
+use axum::extract::{Request, State};
+use http::StatusCode;
+use serde_json::{Map, Value};
+
+use atoll_api::http::{REQUEST_BYTES_MAX, RegionSettings};
+
+use super::bounds::JSON_DEPTH_MAX;
+use super::head::Head;
+use super::query::invalid;
+use super::{Answer, Http, admin, body, json, query, reply};
+use crate::raft::levels::Dropping;
+use crate::write_error::WriteError;
+
+pub(super) async fn get(State(http): State<Http>, request: Request) -> Answer {
+    query::none(request.uri())?;
+    reply::json(StatusCode::OK, &http.node().0.group.levels().settings())
+}
+
+pub(super) async fn put(State(http): State<Http>, request: Request) -> Answer {
+    let given = admin::body_of(&http, request).await?;
+    set(&http, &given, &Value::Object(given.clone())).await
+}
+
+pub(super) async fn patch(State(http): State<Http>, request: Request) -> Answer {
+    let (parts, body) = request.into_parts();
+    let head = Head::read(http.node().identity().store, &parts.headers)?;
+    query::none(&parts.uri)?;
+    head.media.patch_only()?;
+    let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let given = json::shape(&body)?;
+    let mut settings = serde_json::json!(http.node().0.group.levels().settings());
+    if let Some(name) = unknown_null(&given) {
+        return Err(invalid(format!("there is no setting {name:?}")));
+    }
+    merge(&mut settings, &given);
+    set(&http, &given, &settings).await
+}
+
+async fn set(http: &Http, given: &Map<String, Value>, settings: &Value) -> Answer {
+    let settings: RegionSettings = json::shape(&settings.to_string().into())?;
+    settings.check().map_err(invalid)?;
+    let dropping = match given.contains_key("backup") {
+        true => Dropping::Meant,
+        false => Dropping::Unsaid,
+    };
+    let levels = http.node().0.group.levels();
+    (levels.set(&settings, dropping)).map_err(WriteError::Failed)?;
+    http.node().forget_overview().await;
+    reply::json(StatusCode::OK, &settings)
+}
+
+/// A misspelt name that is set to `null` would be passed over.
+fn unknown_null(patch: &Map<String, Value>) -> Option<&String> {
+    let nulls = patch.iter().filter(|(_, value)| value.is_null());
+    nulls.map(|(name, _)| name).find(|name| {
+        let alone = serde_json::from_value::<RegionSettings>(serde_json::json!({ *name: null }));
+        alone.is_err_and(|error| error.to_string().starts_with("unknown field"))
+    })
+}
+
+/// RFC 7396.
+fn merge(target: &mut Value, patch: &Map<String, Value>) {
+    let mut fields = target.as_object().cloned().unwrap_or_default();
+    for (name, value) in patch {
+        match value {
+            Value::Null => drop(fields.remove(name)),
+            Value::Object(inner) => merge(fields.entry(name).or_insert(Value::Null), inner),
+            other => drop(fields.insert(name.clone(), other.clone())),
+        }
+    }
+    *target = Value::Object(fields);
+}
