@@ -59,6 +59,10 @@ spec:
                 description: 'A copy outside the store, from which any recent moment can be restored. Default: none.'
                 nullable: true
                 properties:
+                  encrypted:
+                    description: 'Whether nothing is written without an `encryptionKey`. Default: false.'
+                    nullable: true
+                    type: boolean
                   every:
                     description: 'How often a named backup is made. New entries are archived every minute in any case. Default: 24h.'
                     maxLength: 40
@@ -72,7 +76,7 @@ spec:
                     pattern: ^([0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   region:
-                    description: 'The region that writes it. Default: the first one that takes no writes, else the last one.'
+                    description: 'The only region that writes it. Default: the first one that takes no writes, else the last one; and while that one does not, another.'
                     maxLength: 40
                     nullable: true
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -1036,6 +1040,10 @@ spec:
                     nullable: true
                     pattern: ^[a-z0-9][a-z0-9._-]*$
                     type: string
+                  partial:
+                    description: 'Whether `at` may be a moment that lacks the writes of some region. Default: false.'
+                    nullable: true
+                    type: boolean
                   secretRef:
                     description: A Secret as that of `backup`.
                     nullable: true

@@ -263,7 +263,7 @@ impl Applier {
             Chore::PutSettings { region, settings } => {
                 let what = format!("declaring settings to region {region}");
                 match self.region(declared, observed, clients, region, &what) {
-                    Ok(client) => declaring::put_settings(&client, settings)
+                    Ok(client) => declaring::put_settings(&client, settings, observed.said(region))
                         .await
                         .map_err(|error| PassError::node(what, error)),
                     Err(failure) => Err(failure),

@@ -287,13 +287,21 @@ async fn one(
         asked.topology(),
         asked.metrics()
     );
+    let said = said(status);
+    let has_policy =
+        said.backup.is_some() && said.newest_level >= atoll_api::http::JobOptions::LEVEL;
+    let settings = match has_policy {
+        true => asked.region_settings().await.ok(),
+        false => None,
+    };
     Ok(NodeReport {
+        backup_policy: settings.map(|settings| settings.backup_policy),
         members: members?.members,
         nodes: nodes.map(|list| list.nodes).unwrap_or_default(),
         links: links.map(|list| list.links).unwrap_or_default(),
         topology: topology.ok(),
         conflicts: metrics.ok().map(|text| conflicts(&text)),
-        ..said(status)
+        ..said
     })
 }
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use atoll_api::http::{BackupRequest, Job, JobState, Reason, RestoreRequest};
+use atoll_api::http::{BackupRequest, Job, JobOptions, JobState, Reason, RestoreRequest};
 use atoll_api::manifest::conditions::ConditionKind;
 use atoll_api::manifest::{
-    JobStatus, Moment, RegionName, Role, StoreBackup, StoreRestore, StoreRestoreSpec,
+    GeoStore, JobStatus, Moment, RegionName, Role, StoreBackup, StoreRestore, StoreRestoreSpec,
 };
 use atoll_client::{Client, ClientError};
 use jiff::Timestamp;
@@ -15,6 +15,7 @@ use kube::core::error_boundary::InvalidObject;
 
 use crate::ask::{self, NodeClients};
 use crate::error::PassError;
+use crate::events::Weight;
 use crate::observe::{ARCHIVES_FROM_LEVEL, Observed};
 use crate::pass::Tools;
 use crate::report::{self, JobProgress, Written};
@@ -129,7 +130,11 @@ impl OpenJob {
     }
 
     /// The one that writes the archive. A restore needs one that takes writes, and always the same one.
-    fn region<'a>(&self, declared: &'a Declared) -> Result<&'a RegionName, String> {
+    fn region<'a>(
+        &self,
+        declared: &'a Declared,
+        observed: &'a Observed,
+    ) -> Result<&'a RegionName, String> {
         let manifest = &declared.manifest;
         let backup = manifest.backup.as_ref().ok_or_else(|| {
             format!(
@@ -144,10 +149,27 @@ impl OpenJob {
         Ok(writing
             .next()
             .filter(|_| self.restore.is_some())
-            .map_or(&backup.region, |region| &region.name))
+            .map_or(observed.archive_writer(&backup.region), |region| {
+                &region.name
+            }))
     }
 
-    async fn ask(&self, client: &Client) -> JobProgress {
+    /// A backup has all regions' writes. A restore runs once, however often its object is made.
+    fn options(&self, newest_level: u8) -> JobOptions {
+        let mut options = JobOptions::default();
+        match &self.restore {
+            _ if newest_level < JobOptions::LEVEL => {}
+            None => options.partial = Some(false),
+            Some(spec) => {
+                options.partial = spec.partial;
+                let asked = format!("{} {}", self.name, serde_json::json!(spec));
+                options.once = (spec.plan != Some(true)).then_some(asked);
+            }
+        }
+        options
+    }
+
+    async fn ask(&self, client: &Client, options: &JobOptions) -> JobProgress {
         let name = match if self.restore.is_some() {
             &self.uid
         } else {
@@ -161,11 +183,14 @@ impl OpenJob {
         let answer = match self.restore.clone() {
             None => {
                 client
-                    .create_backup(&BackupRequest {
-                        name,
-                        archive: None,
-                        since: Some(self.created),
-                    })
+                    .create_backup_with(
+                        &BackupRequest {
+                            name,
+                            archive: None,
+                            since: Some(self.created),
+                        },
+                        options,
+                    )
                     .await
             }
             Some(StoreRestoreSpec {
@@ -177,6 +202,7 @@ impl OpenJob {
                 mode,
                 keep_after,
                 plan,
+                partial: _,
             }) => {
                 // The API server cuts its times to the second.
                 let created = Moment::from_millis(self.created.as_millis() + 999);
@@ -186,17 +212,20 @@ impl OpenJob {
                     plan.unwrap_or_default(),
                 );
                 client
-                    .restore_keys(&RestoreRequest {
-                        name,
-                        archive: None,
-                        at,
-                        backup,
-                        collections,
-                        prefix,
-                        mode,
-                        keep_after,
-                        plan,
-                    })
+                    .restore_keys_with(
+                        &RestoreRequest {
+                            name,
+                            archive: None,
+                            at,
+                            backup,
+                            collections,
+                            prefix,
+                            mode,
+                            keep_after,
+                            plan,
+                        },
+                        options,
+                    )
                     .await
             }
         };
@@ -221,6 +250,9 @@ fn progress(answer: Result<Job, ClientError>) -> JobProgress {
         Err(error) => return JobProgress::Waits(error.to_string()),
     };
     match state {
+        JobState::Complete if collections.iter().any(|one| one.refused > 0) => {
+            JobProgress::Failed(message)
+        }
         JobState::Complete => JobProgress::Done(message),
         JobState::Failed if FINAL.iter().any(|one| Some(one.to_string()) == reason) => {
             JobProgress::Failed(message)
@@ -240,29 +272,43 @@ impl Tools {
     /// Asks for the store's open jobs, oldest first. Answers whether there are any.
     pub(crate) async fn drive_jobs(
         &self,
+        store: &GeoStore,
         declared: &Declared,
         observed: &Observed,
         clients: &NodeClients,
     ) -> Result<bool, PassError> {
         let jobs = self.caches.jobs(&declared.namespace, &declared.name);
         for job in &jobs {
-            let client = job
-                .region(declared)
-                .and_then(|region| match observed.said(region) {
-                    None => Err(format!("region {region} does not answer")),
-                    Some(said) if said.newest_level < ARCHIVES_FROM_LEVEL => {
-                        Err(format!("region {region} runs a version without archives"))
-                    }
-                    Some(_) => {
-                        ask::client_of(declared, observed, clients, region, self.settings.timeout)
-                            .map_err(|error| error.to_string())
-                    }
-                });
+            let client =
+                job.region(declared, observed)
+                    .and_then(|region| match observed.said(region) {
+                        None => Err(format!("region {region} does not answer")),
+                        Some(said) if said.newest_level < ARCHIVES_FROM_LEVEL => {
+                            Err(format!("region {region} runs a version without archives"))
+                        }
+                        Some(said) => ask::client_of(
+                            declared,
+                            observed,
+                            clients,
+                            region,
+                            self.settings.timeout,
+                        )
+                        .map(|client| (client, job.options(said.newest_level)))
+                        .map_err(|error| error.to_string()),
+                    });
             let progress = match client {
-                Ok(client) => job.ask(&client).await,
+                Ok((client, options)) => job.ask(&client, &options).await,
                 Err(why) => JobProgress::Waits(why),
             };
             self.write_job(job, &progress).await?;
+            let (kind, _) = job.kind;
+            let (weight, ending, words) = match &progress {
+                JobProgress::Done(what) => (Weight::Normal, "Complete", what),
+                JobProgress::Failed(why) => (Weight::Warning, "Failed", why),
+                JobProgress::Waits(_) | JobProgress::Runs(_) => continue,
+            };
+            let (reason, note) = (format!("{kind}{ending}"), format!("{}: {words}", job.name));
+            self.events.tell(store, weight, &reason, &note).await;
         }
         Ok(!jobs.is_empty())
     }
@@ -338,6 +384,21 @@ mod tests {
             of("Running", ""),
             JobProgress::Runs("2 objects, 9 bytes".into())
         );
+    }
+
+    #[test]
+    fn a_restore_that_is_made_again_is_asked_for_as_the_same() {
+        let once = |uid: &str, backup: &str, level| {
+            let object = json!({
+                "metadata": { "name": "a", "namespace": "team", "uid": uid, "creationTimestamp": "2026-01-01T00:00:00Z" },
+                "spec": { "storeRef": { "name": "shop" }, "collections": ["pages"], "backup": backup },
+            });
+            let job = OpenJob::of_restore(serde_json::from_value(object).unwrap()).unwrap();
+            job.options(level).once
+        };
+        assert_eq!(once("1", "good", 8), once("2", "good", 8));
+        assert_ne!(once("1", "good", 8), once("1", "other", 8));
+        assert_eq!(once("1", "good", 7), None);
     }
 
     #[test]

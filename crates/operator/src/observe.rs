@@ -208,6 +208,9 @@ pub struct NodeReport {
     pub recovery: Option<RecoveryStatus>,
     /// The archive, where it was told of one.
     pub backup: Option<BackupStatus>,
+    /// Absent without an archive, and from versions that know no policy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup_policy: Option<atoll_api::manifest::BackupPolicy>,
     /// How far it is with taking the store's first data from an archive.
     pub restoring: Option<String>,
     /// What it has found by comparing; absent in a version that does not.
@@ -286,6 +289,16 @@ impl ClaimSeen {
 }
 
 impl Observed {
+    /// The region that writes the archive: the one that is `named`, unless it does not and another stands in.
+    pub(crate) fn archive_writer<'a>(&'a self, named: &'a RegionName) -> &'a RegionName {
+        let writes = |region: &&RegionName| {
+            let backup = self.said(region).and_then(|said| said.backup.as_ref());
+            backup.is_some_and(|backup| backup.from.is_some())
+        };
+        let mut regions = [named].into_iter().chain(self.regions.keys());
+        regions.find(writes).unwrap_or(named)
+    }
+
     /// Regions that have nodes are silent, not gone, when nobody could ask them.
     pub(crate) fn nobody_was_asked(&mut self, why: &str) {
         for seen in self.regions.values_mut() {

@@ -123,7 +123,7 @@ impl Tools {
             let acting = self.act(store, &declared, &observed, &clients, &plan, is_time);
             failures.extend(acting.await);
         }
-        let jobs = Box::pin(self.drive_jobs(&declared, &observed, &clients)).await;
+        let jobs = Box::pin(self.drive_jobs(store, &declared, &observed, &clients)).await;
         let has_jobs = jobs.unwrap_or_else(|failure| {
             tracing::warn!(%failure, "a backup or a restore is not told how far it is");
             true

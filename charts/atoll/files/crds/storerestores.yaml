@@ -67,6 +67,10 @@ spec:
                 - AsOf
                 nullable: true
                 type: string
+              partial:
+                description: 'Whether the moment may lack the writes of some region. No key is deleted then. Default: false.'
+                nullable: true
+                type: boolean
               plan:
                 description: Whether keys are only counted.
                 nullable: true

@@ -19,6 +19,8 @@ const DNS: [u16; 2] = [53, 5353];
 
 /// Where buckets are, and the services that tell a pod its identity.
 const WEB: [u16; 2] = [80, 443];
+/// Where GKE gives pods their identity.
+const GKE_METADATA: u16 = 988;
 
 pub(super) fn build(parts: &Parts<'_>) -> Built {
     let selector = parts.names.selector();
@@ -90,7 +92,10 @@ fn named(parts: &Parts<'_>) -> BTreeSet<u16> {
     let archives = own.chain(declared.manifest.restore_from.iter().map(|from| &from.url));
     let buckets = archives
         .filter(|url| url.service != ArchiveService::Folder)
-        .flat_map(|_| WEB);
+        .flat_map(|url| {
+            let is_google = url.service == ArchiveService::Google;
+            WEB.into_iter().chain(is_google.then_some(GKE_METADATA))
+        });
     addresses
         .map(|address| names::port(&address))
         .chain(buckets)

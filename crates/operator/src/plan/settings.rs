@@ -1,6 +1,6 @@
 //! Settings that reach a region by its admin API. In a node's file they would keep an older version from starting.
 
-use atoll_api::http::RegionSettings;
+use atoll_api::http::{JobOptions, RegionSettings};
 use atoll_api::manifest::DeclaredRegion;
 
 use super::{Chore, World};
@@ -28,6 +28,10 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
     if said.newest_level >= ARCHIVES_FROM_LEVEL {
         settings.backup.clone_from(&world.declared.manifest.backup);
         differs |= said.backup.as_ref().map(|backup| &backup.settings) != settings.backup.as_ref();
+    }
+    if said.newest_level >= JobOptions::LEVEL {
+        settings.backup_policy = world.declared.manifest.backup_policy;
+        differs |= (said.backup_policy).is_some_and(|has| has != settings.backup_policy);
     }
     differs.then(|| Chore::PutSettings {
         region: region.name.clone(),

@@ -29,7 +29,10 @@ pub(super) fn backed_up(found: &Found<'_>) -> Option<ConditionState> {
             message,
         ))
     };
-    let Some(said) = found.observed.said(&settings.region) else {
+    let Some(said) = found
+        .observed
+        .said(found.observed.archive_writer(&settings.region))
+    else {
         return new(
             Holds::Unknown,
             ConditionReason::NotKnown,
