@@ -93,6 +93,8 @@ pub(crate) enum StoreCommand {
     Verify(commands::verify::VerifyCommand),
     /// Show what nodes have found to differ, with both copies
     Differences,
+    /// Show or change the settings of each region: retention, origins, archive
+    Settings(commands::settings::SettingsCommand),
     /// Make, list and verify backups
     Backup(commands::backup::BackupCommand),
     /// Write keys as they were at a moment into the running store

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use atoll_api::http::{BackupList, BackupRequest, Job, JobState};
+use atoll_api::http::{ArchiveContents, BackupRequest, Job, JobOptions, JobState};
 use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings};
 use atoll_archive::{Archive, ArchiveError, Traffic, Variables};
 use atoll_client::Client;
@@ -27,6 +27,9 @@ enum Order {
         /// Another archive than that of spec.backup, as the node reaches it
         #[arg(long, value_name = "URL")]
         to: Option<ArchiveUrl>,
+        /// Make it although some region is not heard. It then lacks the last writes of that region
+        #[arg(long)]
+        partial: bool,
     },
     /// Show the moments and the backups that an archive has
     List(Source),
@@ -48,18 +51,23 @@ impl BackupCommand {
             Order::List(Source { archive }) => {
                 let list = match archive {
                     Some(url) => open(&url).await?.list().await?,
-                    None => writer(target).await?.backups(None).await?,
+                    None => writer(target).await?.archive_contents(None).await?,
                 };
                 return output::show(target.format(), &list, table);
             }
-            Order::Create { name, to } => {
+            Order::Create { name, to, partial } => {
                 let request = BackupRequest {
                     name: name.map_or_else(|| job::name("manual"), Ok)?,
                     archive: to,
                     since: Some(job::now()),
                 };
                 let client = writer(target).await?;
-                job::completed(async || client.create_backup(&request).await).await?
+                let mut options = JobOptions::default();
+                let level = client.status().await?.level;
+                if level.is_some_and(|level| level.next.unwrap_or(level.now) >= JobOptions::LEVEL) {
+                    options.partial = Some(partial);
+                }
+                job::completed(async || client.create_backup_with(&request, &options).await).await?
             }
             Order::Verify(Source { archive: Some(url) }) => verify_here(&url).await?,
             Order::Verify(Source { archive: None }) => {
@@ -84,15 +92,21 @@ impl BackupCommand {
     }
 }
 
-/// The region that was asked for, or else the one that writes the store's archive.
+/// The region that was asked for; or else the one that writes the store's archive, if it answers.
 async fn writer(target: &TargetArguments) -> Result<Client, Failure> {
     let client = target.client().await?;
-    let status = client.status().await?;
-    match status.backup.map(|backup| backup.settings.region) {
-        Some(region) if target.region().is_none() && region.as_str() != status.region => {
-            target.client_of(region.as_str()).await
-        }
-        _ => Ok(client),
+    let backup = client.status().await?.backup;
+    let Some(backup) = backup.filter(|backup| target.region().is_none() && backup.from.is_none())
+    else {
+        return Ok(client);
+    };
+    let regions = client.overview().await?.regions;
+    let answering = || regions.iter().filter_map(|region| region.status.as_ref());
+    let writing =
+        answering().find(|status| status.backup.as_ref().is_some_and(|b| b.from.is_some()));
+    match writing.or(answering().find(|status| status.region == backup.settings.region.as_str())) {
+        Some(status) => target.client_of(&status.region).await,
+        None => Ok(client),
     }
 }
 
@@ -117,7 +131,8 @@ async fn verify_here(url: &ArchiveUrl) -> Result<Job, Failure> {
     })
 }
 
-fn table(list: &BackupList) -> String {
+fn table(contents: &ArchiveContents) -> String {
+    let list = &contents.list;
     let moments = list
         .from
         .zip(list.until)
@@ -132,13 +147,22 @@ fn table(list: &BackupList) -> String {
     let rows: Vec<_> = list
         .backups
         .iter()
-        .map(|backup| [backup.name.to_string(), backup.time.to_string()])
+        .map(|backup| {
+            let lacks = contents.partial.get(&backup.name.to_string());
+            let lacks = lacks.map(|regions| regions.join(", ")).unwrap_or_default();
+            [backup.name.to_string(), backup.time.to_string(), lacks]
+        })
         .collect();
+    let gaps = contents.gaps.iter().map(|gap| {
+        let (from, until, region) = (gap.from, gap.until, &gap.region);
+        format!("\n  partial from {from} to {until}: may lack writes of {region}")
+    });
     format!(
-        "{} · store {} · {encrypted} · {moments}\n\n{}",
+        "{} · store {} · {encrypted} · {moments}{}\n\n{}",
         list.archive,
         list.store,
-        output::table(["BACKUP", "TIME"], &rows)
+        gaps.collect::<String>(),
+        output::table(["BACKUP", "TIME", "LACKS WRITES OF"], &rows)
     )
 }
 

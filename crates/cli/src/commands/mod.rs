@@ -30,6 +30,7 @@ pub(crate) mod proxy;
 pub(crate) mod put;
 pub(crate) mod region;
 pub(crate) mod restore;
+pub(crate) mod settings;
 pub(crate) mod status;
 pub(crate) mod topology;
 pub(crate) mod verify;
@@ -82,6 +83,7 @@ pub(crate) async fn run_on(command: StoreCommand, target: &TargetArguments) -> R
         StoreCommand::Conflicts(command) => command.run(target).await,
         StoreCommand::Verify(command) => command.run(target).await,
         StoreCommand::Differences => differences::run(target).await,
+        StoreCommand::Settings(command) => command.run(target).await,
         StoreCommand::Backup(command) => Box::pin(command.run(target)).await,
         StoreCommand::Restore(command) => command.run(target).await,
     }

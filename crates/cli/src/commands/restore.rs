@@ -1,6 +1,6 @@
 //! `atoll restore`: writes keys as they were at a moment into the running store.
 
-use atoll_api::http::{Job, RestoreMode, RestoreRequest};
+use atoll_api::http::{Job, JobOptions, RestoreMode, RestoreRequest};
 use atoll_api::manifest::{ArchiveUrl, BackupName, CollectionName, Moment};
 use clap::{Args, ValueEnum};
 
@@ -44,6 +44,9 @@ pub(crate) struct RestoreCommand {
     /// Count and name the keys, and write nothing
     #[arg(long)]
     plan: bool,
+    /// Take a moment that may lack the writes of some region. No key is deleted then
+    #[arg(long)]
+    partial: bool,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -67,6 +70,7 @@ impl RestoreCommand {
             keep_after,
             from,
             plan,
+            partial,
         } = self;
         let mode = match mode {
             Mode::Missing => RestoreMode::Missing,
@@ -86,8 +90,14 @@ impl RestoreCommand {
             plan,
         };
         let client = target.client().await?;
-        let job = job::completed(async || client.restore_keys(&request).await).await?;
+        let mut options = JobOptions::default();
+        options.partial = partial.then_some(true);
+        let job =
+            job::completed(async || client.restore_keys_with(&request, &options).await).await?;
         output::show(target.format(), &job, |job| table(job, plan))?;
+        if partial {
+            output::note(&job.message);
+        }
         match job.collections.iter().map(|done| done.refused).sum() {
             0 => Ok(()),
             refused => Err(Failure::new(format!(

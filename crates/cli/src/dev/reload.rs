@@ -102,7 +102,7 @@ fn not_possible_online(old: &StoreManifest, new: &StoreManifest) -> Vec<String> 
             "spec.topology.failoverAfter changed, which is not yet possible online".to_owned(),
         );
     }
-    if old.backup != new.backup {
+    if old.backup != new.backup || old.backup_policy != new.backup_policy {
         refused.push("spec.backup changed, which takes a restart here".to_owned());
     }
     if old.objectives != new.objectives {

@@ -228,6 +228,7 @@ async fn start(
         secret: None,
         ..backup
     });
+    settings.backup_policy = manifest.backup_policy;
     running
         .node()
         .set_settings(&settings)

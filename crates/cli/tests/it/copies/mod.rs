@@ -7,6 +7,7 @@
 )]
 
 mod archives;
+mod bad_days;
 mod bucket;
 mod counting;
 mod differences;

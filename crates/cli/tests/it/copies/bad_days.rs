@@ -1,0 +1,182 @@
+//! Archives and restores where they meet cuts, rules, expiry and settings.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::bucket::Bucket;
+use super::{counting, manifest, now};
+use crate::support::pace::put;
+use crate::support::played::Store;
+use crate::support::store::Plan;
+use crate::support::until;
+
+fn archived(bucket: &Bucket, more: &str, collections: &[(&str, &str)]) -> String {
+    let backup = format!("backup: {{to: '{}', region: eu}}{more}", bucket.url("crm"));
+    manifest(&backup, collections)
+}
+
+fn refusal(store: &Store, line: &str) -> String {
+    let (_, told) = store.dev.refused(&Vec::from_iter(line.split(' ')));
+    Vec::from_iter(told.split_whitespace()).join(" ")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_moment_that_kept_its_rules_comes_back_with_soft_deletes_and_expiry() {
+    let bucket = Bucket::start("file").unwrap();
+    let collections = [
+        (
+            "teams",
+            "type: Document, fields: [{path: /owner, references: users}]",
+        ),
+        (
+            "users",
+            "type: Document, deletes: Soft, fields: [{path: /team, references: teams}, {path: /email, unique: true}]",
+        ),
+    ];
+    let store = Store::start(&archived(&bucket, "", &collections)).await;
+    store
+        .play(
+            r#"
+        eu POST /v1/batch {"operations":[{"collection":"teams","key":"t","put":{"owner":"u"}},{"collection":"users","key":"u","put":{"team":"t"}}]}
+        eu PUT users/keys/ann {"email":"a"}
+        eu PUT users/keys/left {"name":"Bo"}
+        eu DELETE users/keys/left
+        eu PUT users/keys/stays {}
+        atoll backup create good
+        eu POST /v1/batch {"operations":[{"collection":"teams","key":"t","delete":true},{"collection":"users","key":"u","ops":{"purge":true}}]}
+        eu PATCH users/keys/ann {"email":"b"}
+        eu PUT users/keys/copy {"email":"a"}
+        eu POST users/keys/left/ops {"purge":true}
+        eu,atoll-expires-after=1h PATCH users/keys/stays {}
+        settle
+        atoll restore --backup good --collection teams,users --mode AsOf
+        settle
+        us GET teams/keys/t => 200 "owner":"u"
+        us GET users/keys/u => 200 "team":"t"
+        us GET users/keys/ann => 200 "email":"a"
+        us GET users/keys/copy?deleted=true => 404
+        us GET users/keys/left => 404
+        us GET users/keys/left?deleted=true => 200 "name":"Bo""#,
+        )
+        .await;
+    let stays = store.ask("us GET users/keys/stays").await;
+    assert_eq!(stays.headers.get("atoll-expires-at"), None);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cut_makes_moments_partial_and_a_sum_is_restored_once() {
+    let bucket = Bucket::start("file").unwrap();
+    let collections = [("votes", "type: Counter"), ("pages", "type: Register")];
+    let store = Store::start(&archived(&bucket, "", &collections)).await;
+    store
+        .play(
+            r#"
+        us POST votes/keys/tea/ops {"increment":100}
+        atoll backup create good
+        eu POST votes/keys/tea/ops {"increment":5}
+        settle
+        cut ap
+        ap PUT pages/keys/order 1
+        atoll restore --backup good --collection votes --mode AsOf --region eu
+        atoll restore --backup good --collection votes --mode AsOf --region ap"#,
+        )
+        .await;
+    let at = now();
+    assert!(
+        store
+            .atoll("backup create cut --partial")
+            .contains("writes of ap")
+    );
+    let undo = |moment: &str| format!("restore --collection pages --mode AsOf {moment}");
+    assert!(refusal(&store, &undo(&format!("--at {at}"))).contains("--partial"));
+    store.play("heal\n atoll backup create healed").await;
+    assert!(refusal(&store, &undo("--backup cut")).contains("--partial"));
+    let list: Value = serde_json::from_str(&store.atoll("backup list -o json")).unwrap();
+    assert_eq!(list["partial"], json!({"cut": ["ap"]}));
+    for moment in ["--backup cut --partial", &format!("--at {at}")] {
+        store.atoll(&undo(moment));
+    }
+    assert_eq!(store.ok("eu GET pages/keys/order").await, 1);
+    assert_eq!(store.ok("us GET votes/keys/tea").await, 100);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn later_writes_stay_and_settings_end_no_archive_in_silence() {
+    let bucket = Bucket::start("file").unwrap();
+    let collections = [("votes", "type: Counter"), ("pages", "type: Register")];
+    let store = Store::start(&archived(&bucket, "", &collections)).await;
+    let increment = r#"eu POST votes/keys/tea/ops {"increment":1}"#;
+    store
+        .play(&format!("{increment}\n atoll backup create good"))
+        .await;
+    let after = now();
+    tokio::time::sleep(Duration::from_millis(5)).await;
+    store
+        .play(&format!("{increment}\n atoll backup create"))
+        .await;
+    store.atoll(&format!(
+        "restore --backup good --collection votes --mode AsOf --keep-after {after}"
+    ));
+    assert_eq!(store.ok("eu GET votes/keys/tea").await, 2);
+
+    for (name, status) in [("first", 404), ("again", 200)] {
+        store.ok("eu PUT pages/keys/later 1").await;
+        let asked =
+            json!({"name": name, "collections": ["pages"], "backup": "good", "mode": "AsOf"});
+        let line = format!("eu POST /v1/admin/restores?once=undo {asked}");
+        until("the restore is complete", async || {
+            (store.ok(&line).await["state"] == "Complete").then_some(())
+        })
+        .await;
+        assert_eq!(store.ask("eu GET pages/keys/later").await.status, status);
+    }
+
+    store
+        .play(
+            r#"
+        atoll settings maxAge=168h backup.keep=48h
+        eu GET /v1/admin/settings => 200 168h 48h file://
+        eu PATCH /v1/admin/settings {"bakup":null} => 400 bakup
+        eu PUT /v1/admin/settings {"changes":"2h"}
+        eu PATCH /v1/admin/settings {"changes":"3h"}
+        eu GET /v1/status => 200 backup=null
+        atoll settings backup=null"#,
+        )
+        .await;
+    assert_eq!(store.ok("eu GET /v1/status").await["backup"], Value::Null);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn another_region_goes_on_while_the_writer_is_gone() {
+    let bucket = Bucket::start("file").unwrap();
+    let mut store = Plan::new(&["eu", "us"], counting::collections())
+        .start()
+        .await;
+    let (clients, url) = (store.clients(), bucket.url("shop"));
+    let settings = json!({"backup": {"to": url, "region": "us", "every": "1s"}, "backupPolicy": {"anyRegion": true}});
+    let writes = async |place: usize| {
+        let backup = clients[place].status().await.ok()?.backup?;
+        backup.until.filter(|_| backup.problem.is_none())
+    };
+    for client in &clients {
+        client.patch_settings(&settings).await.unwrap();
+    }
+    until("us writes", async || writes(1).await).await;
+    store.region_mut("us").stop().await;
+    put(&clients[0], "home", 10).await;
+    until("eu stands in", async || writes(0).await).await;
+    until("a backup lacks us", async || {
+        let contents = clients[0].archive_contents(None).await.ok()?;
+        contents
+            .partial
+            .into_values()
+            .find(|lacks| lacks == &["us"])
+    })
+    .await;
+    store.region_mut("us").start();
+    until("us writes again, alone", async || {
+        writes(1).await.and(writes(0).await.is_none().then_some(()))
+    })
+    .await;
+}
