@@ -27,7 +27,7 @@ ARROWS = {
     "node": {"core", "replication", "store", "api", "client", "archive", "functions"},
     "operator": {"api", "client"},
     "cli": {"api", "client", "archive", "node", "operator"},
-    "sim": {"core", "replication", "store", "api", "node", "client", "dice"},
+    "sim": {"core", "replication", "store", "api", "node", "client", "archive", "dice"},
     "torture": {"core", "api", "client", "dice", "testkit"},
     "testkit": {"api", "client", "dice"},
     "features": {"api"},

@@ -93,6 +93,8 @@ pub struct Report {
     pub turned_away: u64,
     /// `Stable` commands.
     pub stable: u64,
+    /// Complete moments that were restored from an archive.
+    pub moments: u64,
     /// Which workloads have met which faults.
     pub pairs: together::Pairs,
 }
@@ -121,6 +123,7 @@ impl Report {
             stand_ins,
             turned_away,
             stable,
+            moments,
             pairs,
         } = other;
         self.events += events;
@@ -143,6 +146,7 @@ impl Report {
         self.stand_ins += stand_ins;
         self.turned_away += turned_away;
         self.stable += stable;
+        self.moments += moments;
         let sums = self.pairs.as_flattened_mut().iter_mut();
         sums.zip(pairs.as_flattened())
             .for_each(|(sum, met)| *sum += met);

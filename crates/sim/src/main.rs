@@ -272,12 +272,13 @@ fn play_together(campaign: Campaign) -> ExitCode {
         refused,
         conflicts,
         joined,
+        moments,
         pairs,
         ..
     } = progress.report;
     say(&format!("together: {}", line(&progress)));
     say(&format!(
-        "{acknowledged} writes accepted, {refused} refused, {conflicts} conflicts at rest, {joined} regions came back"
+        "{acknowledged} writes accepted, {refused} refused, {conflicts} conflicts at rest, {joined} regions came back, {moments} moments restored"
     ));
     say(&table(&pairs));
     if progress.schedules >= ALL_MEET_IN && pairs.as_flattened().contains(&0) {
@@ -342,6 +343,7 @@ fn summary(report: &Report) -> String {
         stand_ins,
         turned_away,
         stable,
+        moments: _,
         pairs: _,
     } = report;
     format!(

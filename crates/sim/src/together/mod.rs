@@ -1,6 +1,7 @@
 //! Features together: each seed draws about half of the [workloads] and half of the [faults], and plays them on one [`trio`] of
 //! regions. So every pair meets often.
 
+mod archiving;
 mod faults;
 mod trio;
 mod whole_keys;
@@ -11,6 +12,7 @@ use atoll_store::compare::Records;
 use atoll_store::engine::Family;
 use atoll_store::{Command, Upkeep};
 
+use self::archiving::Archiving;
 pub use self::faults::Fault;
 use self::trio::{REGIONS, Trio, equal};
 pub use self::workloads::Kind;
@@ -23,6 +25,7 @@ use crate::{Report, Trace, Violation};
 const HOURS_MS: u64 = 2 * 3_600_000;
 /// Rounds in which regions at rest must have cleared up.
 const ROUNDS_MAX: usize = 16;
+const ARCHIVED_ONE_IN: u64 = 4;
 
 /// In how many schedules each [`Kind`] of workload has met each [`Fault`].
 pub type Pairs = [[u64; Fault::ALL.len()]; Kind::ALL.len()];
@@ -35,6 +38,7 @@ struct World {
     /// The faults that have happened.
     met: Vec<Fault>,
     compared: Option<Records>,
+    archiving: Option<Archiving>,
 }
 
 /// Plays the schedule of a seed.
@@ -50,6 +54,9 @@ pub fn simulate(seed: u64, trace: Option<Box<Trace>>) -> Result<Report, Violatio
     let workloads = kinds.iter().map(|kind| kind.draw(Dice::new(dice.draw())));
     let workloads = workloads.collect::<Result<_, _>>()?;
     let mut world = World::new(dice, workloads, faults, trace)?;
+    if seed.is_multiple_of(ARCHIVED_ONE_IN) {
+        world.archiving = Some(Archiving::new(Dice::new(!seed))?);
+    }
     world.store.say(&format!("{kinds:?} {:?}", world.faults));
     world.play()?;
     let mut report = world.store.report;
@@ -75,6 +82,7 @@ impl World {
             faults,
             met: Vec::new(),
             compared: None,
+            archiving: None,
         })
     }
 
@@ -83,9 +91,15 @@ impl World {
         for _ in 0..self.dice.between(30, 150) * self.workloads.len() as u64 {
             let place = self.dice.index(REGIONS);
             self.step(place)?;
+            if let Some(archiving) = &mut self.archiving {
+                archiving.step(&mut self.store)?;
+            }
         }
         self.end_faults()?;
         self.rest(HOURS_MS)?;
+        if let Some(archiving) = &mut self.archiving {
+            archiving.check_at_rest(&mut self.store)?;
+        }
         self.check_at_rest()
     }
 
@@ -218,7 +232,10 @@ mod tests {
             sum.add(&played.unwrap_or_else(|violation| panic!("seed {seed} breaks {violation}")));
         }
         assert!(
-            sum.refused > 300 && sum.acknowledged > sum.refused && sum.conflicts > 100,
+            sum.refused > 300
+                && sum.acknowledged > sum.refused
+                && sum.conflicts > 100
+                && sum.moments > 50,
             "{sum:?}"
         );
         assert!(!sum.pairs.as_flattened().contains(&0), "{:?}", sum.pairs);
@@ -227,6 +244,11 @@ mod tests {
     #[test]
     fn an_expiry_that_arrives_late_is_not_swept_before_all_have_it() {
         assert_eq!(simulate(21_326, None).err(), None);
+    }
+
+    #[test]
+    fn a_deleted_field_that_a_returning_region_knew_of_stays_hidden() {
+        assert_eq!(simulate(159_746, None).err(), None);
     }
 
     #[test]
