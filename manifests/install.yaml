@@ -540,6 +540,11 @@ spec:
                   can be restored. Default: none.'
                 nullable: true
                 properties:
+                  encrypted:
+                    description: 'Whether nothing is written without an `encryptionKey`.
+                      Default: false.'
+                    nullable: true
+                    type: boolean
                   every:
                     description: 'How often a named backup is made. New entries are
                       archived every minute in any case. Default: 24h.'
@@ -555,8 +560,9 @@ spec:
                     pattern: ^([0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   region:
-                    description: 'The region that writes it. Default: the first one
-                      that takes no writes, else the last one.'
+                    description: 'The only region that writes it. Default: the first
+                      one that takes no writes, else the last one; and while that
+                      one does not, another.'
                     maxLength: 40
                     nullable: true
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -1552,6 +1558,11 @@ spec:
                     nullable: true
                     pattern: ^[a-z0-9][a-z0-9._-]*$
                     type: string
+                  partial:
+                    description: 'Whether `at` may be a moment that lacks the writes
+                      of some region. Default: false.'
+                    nullable: true
+                    type: boolean
                   secretRef:
                     description: A Secret as that of `backup`.
                     nullable: true
@@ -3403,6 +3414,11 @@ spec:
                 - AsOf
                 nullable: true
                 type: string
+              partial:
+                description: 'Whether the moment may lack the writes of some region.
+                  No key is deleted then. Default: false.'
+                nullable: true
+                type: boolean
               plan:
                 description: Whether keys are only counted.
                 nullable: true
