@@ -35,6 +35,8 @@ struct World {
     store: Trio,
     workloads: Vec<Box<dyn Workload>>,
     faults: Vec<Fault>,
+    /// What the store begins with, unless its level is to rise.
+    level: Level,
     /// The faults that have happened.
     met: Vec<Fault>,
     compared: Option<Records>,
@@ -80,6 +82,7 @@ impl World {
             store: Trio::new(trace)?,
             workloads,
             faults,
+            level: Level::NEWEST,
             met: Vec::new(),
             compared: None,
             archiving: None,
@@ -106,7 +109,7 @@ impl World {
     fn begin(&mut self) -> Result<(), Violation> {
         let needed = self.workloads.iter().map(|workload| workload.level()).max();
         let level = needed.filter(|_| self.faults.contains(&Fault::RisingLevel));
-        self.store.begin(level.unwrap_or(Level::NEWEST))?;
+        self.store.begin(level.unwrap_or(self.level))?;
         let is_late = self.faults.contains(&Fault::LateDeclaration);
         self.met.extend(is_late.then_some(Fault::LateDeclaration));
         for workload in &mut self.workloads {
@@ -256,7 +259,10 @@ mod tests {
         let play = |seed| {
             let mut expiry = Expiry::new(Dice::new(seed));
             expiry.awaits_barrier = false;
-            World::new(Dice::new(!seed), vec![Box::new(expiry)], Vec::new(), None)?.play()
+            let mut world = World::new(Dice::new(!seed), vec![Box::new(expiry)], Vec::new(), None)?;
+            // Level 8 also waits for the root to be stable, which makes this too rare to be found here.
+            world.level = Level::SEVENTH;
+            world.play()
         };
         let broken = (0..2000).find_map(|seed| play(seed).err());
         assert_eq!(
