@@ -288,8 +288,7 @@ async fn one(
         asked.metrics()
     );
     let said = said(status);
-    let has_policy =
-        said.backup.is_some() && said.newest_level >= atoll_api::http::JobOptions::LEVEL;
+    let has_policy = said.backup.is_some() && said.level >= atoll_api::http::JobOptions::LEVEL;
     let settings = match has_policy {
         true => asked.region_settings().await.ok(),
         false => None,

@@ -63,10 +63,10 @@ pub(crate) async fn put_settings(
     settings: &RegionSettings,
     said: Option<&crate::observe::NodeReport>,
 ) -> Result<(), ClientError> {
-    // A region warns when its archive ends without a word.
-    if settings.backup.is_none() && said.is_some_and(|said| said.backup_policy.is_some()) {
+    // A region warns when its archive ends without a word. Older nodes neither warn nor take this.
+    if settings.backup.is_none() && said.is_some_and(|said| said.backup.is_some()) {
         let ended = serde_json::json!({ "backup": null });
-        client.patch_settings(&ended).await?;
+        let _ = client.patch_settings(&ended).await;
     }
     match client.put_settings(settings).await {
         Err(error) if error.reason() == Some(Reason::NotFound) => Ok(()),

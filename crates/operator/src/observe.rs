@@ -208,7 +208,7 @@ pub struct NodeReport {
     pub recovery: Option<RecoveryStatus>,
     /// The archive, where it was told of one.
     pub backup: Option<BackupStatus>,
-    /// Absent without an archive, and from versions that know no policy.
+    /// Absent without an archive, and below level 8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup_policy: Option<atoll_api::manifest::BackupPolicy>,
     /// How far it is with taking the store's first data from an archive.

@@ -29,7 +29,8 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
         settings.backup.clone_from(&world.declared.manifest.backup);
         differs |= said.backup.as_ref().map(|backup| &backup.settings) != settings.backup.as_ref();
     }
-    if said.newest_level >= JobOptions::LEVEL {
+    // Any node may get the request, and an older one refuses this field.
+    if said.level >= JobOptions::LEVEL {
         settings.backup_policy = world.declared.manifest.backup_policy;
         differs |= (said.backup_policy).is_some_and(|has| has != settings.backup_policy);
     }
@@ -78,6 +79,14 @@ mod tests {
             ["eu 1h"]
         );
         assert!(sent("", "1h\n      browserOrigins: []").is_empty());
+    }
+
+    #[test]
+    fn the_backup_policy_waits_until_no_node_is_older() {
+        let policy = "backupPolicy: { encrypted: true }";
+        let has = |level| format!("1h\n      newestLevel: 8\n      level: {level}\n      {policy}");
+        assert!(sent("", &has(7)).is_empty());
+        assert_eq!(sent("", &has(8)), ["eu 1h"]);
     }
 
     #[test]
