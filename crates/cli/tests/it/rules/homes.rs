@@ -110,7 +110,8 @@ async fn under_load(
             let mut writes = Vec::new();
             while !is_over.load(Ordering::Relaxed) {
                 let (n, began) = (writes.len(), Instant::now());
-                let key = (writer * 2 + n * 7) % 100;
+                // One writer of each region takes the same key at about the same time.
+                let key = (writer / 3 * 6 + n * 7) % 100;
                 let answer = store
                     .ask(&format!(
                         "{},atoll-timeout=30s PUT {collection}/keys/{key} [{writer},{n}]",
