@@ -81,6 +81,12 @@ spec:
                     nullable: true
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
+                  schedule:
+                    description: 'When a named backup is made, in place of `every`: a line of cron in UTC, such as `30 3 * * *`.'
+                    maxLength: 200
+                    nullable: true
+                    pattern: ^\s*(@[A-Za-z]+|([^\s=]+\s+){4,5}[^\s=]+)\s*$
+                    type: string
                   secretRef:
                     description: 'A Secret with credentials, named as environment variables are, and `encryptionKey` if wanted. Default: the pod''s identity.'
                     nullable: true
@@ -97,6 +103,15 @@ spec:
                     description: 'The archive: `s3://bucket/path`, `gs://bucket/path`, `az://container/path`, or `file:///folder` of the nodes.'
                     maxLength: 512
                     pattern: ^((s3|gs|az)://[A-Za-z0-9._-]+(/[^?#]*)?|file:///[^?#]+)$
+                    type: string
+                  whenEmpty:
+                    description: 'What a store without data does that finds its own archive. Default: Restore.'
+                    enum:
+                    - Restore
+                    - Wait
+                    - BeginAnew
+                    - null
+                    nullable: true
                     type: string
                 required:
                 - to
@@ -897,6 +912,14 @@ spec:
                                 x-kubernetes-int-or-string: true
                               maxProperties: 64
                               type: object
+                          type: object
+                        serviceAccountAnnotations:
+                          additionalProperties:
+                            maxLength: 512
+                            type: string
+                          description: Annotations added to the ServiceAccount of the store's pods, as a cloud's workload identity needs them.
+                          maxProperties: 64
+                          nullable: true
                           type: object
                         storage:
                           description: The nodes' disks.
@@ -1877,6 +1900,14 @@ spec:
                         maxProperties: 64
                         type: object
                     type: object
+                  serviceAccountAnnotations:
+                    additionalProperties:
+                      maxLength: 512
+                      type: string
+                    description: Annotations added to the ServiceAccount of the store's pods, as a cloud's workload identity needs them.
+                    maxProperties: 64
+                    nullable: true
+                    type: object
                   storage:
                     description: The nodes' disks.
                     nullable: true
@@ -2337,6 +2368,11 @@ spec:
                 x-kubernetes-list-type: map
               regionsReady:
                 description: 'Regions that take requests, of all: `2/3`.'
+                maxLength: 32768
+                nullable: true
+                type: string
+              restoreFrom:
+                description: The `restoreFrom` that was declared while the store had no data.
                 maxLength: 32768
                 nullable: true
                 type: string

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 mod check;
 mod from_manifest;
+mod own_archive;
 mod telemetry;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ mod tls;
 mod topology;
 
 pub use self::check::InvalidConfig;
+pub use self::own_archive::OwnArchive;
 pub use self::telemetry::{LogRetentionConfig, OtlpConfig, TelemetryConfig};
 pub use self::tls::TlsConfig;
 pub use self::topology::{LinkConfig, LinkEnds, TopologyConfig};
@@ -64,6 +66,9 @@ pub struct NodeConfig {
         deserialize_with = "manifest::strictly"
     )]
     pub restore_from: Option<manifest::RestoreFromSpec>,
+    /// The store's own archive, which counts more than `restoreFrom`. Of no effect once the region has begun.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<OwnArchive>,
     /// The other regions, and where they are.
     #[serde(default)]
     pub peers: Vec<PeerConfig>,
@@ -246,6 +251,9 @@ pub struct TestingConfig {
     /// How long the first write after a start waits to hear from a peer, in milliseconds; in place of a second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub peers_heard_within_ms: Option<u64>,
+    /// How often the archive is checked and pruned, in place of every hour.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tended_every_ms: Option<u64>,
 }
 
 /// How long an entry waits before another peer is asked.

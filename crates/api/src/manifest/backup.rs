@@ -1,5 +1,7 @@
 //! What a GeoStore says of its archive, and of the one that it begins from.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 
 use super::archive_url::ArchiveUrl;
@@ -10,6 +12,7 @@ use super::geostore::Role;
 use super::moment::Moment;
 use super::names::{BackupName, RegionName};
 use super::regions::StoreDocument;
+use super::schedule::Schedule;
 use super::time_span::TimeSpan;
 use super::tls::SecretRef;
 
@@ -26,6 +29,9 @@ pub struct BackupSpec {
     /// How often a named backup is made. New entries are archived every minute in any case. Default: 24h.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every: Option<TimeSpan>,
+    /// When a named backup is made, in place of `every`: a line of cron in UTC, such as `30 3 * * *`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<Schedule>,
     /// How far back any moment can be restored; at least a day is kept. Default: 720h.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep: Option<TimeSpan>,
@@ -35,6 +41,23 @@ pub struct BackupSpec {
     /// Whether nothing is written without an `encryptionKey`. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encrypted: Option<bool>,
+    /// What a store without data does that finds its own archive. Default: Restore.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when_empty: Option<WhenEmpty>,
+}
+
+/// What a store without data does that finds its own archive: Restore it and go on writing there, Wait for a person, or BeginAnew without looking.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[allow(
+    missing_docs,
+    reason = "a schema with described variants is no plain list of words"
+)]
+pub enum WhenEmpty {
+    #[default]
+    Restore,
+    Wait,
+    BeginAnew,
 }
 
 /// What a new store begins with. It has no effect on one that has begun.
@@ -78,7 +101,7 @@ pub struct BackupSettings {
 }
 
 /// What regions from version 0.3.0 on are told beside [`BackupSettings`].
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct BackupPolicy {
@@ -86,6 +109,9 @@ pub struct BackupPolicy {
     pub any_region: bool,
     /// Whether nothing is written without a key.
     pub encrypted: bool,
+    /// When a named backup is made, in place of `every`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub schedule: Option<Schedule>,
 }
 
 impl BackupPolicy {
@@ -93,6 +119,7 @@ impl BackupPolicy {
         backup.map_or_else(BackupPolicy::default, |backup| BackupPolicy {
             any_region: backup.region.is_none(),
             encrypted: backup.encrypted.unwrap_or_default(),
+            schedule: backup.schedule.clone(),
         })
     }
 
@@ -108,6 +135,8 @@ impl BackupSettings {
     pub const VARIABLES: &str = "ATOLL_BACKUP_";
     /// The variable that names the Secret which those are from.
     pub const SECRET_VARIABLE: &str = "ATOLL_BACKUP_SECRET_NAME";
+    /// Behind the prefix of an archive's variables: the one that names a folder with a file for each, as a mounted Secret is.
+    pub const FOLDER_VARIABLE: &str = "SECRET_FOLDER";
     /// The shortest `every`.
     pub const EVERY_MIN: TimeSpan = TimeSpan::from_secs(1);
 }
@@ -115,6 +144,16 @@ impl BackupSettings {
 impl RestoreFromSpec {
     /// What the variables of that archive begin with.
     pub const VARIABLES: &str = "ATOLL_RESTORE_";
+}
+
+impl fmt::Display for RestoreFromSpec {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.backup, self.at) {
+            (Some(name), _) => write!(f, "the backup {name} of {}", self.url),
+            (None, Some(at)) => write!(f, "{} as of {at}", self.url),
+            (None, None) => self.url.fmt(f),
+        }
+    }
 }
 
 fn every() -> TimeSpan {
@@ -150,7 +189,7 @@ pub(super) fn declare(
     if from.is_some_and(|from| from.url == backup.to) {
         refuse(
             "spec.backup.to",
-            "this is the archive of the store that is restored: give the new store one of its own",
+            "this is the archive of the store that is restored: give the new store one of its own, or leave restoreFrom out to go on from its end",
         );
     }
     if backup
@@ -161,6 +200,9 @@ pub(super) fn declare(
             "spec.backup.every",
             "write at least 1s, or leave it out for 24h",
         );
+    }
+    if backup.every.is_some() && backup.schedule.is_some() {
+        refuse("spec.backup.schedule", "give every or schedule, not both");
     }
     if backup.keep.is_some_and(TimeSpan::is_zero) {
         refuse(

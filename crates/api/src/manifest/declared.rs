@@ -1,6 +1,6 @@
 //! Manifests as declared: checked, with defaults filled in. What the rest of Atoll works from.
 
-use super::backup::{BackupPolicy, BackupSettings, RestoreFromSpec};
+use super::backup::{BackupPolicy, BackupSettings, RestoreFromSpec, WhenEmpty};
 use super::byte_size::ByteSize;
 use super::collection::{DataType, UpdateDelete};
 use super::geostore::{Location, Replicas, Role, TelemetrySpec};
@@ -36,6 +36,8 @@ pub struct StoreManifest {
     pub backup: Option<BackupSettings>,
     /// Who may write that, and how.
     pub backup_policy: BackupPolicy,
+    /// What it does without data beside that archive.
+    pub when_empty: WhenEmpty,
     /// The archive that it begins with.
     pub restore_from: Option<RestoreFromSpec>,
     /// The collections in the order written.

@@ -43,6 +43,7 @@ mod regions;
 mod replication_link;
 #[cfg(feature = "k8s")]
 mod rules;
+mod schedule;
 #[cfg(feature = "k8s")]
 mod schema;
 mod share;
@@ -55,7 +56,7 @@ mod tls;
 mod topology;
 
 pub use archive_url::{ArchiveService, ArchiveUrl, InvalidArchiveUrl};
-pub use backup::{BackupPolicy, BackupSettings, BackupSpec, RestoreFromSpec};
+pub use backup::{BackupPolicy, BackupSettings, BackupSpec, RestoreFromSpec, WhenEmpty};
 pub use byte_size::{ByteSize, InvalidByteSize};
 #[cfg(feature = "k8s")]
 pub use collection::Collection;
@@ -92,6 +93,7 @@ pub use origin::{InvalidOrigin, Origin};
 pub use parse::{declare_store, parse};
 #[cfg(feature = "k8s")]
 pub use replication_link::{ReplicationLink, ReplicationLinkSpec};
+pub use schedule::{InvalidSchedule, Schedule};
 pub use share::{InvalidShare, Share};
 #[cfg(feature = "k8s")]
 pub use status::{

@@ -38,7 +38,7 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         retention,
         telemetry,
         browser_origins,
-        backup: _,
+        backup: archive,
         restore_from,
     } = &document.object.spec;
     let browser_origins = browser_origins.clone().unwrap_or_default();
@@ -81,7 +81,8 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         failover_after: topology.failover_after.unwrap_or(FAILOVER_AFTER_DEFAULT),
         regions,
         backup,
-        backup_policy: backup::BackupPolicy::of(document.object.spec.backup.as_ref()),
+        backup_policy: backup::BackupPolicy::of(archive.as_ref()),
+        when_empty: (archive.as_ref().and_then(|archive| archive.when_empty)).unwrap_or_default(),
         restore_from: restore_from.clone(),
         objectives: declare_objectives(objectives.as_ref()),
         log_retention: declare_log_retention(retention.as_ref()),

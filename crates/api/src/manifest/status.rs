@@ -35,6 +35,9 @@ pub struct GeoStoreStatus {
     /// How often the topology was declared to the running store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topology_revision: Option<i64>,
+    /// The `restoreFrom` that was declared while the store had no data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore_from: Option<String>,
     /// What is being done to the store right now, in words.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<String>,

@@ -85,6 +85,9 @@ pub struct NodeTemplate {
     /// Annotations added to pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pod_annotations: Option<BTreeMap<String, String>>,
+    /// Annotations added to the ServiceAccount of the store's pods, as a cloud's workload identity needs them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_account_annotations: Option<BTreeMap<String, String>>,
 }
 
 /// A node's disk.
@@ -120,6 +123,7 @@ impl NodeTemplate {
             pod_security_context,
             pod_labels,
             pod_annotations,
+            service_account_annotations,
         } = overrides;
         NodeTemplate {
             storage: merged(
@@ -156,6 +160,11 @@ impl NodeTemplate {
             pod_annotations: merged(
                 self.pod_annotations.as_ref(),
                 pod_annotations.as_ref(),
+                by_name,
+            ),
+            service_account_annotations: merged(
+                self.service_account_annotations.as_ref(),
+                service_account_annotations.as_ref(),
                 by_name,
             ),
         }

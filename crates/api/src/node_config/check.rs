@@ -1,6 +1,7 @@
 //! Reading a node's file, and checking that its fields fit together.
 
 use super::NodeConfig;
+use super::OwnArchive;
 
 /// A configuration that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -26,6 +27,19 @@ impl NodeConfig {
             serde_yaml_ng::from_str(text).map_err(|e| invalid(e.to_string()))?;
         config.check().map_err(invalid)?;
         Ok(config)
+    }
+
+    /// Takes its field `archive` from a file of its own, [`OwnArchive::FILE`].
+    ///
+    /// # Errors
+    /// [`InvalidConfig`].
+    pub fn read_archive(&mut self, file: &str, text: &str) -> Result<(), InvalidConfig> {
+        let archive = serde_yaml_ng::from_str::<OwnArchive>(text);
+        self.archive = Some(archive.map_err(|error| InvalidConfig {
+            file: file.to_owned(),
+            problem: error.to_string(),
+        })?);
+        Ok(())
     }
 
     /// Checks what the shape does not say.

@@ -12,7 +12,7 @@ use crate::manifest::{RegionName, RestoreFromSpec, Role, StoreManifest, Telemetr
 impl NodeConfig {
     /// The file of a node of `region`, with the manifest's topology and settings.
     ///
-    /// The caller adds what depends on where the store runs: nodes, peers, certificates and collections.
+    /// The caller adds what depends on where the store runs: nodes, peers, certificates, collections and the archive.
     #[must_use]
     pub fn for_region(
         manifest: &StoreManifest,
@@ -43,6 +43,7 @@ impl NodeConfig {
                 secret_ref: None,
                 ..from
             }),
+            archive: None,
             peers: Vec::new(),
             role: role.unwrap_or_default(),
             tls: None,

@@ -65,7 +65,14 @@ pub(crate) fn all() -> Vec<Shape> {
                 ("backup", of("BackupSettings")),
                 (
                     "backupPolicy",
-                    object(vec![], vec![("anyRegion", flag()), ("encrypted", flag())]),
+                    object(
+                        vec![],
+                        vec![
+                            ("anyRegion", flag()),
+                            ("encrypted", flag()),
+                            ("schedule", text()),
+                        ],
+                    ),
                 ),
             ],
         ),
