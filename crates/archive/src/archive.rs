@@ -15,15 +15,14 @@ use atoll_core::wire::pb;
 use atoll_core::{Level, StoreId, VersionVector};
 
 use crate::bucket::Bucket;
-use crate::coverage::Gap;
+use crate::coverage::{Gap, HEARD_WITHIN_MS};
 use crate::error::{ArchiveError, aside, unless_damaged};
 use crate::layout::{
     self, LATEST, Label, Latest, POINTS, Point, RESTORES, SEGMENTS, Segment, WHOLES, Whole, WholeId,
 };
 use crate::seal::{Seal, hex};
+use crate::variables::Variables;
 
-/// A region that is heard is this far behind at most. One that is further is listed as a gap.
-const HEARD_WITHIN_MS: u64 = 30_000;
 /// Objects that are on their way at once.
 pub(crate) const AT_ONCE: usize = 4;
 
@@ -33,6 +32,7 @@ pub struct Archive {
     pub(crate) bucket: Arc<Bucket>,
     pub(crate) seal: Arc<Seal>,
     pub(crate) url: ArchiveUrl,
+    pub(crate) variables: Arc<Variables>,
     pub(crate) label: Label,
     pub(crate) traffic: Arc<Traffic>,
     /// What was found wrong when it was claimed, and does not keep it from being written.
@@ -96,6 +96,36 @@ impl Archive {
         self.label.store_id == store.to_string()
     }
 
+    /// Where it is.
+    #[must_use]
+    pub fn url(&self) -> &ArchiveUrl {
+        &self.url
+    }
+
+    /// The name of its store.
+    #[must_use]
+    pub fn store(&self) -> &str {
+        &self.label.store
+    }
+
+    /// The id of its store.
+    #[must_use]
+    pub fn store_id(&self) -> &str {
+        &self.label.store_id
+    }
+
+    /// Whether it has a key.
+    #[must_use]
+    pub fn is_encrypted(&self) -> bool {
+        self.label.key_check.is_some()
+    }
+
+    /// Whether it is the one at that address, opened with those very variables.
+    #[must_use]
+    pub fn is_opened_with(&self, url: &ArchiveUrl, variables: &Variables) -> bool {
+        self.url == *url && *self.variables == *variables
+    }
+
     /// Has it count there from now on.
     pub fn count_in(&mut self, traffic: Arc<Traffic>) {
         self.traffic = traffic;
@@ -134,7 +164,7 @@ impl Archive {
         let list = BackupList {
             archive: self.url.clone(),
             store: self.label.store.clone(),
-            encrypted: self.label.key_check.is_some(),
+            encrypted: self.is_encrypted(),
             from: progress.as_ref().map(|progress| progress.from),
             until: progress.map(|progress| progress.until),
             backups: backups.collect(),

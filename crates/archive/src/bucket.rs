@@ -72,6 +72,11 @@ impl Bucket {
         Ok(self.object(name).await?.map(|object| object.bytes))
     }
 
+    /// When an object was written; `None` when it is not there.
+    pub(crate) async fn changed_ms(&self, name: &str) -> Result<Option<u64>, ArchiveError> {
+        Ok(self.object(name).await?.map(|object| object.changed_ms))
+    }
+
     /// Writes an object, and reads it back. With [`PutMode::Create`], other bytes under that name are
     /// [`ArchiveError::Overtaken`].
     pub(crate) async fn put(

@@ -1,6 +1,7 @@
 //! Opens an archive: whose it is, whether the key fits, and what its server does not do.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use object_store::PutMode;
@@ -11,7 +12,7 @@ use atoll_core::{ReplicaId, StoreId};
 use crate::archive::{Archive, vector};
 use crate::bucket::Bucket;
 use crate::error::ArchiveError;
-use crate::layout::{self, LABEL, Label, SEGMENTS};
+use crate::layout::{self, LABEL, LATEST, Label, SEGMENTS};
 use crate::seal::{FORMAT, Seal};
 use crate::server::Patience;
 use crate::variables::Variables;
@@ -37,16 +38,53 @@ impl Archive {
     /// # Errors
     /// [`ArchiveError`].
     pub async fn open(url: &ArchiveUrl, variables: &Variables) -> Result<Archive, ArchiveError> {
+        let none = || ArchiveError::Unusable(format!("there is no archive at {url}"));
+        Archive::look_for(url, variables).await?.ok_or_else(none)
+    }
+
+    /// The same; `None` where the bucket answers that there is none.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn look_for(
+        url: &ArchiveUrl,
+        variables: &Variables,
+    ) -> Result<Option<Archive>, ArchiveError> {
         let bucket = Bucket::open(url, variables, Patience::Short)?;
-        let seal = Seal::new(variables.key()?)?;
         let Some(label) = read_label(&bucket).await? else {
-            return Err(if bucket.list(SEGMENTS).await?.is_empty() {
-                ArchiveError::Unusable(format!("there is no archive at {url}"))
-            } else {
-                ArchiveError::of(LABEL, "is missing")
-            });
+            return match bucket.list(SEGMENTS).await?.is_empty() {
+                true => Ok(None),
+                false => Err(ArchiveError::of(LABEL, "is missing")),
+            };
         };
-        Archive::new(url, bucket, seal, label)?.with_patience(variables)
+        let archive = Archive::new(url, bucket, Seal::new(variables.key()?)?, label)?;
+        archive.with_patience(variables).map(Some)
+    }
+
+    /// Whether its first whole copy was never finished.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn is_empty(&self) -> Result<bool, ArchiveError> {
+        Ok(self.bucket.get(LATEST).await?.is_none() && self.last_segment().await? == 0)
+    }
+
+    /// For how long no store has written it, by the bucket's clock, which `replica` writes an object to read.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn unwritten_for(&self, replica: ReplicaId) -> Result<Duration, ArchiveError> {
+        if self.clock().is_none() {
+            let name = layout::probe_name(replica);
+            let text = Bytes::from_static(b"time");
+            self.bucket.put(&name, text, PutMode::Overwrite).await?;
+            // A bucket that refuses deletes is told of once the archive is written.
+            let _ = self.bucket.delete(vec![name]).await;
+        }
+        let now_ms = self.bucket.now_ms().unwrap_or(0);
+        let changed_ms = self.bucket.changed_ms(LATEST).await?;
+        let changed_ms = changed_ms.ok_or_else(|| ArchiveError::of(LATEST, "is missing"))?;
+        Ok(Duration::from_millis(now_ms.saturating_sub(changed_ms)))
     }
 
     /// Opens a store's own archive, or begins it. Nothing is written to that of another store.
@@ -125,6 +163,7 @@ impl Archive {
                     bucket: Arc::new(bucket),
                     seal: Arc::new(seal),
                     url: url.clone(),
+                    variables: Arc::default(),
                     label,
                     traffic: Arc::default(),
                     warning: None,
@@ -134,10 +173,11 @@ impl Archive {
         Err(ArchiveError::of(LABEL, problem))
     }
 
-    fn with_patience(self, variables: &Variables) -> Result<Archive, ArchiveError> {
+    pub(crate) fn with_patience(self, variables: &Variables) -> Result<Archive, ArchiveError> {
         let bucket = Bucket::open(&self.url, variables, Patience::Long)?;
         Ok(Archive {
             bucket: Arc::new(bucket.with_clock_of(&self.bucket)),
+            variables: Arc::new(variables.clone()),
             ..self
         })
     }
@@ -154,7 +194,7 @@ impl Archive {
         if members.all(|member| member.to_string() != label.founder) {
             return Err(ArchiveError::Unusable(format!(
                 "{url} is the archive of another store of the same id, or of an earlier one of this name, whose data this one \
-                 does not have. To restore it, make the store anew with restoreFrom, another storeId and another backup.to. To \
+                 does not have. To restore it, make the store anew without its volumes, and with backup.whenEmpty: Restore. To \
                  go on without that data, change backup.to"
             )));
         }
@@ -180,7 +220,7 @@ impl Archive {
 
     /// Tries all that a writer needs of the server. One that only refuses deletes can be used: answers with its words.
     async fn probe(&self, replica: ReplicaId) -> Result<Option<String>, ArchiveError> {
-        let name = format!("probes/{replica}");
+        let name = layout::probe_name(replica);
         let put = |text, mode| self.bucket.put(&name, Bytes::from_static(text), mode);
         put(b"first", PutMode::Overwrite).await?;
         match put(b"second", PutMode::Create).await {

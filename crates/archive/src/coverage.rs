@@ -33,6 +33,9 @@ pub struct Round {
     until: BTreeMap<String, u64>,
 }
 
+/// A region that is heard is this far behind at most.
+pub(crate) const HEARD_WITHIN_MS: u64 = 30_000;
+
 /// Up to when an archive has the writes of each region.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub(crate) struct Coverage {

@@ -58,11 +58,16 @@ impl Rest {
         own.min(self.segment.written_ms.unwrap_or(u64::MAX)) <= at_ms
     }
 
-    /// Whether it continues the entries before it. A moment that needs it is refused otherwise.
+    /// Whether it continues these entries.
+    pub(crate) fn follows(&self, from: &VersionVector) -> Result<bool, ArchiveError> {
+        let needed = vector(&layout::segment_name(self.number), &self.segment.from)?;
+        Ok(!self.segment.begins_anew && from.covers_all(&needed))
+    }
+
+    /// The same; a moment that needs it is refused if it does not.
     pub(crate) fn goes_on(&self, from: &VersionVector, at_ms: u64) -> Result<bool, ArchiveError> {
-        let Rest { number, segment } = self;
-        let needed = vector(&layout::segment_name(*number), &segment.from)?;
-        if !segment.begins_anew && from.covers_all(&needed) {
+        let segment = &self.segment;
+        if self.follows(from)? {
             return Ok(true);
         }
         if segment.until_ms >= at_ms {

@@ -8,7 +8,7 @@ use atoll_core::{CollectionName, Key, wire};
 use crate::archive::{Archive, vector};
 use crate::cut::{Rest, unreadable};
 use crate::error::ArchiveError;
-use crate::layout::LATEST;
+use crate::layout;
 
 /// Keys by collection.
 #[derive(Debug, Default)]
@@ -41,13 +41,11 @@ impl Archive {
             keys: BTreeMap::new(),
             until: Some(Moment::from_millis(latest.until_ms)),
         };
-        let mut goes_on_to = None;
+        let mut following: Option<Rest> = None;
         for number in (latest.first.segment..=latest.last_segment).rev() {
             let segment = self.segment(number).await?;
-            let (from, to) = (vector(LATEST, &segment.from)?, vector(LATEST, &segment.to)?);
-            if let Some((needed, whole_ms)) = goes_on_to.replace((from, segment.whole.time_ms))
-                && !to.covers_all(&needed)
-                && whole_ms > after_ms
+            if let Some(next) = following.filter(|next| next.segment.whole.time_ms > after_ms)
+                && !next.follows(&vector(&layout::segment_name(number), &segment.to)?)?
             {
                 written.until = None;
             }
@@ -69,6 +67,7 @@ impl Archive {
                     }
                 }
             }
+            following = Some(rest);
         }
         Ok(written)
     }

@@ -5,6 +5,7 @@ use prost::Message;
 use serde::{Deserialize, Serialize};
 
 use atoll_api::manifest::BackupName;
+use atoll_core::ReplicaId;
 use atoll_core::wire::pb;
 use atoll_store::copy::Head;
 
@@ -203,6 +204,10 @@ pub(crate) fn segment_name(number: u64) -> String {
 
 pub(crate) fn segment_number(name: &str) -> Option<u64> {
     below(SEGMENTS, name)?.parse().ok()
+}
+
+pub(crate) fn probe_name(replica: ReplicaId) -> String {
+    format!("probes/{replica}")
 }
 
 pub(crate) fn point_name(name: &BackupName) -> String {

@@ -1,5 +1,6 @@
 //! Reads a moment out of an archive: a whole copy, and the entries up to then.
 
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
@@ -34,6 +35,8 @@ pub enum Wanted {
 pub struct Replay {
     archive: Archive,
     plan: Plan,
+    /// The digests of the chunks that are still to come.
+    digests: VecDeque<Bytes>,
     chunks: BoxStream<'static, Result<Chunk, ArchiveError>>,
     head: Option<Head>,
     segments: BoxStream<'static, Result<Rest, ArchiveError>>,
@@ -45,6 +48,7 @@ pub struct Replay {
     /// The segments so far have all that their region had until then.
     complete_ms: u64,
     collections: Bytes,
+    has_failed: bool,
 }
 
 /// What a moment is read from.
@@ -90,13 +94,15 @@ impl Archive {
         Ok(Replay {
             archive: self.clone(),
             taken: vector(&name, &whole.vector)?,
-            chunks: self.chunks(whole.chunks),
+            chunks: self.chunks(whole.chunks.clone()),
+            digests: whole.chunks.into(),
             head: Some(whole.head),
             segments: self.segments(plan.whole.segment..=plan.last_segment),
             rest: Rest::default(),
             cut: None,
             complete_ms: plan.whole.time_ms,
             collections: Bytes::new(),
+            has_failed: false,
             plan,
         })
     }
@@ -191,10 +197,33 @@ impl Replay {
     /// The next step; `None` at the end.
     ///
     /// # Errors
-    /// [`ArchiveError`]. The steps so far are of no use then.
+    /// [`ArchiveError`]. After [`ArchiveError::Unreachable`], the next call goes on where this one was.
     pub async fn next(&mut self) -> Result<Option<Step>, ArchiveError> {
+        if std::mem::take(&mut self.has_failed) {
+            // Its credentials may have been replaced.
+            self.archive =
+                (self.archive.clone()).with_patience(&self.archive.variables.reread())?;
+            let next = self.plan.whole.segment.max(self.rest.number + 1);
+            self.chunks = self.archive.chunks(self.digests.clone().into());
+            self.segments = self.archive.segments(next..=self.plan.last_segment);
+        }
+        let step = self.step().await;
+        self.has_failed = step.is_err();
+        step
+    }
+
+    /// Whether the archive has got entries since this began.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn is_outdated(&mut self) -> Result<bool, ArchiveError> {
+        Ok(self.archive.last_segment().await? > self.plan.last_segment)
+    }
+
+    async fn step(&mut self) -> Result<Option<Step>, ArchiveError> {
         if self.head.is_some() {
             let chunk = self.chunks.try_next().await?;
+            self.digests.pop_front();
             return Ok(chunk
                 .map(Step::Chunk)
                 .or_else(|| self.head.take().map(|head| Step::Head(Box::new(head)))));
@@ -253,10 +282,15 @@ impl Replay {
                 continue;
             }
             if self.cut.is_none() && !self.rest.is_in_time(&entry, at_ms) {
-                let mut rest = self.rest.clone();
-                rest.segment.frames = before;
+                self.rest.segment.frames = before;
+                // Finding the cut may fail, so those before it are a step of their own.
+                if !frames.is_empty() {
+                    break;
+                }
+                let rest = self.rest.clone();
                 let cut = (self.archive).cut(rest, &self.taken, at_ms, self.plan.last_segment);
                 self.cut = Some(cut.await?);
+                continue;
             }
             if (self.cut.as_ref()).is_none_or(|cut| cut.vector.covers(entry.dot)) {
                 frames.extend_from_slice(&self.once(&entry)?);

@@ -1,10 +1,15 @@
 //! Credentials, the encryption key and the way to a bucket's server, from environment variables.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::ffi::OsStringExt as _;
 
 use object_store::aws::AmazonS3ConfigKey;
 use object_store::azure::AzureConfigKey;
 use object_store::gcp::GoogleConfigKey;
+
+use atoll_api::manifest::BackupSettings;
 
 use crate::error::ArchiveError;
 
@@ -28,21 +33,44 @@ const CREDENTIALS: [&str; 7] = [
 const SERVER: [&str; 2] = ["endpoint", "base_url"];
 
 /// The variables that one archive is reached with, by their names in lower case. Their values are never shown.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq, Eq)]
 pub struct Variables {
     usual: BTreeMap<String, String>,
     own: BTreeMap<String, String>,
     /// Own ones whose values are no text.
     binary: Vec<String>,
+    /// What own ones begin with, if they are those of this process.
+    prefix: Option<String>,
 }
 
 impl Variables {
-    /// Those of this process.
+    /// Those of this process. Where a [folder](BackupSettings::FOLDER_VARIABLE) is named, its files as they are now replace those with the prefix.
     #[must_use]
     pub fn of_process(prefix: &str) -> Variables {
+        let named = |(name, value): (OsString, _)| (name.to_string_lossy().into_owned(), value);
+        Variables {
+            prefix: Some(prefix.to_owned()),
+            ..Variables::of_all(prefix, std::env::vars_os().map(named).collect())
+        }
+    }
+
+    /// The same, as they are now.
+    pub(crate) fn reread(&self) -> Variables {
+        (self.prefix.as_deref()).map_or_else(|| self.clone(), Variables::of_process)
+    }
+
+    fn of_all(prefix: &str, mut all: BTreeMap<String, OsString>) -> Variables {
+        let folder = all.get(&format!("{prefix}{}", BackupSettings::FOLDER_VARIABLE));
+        if let Some(Ok(files)) = folder.map(fs::read_dir) {
+            all.retain(|name, _| !name.starts_with(prefix));
+            // Kubernetes keeps folders of its own there, which cannot be read as files.
+            all.extend(files.flatten().filter_map(|file| {
+                let name = format!("{prefix}{}", file.file_name().to_string_lossy());
+                Some((name, OsString::from_vec(fs::read(file.path()).ok()?)))
+            }));
+        }
         let (mut texts, mut binary) = (Vec::new(), Vec::new());
-        for (name, value) in std::env::vars_os() {
-            let name = name.to_string_lossy().into_owned();
+        for (name, value) in all {
             match value.into_string() {
                 Ok(value) => texts.push((name, value)),
                 Err(_) => binary.extend(name.strip_prefix(prefix).map(str::to_owned)),
@@ -57,11 +85,7 @@ impl Variables {
     /// The clouds' own variables; and all that begin with `prefix`, which count more. Own credentials or an own server are not
     /// mixed with the usual ones.
     pub fn new(prefix: &str, all: impl IntoIterator<Item = (String, String)>) -> Variables {
-        let Variables {
-            mut usual,
-            mut own,
-            binary,
-        } = Variables::default();
+        let (mut usual, mut own) = (BTreeMap::new(), BTreeMap::new());
         for (name, value) in all {
             // A Secret that was made from a file ends with a line end.
             let (lower, value) = (name.to_ascii_lowercase(), value.trim().to_owned());
@@ -81,7 +105,11 @@ impl Variables {
                 }
             }
         }
-        Variables { usual, own, binary }
+        Variables {
+            usual,
+            own,
+            ..Variables::default()
+        }
     }
 
     /// `encryptionKey`, or `ENCRYPTION_KEY`.
@@ -137,7 +165,7 @@ impl Variables {
         let mut cas = Vec::from(self.option(&CA_TEXTS).unwrap_or_default());
         if let Some(path) = self.option(&CA_FILES) {
             cas.push(b'\n');
-            cas.extend(std::fs::read(path).map_err(|error| {
+            cas.extend(fs::read(path).map_err(|error| {
                 ArchiveError::Unusable(format!("the file of CAs {path} cannot be read: {error}"))
             })?);
         }
@@ -166,7 +194,7 @@ fn is_used(name: &str) -> bool {
     let is_of_another_client =
         bare(name) != "allow_http" && bare(name).parse::<object_store::ClientConfigKey>().is_ok();
     is_key(name)
-        || name == "secret_name"
+        || ["secret_name", "secret_folder"].contains(&name)
         || options.contains(&bare(name))
         || (is_of_cloud && !is_of_another_client)
 }
@@ -196,6 +224,23 @@ mod tests {
             taken(&["OWN_AWS_ACCESS_KEY_ID"]),
             "aws_endpoint_url aws_region aws_access_key_id"
         );
+    }
+
+    #[test]
+    #[allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    fn the_files_of_a_folder_replace_what_the_process_was_started_with() {
+        let folder = tempfile::tempdir().unwrap();
+        fs::create_dir(folder.path().join("..data")).unwrap();
+        fs::write(folder.path().join("AWS_ACCESS_KEY_ID"), "new\n").unwrap();
+        let all = [
+            ("OWN_SECRET_FOLDER", folder.path().into()),
+            ("OWN_AWS_ACCESS_KEY_ID", "old".into()),
+            ("OWN_AWS_SESSION_TOKEN", "old".into()),
+        ];
+        let variables = Variables::of_all("OWN_", all.map(|(k, v)| (k.to_owned(), v)).into());
+        let taken = Vec::from_iter(variables.of_cloud::<String>("aws_"));
+        assert_eq!(taken, [("aws_access_key_id".to_owned(), "new")]);
+        assert!(variables.unused().is_empty());
     }
 
     #[test]

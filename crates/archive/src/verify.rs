@@ -68,17 +68,16 @@ impl Archive {
         while let Some(segment) = segments.next().await {
             wholes.extend(faults.note(segment)?.map(|segment| segment.whole));
         }
+        // The first segments may name a copy that is gone: they were written while the next one was.
+        wholes.retain(|id| *id >= first);
         for name in self.point_names().await? {
-            wholes.extend(
-                faults
-                    .note(self.find::<Point>(&layout::point_name(&name)).await)?
-                    .flatten()
-                    .map(|point| point.whole),
-            );
+            let point = faults.note(self.find::<Point>(&layout::point_name(&name)).await)?;
+            // One whose copy the archive has given up is not offered.
+            let whole = point.flatten().map(|point| point.whole);
+            wholes.extend(whole.filter(|whole| whole.segment >= first.segment));
         }
         let mut names = BTreeSet::new();
-        // The first segments may name a copy that is gone: they were written while the next one was.
-        for id in wholes.into_iter().filter(|id| *id >= first) {
+        for id in wholes {
             let chunks = faults
                 .note(self.read::<Whole>(&id.name()).await)?
                 .map(|whole| whole.chunks)

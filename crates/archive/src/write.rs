@@ -17,7 +17,7 @@ use atoll_store::engine::{Engine, Read};
 use atoll_store::{StoreError, log, query, restore};
 
 use crate::archive::{Archive, Progress, vector};
-use crate::coverage::Round;
+use crate::coverage::{HEARD_WITHIN_MS, Round};
 use crate::error::{ArchiveError, aside, unless_damaged};
 use crate::layout::{self, LATEST, Latest, Point, Segment};
 use crate::whole::Copying;
@@ -26,8 +26,6 @@ use crate::whole::Copying;
 const SEGMENT_BYTES: usize = 4 << 20;
 /// Google Cloud Storage and R2 take one write of a name in a second.
 const LATEST_EVERY: Duration = Duration::from_millis(1100);
-/// A region that was heard so recently will send what this one lacks.
-const HEARD_WITHIN_MS: u64 = 30_000;
 
 /// Writes one archive. After an error it has to be made anew.
 pub struct Writer {
@@ -157,6 +155,9 @@ impl Writer {
         self.audit(round.now).await?;
         self.catch_up(round).await?;
         let found = self.archive.find::<Point>(&name).await?;
+        let mode = found
+            .as_ref()
+            .map_or(PutMode::Create, |_| PutMode::Overwrite);
         let point = match found.filter(|point| self.latest.has(point)) {
             Some(point) => point,
             None => {
@@ -168,7 +169,7 @@ impl Writer {
                 };
                 let content = point.encode_to_vec().into();
                 self.archive
-                    .write(&name, Level::FIRST, content, PutMode::Overwrite)
+                    .write(&name, Level::FIRST, content, mode)
                     .await?;
                 point
             }
@@ -194,6 +195,10 @@ impl Writer {
         }
         let lately = Moment::from_millis(round.now.as_millis().saturating_sub(HEARD_WITHIN_MS));
         match writer {
+            Some(writer) if round.members.member(writer).is_none() => Err(ArchiveError::Unusable(
+                "the archive is written by a region that this store does not know. If a store was restored from it, that one goes on \
+                 there: end this one, or change its backup.to".into(),
+            )),
             Some(writer) if !round.lacks(lately).contains(&round.region_of(writer)) => {
                 Err(ArchiveError::Unreachable(
                     "the archive has entries that this region lacks; it is written again when they have arrived".into(),

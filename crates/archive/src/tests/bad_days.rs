@@ -168,3 +168,81 @@ async fn tls_goes_through_the_proxy_and_plain_http_can_be_forbidden() {
     let asked = told.try_recv().unwrap_or(said);
     assert!(asked.starts_with("CONNECT bucket.invalid:443"), "{asked}");
 }
+
+#[tokio::test]
+async fn a_replay_goes_on_where_the_bucket_has_failed() {
+    let mut shop = Shop::new(None);
+    shop.put("a");
+    shop.catch_up().await;
+    let (wanted, _) = shop.put("b");
+    for key in ["c", "d"] {
+        shop.put(key);
+        shop.catch_up().await;
+    }
+    let archive = shop.writer().await.archive;
+    let (mut whole, mut expected) = (archive.replay(&wanted).await.unwrap(), Vec::new());
+    while let Some(step) = whole.next().await.unwrap() {
+        expected.push(step);
+    }
+    let mut failures = 0;
+    for file in files(shop.folder.path()) {
+        let (mut replay, aside) = (
+            archive.replay(&wanted).await.unwrap(),
+            file.with_extension("x"),
+        );
+        // A link to itself is neither there nor absent.
+        fs::rename(&file, &aside).unwrap();
+        std::os::unix::fs::symlink(&file, &file).unwrap();
+        let mut steps = Vec::new();
+        for _ in 0..100 {
+            match replay.next().await {
+                Ok(Some(step)) => steps.push(step),
+                Ok(None) => break,
+                Err(error) => {
+                    assert!(matches!(error, ArchiveError::Unreachable(_)), "{error}");
+                    fs::rename(&aside, &file).unwrap();
+                    failures += 1;
+                }
+            }
+        }
+        assert!(steps == expected, "{}", file.display());
+        let _ = fs::rename(&aside, &file);
+    }
+    assert!(failures >= 3, "{failures}");
+}
+
+#[tokio::test]
+async fn a_former_store_writes_nothing_behind_the_one_that_was_restored_from_it() {
+    let (mut former, mut next) = (Shop::new(None), Shop::new(None));
+    let mut writer = former.writer().await;
+    writer.catch_up(&former.round()).await.unwrap();
+    next.region = region(2);
+    let mut replay = writer.archive.replay(&Wanted::All).await.unwrap();
+    let mut step = Some(Step::Begin(()));
+    while let Some(one) = step {
+        next.apply(Command::Upkeep(Upkeep::Restore {
+            attempt: 1,
+            step: one,
+        }));
+        step = replay.next().await.unwrap();
+    }
+    let step = Step::Finish(atoll_store::restore::Finish {
+        now: Timestamp::from_millis(next.now_ms).0,
+        collections: replay.collections(),
+    });
+    next.apply(Command::Upkeep(Upkeep::Restore { attempt: 1, step }));
+    let (_, digest) = next.put("new");
+    let (engine, eu) = (Arc::clone(next.region.engine()), "eu".parse().unwrap());
+    let mut going_on = Writer::resume(writer.archive.clone(), engine, eu)
+        .await
+        .unwrap();
+    going_on.catch_up(&next.round()).await.unwrap();
+    assert_eq!(replay.is_outdated().await, Ok(true));
+
+    former.put("late");
+    let overtaken = writer.catch_up(&former.round()).await;
+    assert_eq!(overtaken, Err(ArchiveError::Overtaken));
+    let refused = former.writer().await.catch_up(&former.round()).await;
+    assert!(refused.unwrap_err().to_string().contains("does not know"));
+    assert_eq!(former.restored(&Wanted::All).await, Ok(digest));
+}
