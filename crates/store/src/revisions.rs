@@ -2,6 +2,7 @@
 
 mod changes;
 pub mod conflicts;
+mod trees;
 pub mod winners;
 
 use std::ops::Bound;
@@ -14,6 +15,7 @@ use atoll_core::state::SlotName;
 use atoll_core::{CollectionName, Key, Timestamp, piece};
 
 pub use self::changes::Changed;
+pub use self::trees::first_key;
 use crate::engine::{Direction, Family, Read};
 use crate::error::StoreError;
 use crate::query;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_api::http::{Job, JobOptions, Reason, RestoreRequest, Restored};
+use atoll_api::http::{Job, JobOptions, Reason, RestoreMode, RestoreRequest, Restored};
 use atoll_api::manifest::{ArchiveUrl, Moment};
 use atoll_archive::{Archive, ArchiveError, KeysWritten, Wanted};
 use atoll_core::view::{self, Lens};
@@ -21,25 +21,25 @@ use super::writing_back::{KeyWrite, WritingBack};
 use crate::data::{self, Data};
 
 /// Keys of each side that are compared at once. What differs among them is one write.
-const PAGE_KEYS: usize = 500;
-const PAGE_BYTES: usize = 1 << 20;
+pub(super) const PAGE_KEYS: usize = 500;
+pub(super) const PAGE_BYTES: usize = 1 << 20;
 
-struct Restore {
-    data: Data,
-    request: RestoreRequest,
+pub(super) struct Restore {
+    pub(super) data: Data,
+    pub(super) request: RestoreRequest,
     options: JobOptions,
     collections: Vec<CollectionName>,
-    newer: Newer,
-    job: Arc<Progress>,
+    pub(super) newer: Newer,
+    pub(super) job: Arc<Progress>,
 }
 
 /// The moment, and what is known of the time since.
-struct Past {
-    scratch: Arc<Scratch>,
-    /// A key that it lacks may have been there.
-    is_partial: bool,
+pub(super) struct Past {
+    pub(super) scratch: Arc<Scratch>,
+    /// The regions of which it may lack writes. A key that it lacks may have been there then.
+    lacks: String,
     /// The keys that were written after `keepAfter`.
-    later: KeysWritten,
+    pub(super) later: KeysWritten,
 }
 
 /// Each key's slots then and now, and where the next page starts.
@@ -97,32 +97,16 @@ fn in_order(catalog: &Catalog, request: &RestoreRequest) -> Result<Vec<Collectio
         .collect();
     left.sort_unstable();
     left.dedup();
-    let can_be: Vec<_> = catalog
-        .collections
-        .values()
-        .filter(|spec| DataType::OF_KEYS.contains(&spec.data_type))
-        .map(|spec| spec.name.as_str())
-        .collect();
+    let can_be = Vec::from_iter(catalog.collections.keys().map(CollectionName::as_str));
     let can_be = format!("these can be restored: {}", can_be.join(", "));
-    for name in &left {
-        match catalog.collections.get(name).map(|spec| spec.data_type) {
-            None => {
-                return Err(Failure::new(
-                    Reason::UnknownCollection,
-                    format!("collection {name} is not declared; {can_be}"),
-                ));
-            }
-            Some(data_type) if !DataType::OF_KEYS.contains(&data_type) => {
-                return Err(Failure::new(
-                    Reason::TypeMismatch,
-                    format!(
-                        "{name} is of type {}, which is restored into a new store only; {can_be}",
-                        data_type.name()
-                    ),
-                ));
-            }
-            Some(_) => {}
-        }
+    if let Some(name) = left
+        .iter()
+        .find(|name| !catalog.collections.contains_key(*name))
+    {
+        return Err(Failure::new(
+            Reason::UnknownCollection,
+            format!("collection {name} is not declared; {can_be}"),
+        ));
     }
     let mut ordered = Vec::new();
     while !left.is_empty() {
@@ -162,9 +146,14 @@ impl Restore {
                 "nothing was written now; it has run before: {told}"
             ));
         }
-        let (past, lacks) = Box::pin(self.read_past(&archive)).await?;
+        let past = Box::pin(self.read_past(&archive)).await?;
+        let lacks = past.lacks.clone();
         let mut writing = WritingBack::new(self.data.clone(), &self.collections);
         for collection in &self.collections {
+            if self.data.node().catalog().has_revisions(collection) {
+                Box::pin(self.restore_databases(&past, collection, &mut writing)).await?;
+                continue;
+            }
             let mut start = Some(Bytes::new());
             while let Some(from) = start {
                 let page = self.restore_page(&past, collection, from, &mut writing);
@@ -195,8 +184,7 @@ impl Restore {
         Vec::from_iter(restored.iter().map(ToString::to_string)).join("; ")
     }
 
-    /// Also answers with the regions of which the moment may lack writes.
-    async fn read_past(&self, archive: &Archive) -> Result<(Past, String), Failure> {
+    async fn read_past(&self, archive: &Archive) -> Result<Past, Failure> {
         let wanted = Wanted::of(self.request.at, self.request.backup.clone());
         let mut replay = archive.replay(&wanted).await?;
         let lacks = replay.lacks().join(", ");
@@ -209,12 +197,11 @@ impl Restore {
         let later = self.written_later(archive).await?;
         let scratch = Scratch::build(&self.data.node().0, &mut replay, &self.collections).await?;
         self.check_types(replay.collections())?;
-        let past = Past {
+        Ok(Past {
             scratch: Arc::new(scratch),
-            is_partial: !lacks.is_empty(),
+            lacks,
             later,
-        };
-        Ok((past, lacks))
+        })
     }
 
     /// The store knows of deletes for `retention.changes`. Its archive has to know of those before.
@@ -271,6 +258,27 @@ impl Restore {
         Ok(())
     }
 
+    /// What becomes of a key that is not as it was.
+    pub(super) fn allowed(&self, past: &Past, change: Change, is_newer: bool) -> Change {
+        let is_meant = self.request.mode == RestoreMode::AsOf || change == Change::BringBack;
+        let may_have_been_there = change == Change::Delete && !past.lacks.is_empty();
+        match is_meant && !is_newer && !may_have_been_there {
+            true => change,
+            false => Change::Keep,
+        }
+    }
+
+    pub(super) fn check_leads(&self) -> Result<(), Failure> {
+        let inner = &self.data.node().0;
+        if !inner.group.leads() || inner.published.is_recovering() {
+            return Err(Failure::new(
+                Reason::NoLeader,
+                "this node no longer leads its region; ask again, and the new leader goes on",
+            ));
+        }
+        Ok(())
+    }
+
     async fn restore_page(
         &self,
         past: &Past,
@@ -279,12 +287,7 @@ impl Restore {
         writing: &mut WritingBack,
     ) -> Result<Option<Key>, Failure> {
         let (inner, catalog) = (&self.data.node().0, self.data.node().catalog());
-        if !inner.group.leads() || inner.published.is_recovering() {
-            return Err(Failure::new(
-                Reason::NoLeader,
-                "this node no longer leads its region; ask again, and the new leader goes on",
-            ));
-        }
+        self.check_leads()?;
         let (scratch, now) = (&past.scratch, data::lens(&catalog, collection)?);
         let then = Lens {
             regions: &scratch.region().catalog().regions,
@@ -317,16 +320,17 @@ impl Restore {
         for (key, (mut old, mut live)) in keys {
             let seen = view::fingerprint(&live);
             let is_newer = self.newer.is_in(&live) || past.later.contains(collection, &key);
+            if now.spec.data_type == DataType::Text {
+                Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;
+                continue;
+            }
             self.data.merge(&then, &mut old).await?;
             self.data.merge(&now, &mut live).await?;
             let (old, live) = (Shown::of(&then, old), Shown::of(&now, live));
-            let change =
-                reverting::decide(self.request.mode, old.as_ref(), live.as_ref(), is_newer);
-            let change = match change {
-                None => continue,
-                Some(Change::Delete) if past.is_partial => Change::Keep,
-                Some(change) => change,
+            let Some(change) = reverting::decide(old.as_ref(), live.as_ref()) else {
+                continue;
             };
+            let change = self.allowed(past, change, is_newer);
             if change == Change::Keep || self.request.plan {
                 writing.count(collection, &key, Ok(change));
                 continue;

@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use serde_json::value::RawValue;
 
-use atoll_api::http::RestoreMode;
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent, PARTS_MAX, Parsed, Precondition};
 use atoll_core::types::{self, FieldKind};
 use atoll_core::view::{self, Answer, Lens};
-use atoll_core::{Content, DataType, Dot, Key, Value, VersionVector};
+use atoll_core::{Content, DataType, Dot, Key, Timestamp, Value, VersionVector};
 use atoll_store::query::Slots;
 
 /// A key as a reader gets it.
@@ -31,6 +30,7 @@ pub(super) enum Change {
 }
 
 /// Which writes a restore leaves alone.
+#[derive(Clone)]
 pub(super) struct Newer {
     /// Those that the region did not have when it began.
     pub(super) than: VersionVector,
@@ -66,6 +66,11 @@ impl Shown {
 }
 
 impl Newer {
+    /// Of a write that has only its hybrid time.
+    pub(super) fn has(&self, dot: Dot, time: u64) -> bool {
+        !self.than.covers(dot) || Timestamp(time).millis() > self.after_ms
+    }
+
     /// Sums have no time, and removed elements leave nothing.
     pub(super) fn is_in(&self, slots: &Slots) -> bool {
         slots.iter().any(|(_, slot)| {
@@ -80,14 +85,9 @@ impl Newer {
     }
 }
 
-/// `None` for a key that is as it was, or that the mode is not about.
-pub(super) fn decide(
-    mode: RestoreMode,
-    then: Option<&Shown>,
-    now: Option<&Shown>,
-    is_newer: bool,
-) -> Option<Change> {
-    let change = match (then, now) {
+/// `None` for a key that is as it was.
+pub(super) fn decide(then: Option<&Shown>, now: Option<&Shown>) -> Option<Change> {
+    Some(match (then, now) {
         (None, None) => return None,
         (Some(then), Some(now)) if then == now => return None,
         (Some(_), None) => Change::BringBack,
@@ -97,14 +97,7 @@ pub(super) fn decide(
             (true, true) | (false, false) => Change::Revert,
         },
         (None, Some(_)) => Change::Delete,
-    };
-    Some(
-        if is_newer || (mode == RestoreMode::Missing && change != Change::BringBack) {
-            Change::Keep
-        } else {
-            change
-        },
-    )
+    })
 }
 
 /// The writes that make a key what it was `then`, unless it has changed since it had the fingerprint `seen`.

@@ -58,21 +58,43 @@ impl WritingBack {
         }
     }
 
-    /// At once, or else one by one.
+    /// At once; else those of each home at once; else one by one.
     pub(super) async fn write_all(&mut self, writes: Vec<KeyWrite>) -> Result<(), Failure> {
-        let fits = writes.iter().map(|one| one.intents.len()).sum::<usize>() <= PARTS_MAX
-            && writes.iter().map(KeyWrite::bytes).sum::<usize>() <= TOGETHER_BYTES_MAX;
-        let together = || writes.iter().flat_map(|one| one.intents.clone()).collect();
-        let is_written = writes.is_empty()
-            || (fits && matches!(send(&self.data, Write::of(together())).await?, Sent::Done));
-        for write in writes {
-            let sent = match is_written {
-                true => Sent::Done,
-                false => send(&self.data, Write::of(write.intents.clone())).await?,
-            };
-            self.note(write, sent);
+        let mut homes = BTreeMap::<_, Vec<KeyWrite>>::new();
+        for write in self.write_together(writes).await? {
+            let home = self
+                .data
+                .home_of(&Write::of(write.intents.clone()).request, true);
+            homes.entry(home.ok().flatten()).or_default().push(write);
+        }
+        let has_several = homes.len() > 1;
+        for mut writes in homes.into_values() {
+            if has_several {
+                writes = self.write_together(writes).await?;
+            }
+            for write in writes {
+                let sent = send(&self.data, Write::of(write.intents.clone())).await?;
+                self.note(write, sent);
+            }
         }
         Ok(())
+    }
+
+    /// Gives them back if they are refused, or too many.
+    async fn write_together(&mut self, writes: Vec<KeyWrite>) -> Result<Vec<KeyWrite>, Failure> {
+        let fits = writes.iter().map(|one| one.intents.len()).sum::<usize>() <= PARTS_MAX
+            && writes.iter().map(KeyWrite::bytes).sum::<usize>() <= TOGETHER_BYTES_MAX;
+        if writes.len() < 2 || !fits {
+            return Ok(writes);
+        }
+        let together = writes.iter().flat_map(|one| one.intents.clone()).collect();
+        if !matches!(send(&self.data, Write::of(together)).await?, Sent::Done) {
+            return Ok(writes);
+        }
+        for write in writes {
+            self.note(write, Sent::Done);
+        }
+        Ok(Vec::new())
     }
 
     /// Each under an idempotency key, so that sums count once when two regions restore them while they are cut off.

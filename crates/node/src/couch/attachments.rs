@@ -15,12 +15,12 @@ use md5::{Digest as _, Md5};
 
 use atoll_core::revisions::{self, Attachment, CHUNK_BYTES, Edit, Rev, Upload};
 
-use super::batch::Batch;
 use super::call::Call;
 use super::error::Error;
 use super::incoming::{self, Incoming, Source};
 use super::out::{self, Out};
 use super::{Result, write};
+use crate::data::Batch;
 use crate::data::Database;
 use crate::http::BODY_TIMEOUT;
 

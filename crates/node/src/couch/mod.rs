@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`route`], [`call`], [`cors`], [`error`], [`out`], [`json`] | requests and answers |
 //! | [`server`] | the server and its databases |
-//! | [`incoming`], [`mod@write`], [`batch`] | check and store documents |
+//! | [`incoming`], [`mod@write`] | check and store documents |
 //! | [`shown`], [`read`], [`all_docs`] | read them |
 //! | [`attachments`], [`multipart`] | stream files |
 //! | [`changes`], [`filter`] | `_changes` |
@@ -12,7 +12,6 @@
 
 mod all_docs;
 mod attachments;
-mod batch;
 mod call;
 mod changes;
 mod cors;

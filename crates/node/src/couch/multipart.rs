@@ -10,13 +10,13 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use http::header::CONTENT_TYPE;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::batch::Batch;
 use super::call::Call;
 use super::error::Error;
 use super::incoming::{DOCUMENT_BYTES_MAX, Incoming, Source};
 use super::out::Out;
 use super::shown::Shown;
 use super::{Result, attachments, server};
+use crate::data::Batch;
 use crate::data::Database;
 
 const HEADERS_BYTES_MAX: usize = 8 << 10;

@@ -7,13 +7,13 @@ use axum::response::Response;
 use serde::Serialize;
 use serde_json::json;
 
-use atoll_core::revisions::{Attachment, Rev, keys};
+use atoll_core::revisions::{Attachment, CHUNK_BYTES, Rev, keys};
 
-use super::batch::Batch;
 use super::call::{Call, REQUEST_BYTES_MAX};
 use super::error::{Error, outcome};
 use super::incoming::{Incoming, Source};
 use super::{Result, design, json, multipart, out};
+use crate::data::Batch;
 use crate::data::{DataError, Database};
 
 /// What became of a document; `None` while that is open.
@@ -168,10 +168,20 @@ async fn store(
         ))
         .await?;
     }
-    for (number, document) in documents.into_iter().enumerate() {
-        if outcomes[number].is_none() {
-            batch.document(number, document).await?;
+    for (number, Incoming { id, edit, sources }) in documents.into_iter().enumerate() {
+        if outcomes[number].is_some() {
+            continue;
         }
+        for (attachment, source) in edit.body.attachments.iter().zip(sources) {
+            let Source::Inline(data) = source else {
+                continue;
+            };
+            for (number, chunk) in (0..).zip(data.chunks(CHUNK_BYTES)) {
+                let chunk = data.slice_ref(chunk);
+                batch.chunk(&id, &attachment.upload, number, chunk).await?;
+            }
+        }
+        batch.edit(number, id, edit).await?;
     }
     for (number, answer) in batch.finish().await? {
         outcomes[number] = Some(outcome(answer));

@@ -6,16 +6,16 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use atoll_core::Key;
-use atoll_core::revisions::{Answer, CHUNK_BYTES, Change, Edits, Upload, keys};
+use atoll_core::revisions::{Answer, CHUNK_BYTES, Change, Edit, Edits, Upload, keys};
 
-use super::Result;
-use super::incoming::{Incoming, Source};
-use crate::data::{DataError, Database};
+use super::{DataError, Database};
+
+type Result<T> = std::result::Result<T, DataError>;
 
 const EDITS_MAX: usize = 250;
 const BYTES_MAX: usize = CHUNK_BYTES;
 
-pub(super) struct Batch<'a> {
+pub(crate) struct Batch<'a> {
     database: &'a Database,
     chunks: Vec<(Key, Change)>,
     /// In the order of their first edits, with the caller's number of each edit.
@@ -27,7 +27,7 @@ pub(super) struct Batch<'a> {
 }
 
 impl<'a> Batch<'a> {
-    pub(super) fn new(database: &'a Database) -> Self {
+    pub(crate) fn new(database: &'a Database) -> Self {
         Batch {
             database,
             chunks: Vec::new(),
@@ -39,7 +39,7 @@ impl<'a> Batch<'a> {
         }
     }
 
-    pub(super) async fn chunk(
+    pub(crate) async fn chunk(
         &mut self,
         id: &str,
         upload: &Upload,
@@ -59,20 +59,8 @@ impl<'a> Batch<'a> {
         self.commit_if_full().await
     }
 
-    pub(super) async fn document(
-        &mut self,
-        number: usize,
-        Incoming { id, edit, sources }: Incoming,
-    ) -> Result<()> {
-        for (attachment, source) in edit.body.attachments.iter().zip(sources) {
-            let Source::Inline(data) = source else {
-                continue;
-            };
-            for (number, chunk) in (0..).zip(data.chunks(CHUNK_BYTES)) {
-                self.chunk(&id, &attachment.upload, number, data.slice_ref(chunk))
-                    .await?;
-            }
-        }
+    /// The chunks that it names come before it.
+    pub(crate) async fn edit(&mut self, number: usize, id: String, edit: Edit) -> Result<()> {
         (self.edits, self.bytes) = (self.edits + 1, self.bytes + edit.encoded_len());
         let place = *self
             .places
@@ -94,7 +82,7 @@ impl<'a> Batch<'a> {
     }
 
     /// What became of each edit.
-    pub(super) async fn finish(mut self) -> Result<Vec<(usize, Answer)>> {
+    pub(crate) async fn finish(mut self) -> Result<Vec<(usize, Answer)>> {
         self.commit().await.map(|()| self.answers)
     }
 
@@ -124,7 +112,7 @@ impl<'a> Batch<'a> {
             self.database.write(changes).await?
         };
         if new.contains(&Answer::NoDatabase) {
-            return Err(DataError::NoDatabase.into());
+            return Err(DataError::NoDatabase);
         }
         self.answers = answers;
         self.answers.extend(numbers.into_iter().zip(new));

@@ -109,7 +109,11 @@ impl Data {
     }
 
     /// At first it takes every claim for stable, which spares a read; apply does not.
-    fn home_of(&self, request: &Request, is_first: bool) -> Result<Option<RegionName>, DataError> {
+    pub(crate) fn home_of(
+        &self,
+        request: &Request,
+        is_first: bool,
+    ) -> Result<Option<RegionName>, DataError> {
         let node = &self.node().0;
         let stable = if is_first {
             self.node().vector()

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`read`] | one key, or several, as they are at one instant |
 //! | [`list`] | keys in order |
-//! | [`revisions`] | CouchDB's databases |
+//! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares |
 //! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
 //! | [`merging`] | merge functions and previews |
@@ -18,6 +18,7 @@
 //! A read is one snapshot, and says how far the state was then. What a protocol makes of it is made where it was read:
 //! large answers never hold up the threads that serve requests.
 
+mod batch;
 mod changes;
 mod commit;
 mod conflicts;
@@ -47,6 +48,7 @@ use atoll_core::{CollectionName, VersionVector};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::{Catalog, StoreError};
 
+pub(crate) use self::batch::Batch;
 pub(crate) use self::changes::{ChangeFilter, Changes, More};
 pub(crate) use self::commit::{Receipt, Write};
 pub(crate) use self::conflicts::{ConflictFilter, KINDS, Row, Versions};

@@ -126,7 +126,17 @@ pub(super) fn with_document<T: Send>(
     update: &[u8],
     look: impl FnOnce(&Doc) -> T + Send,
 ) -> Result<T, DataError> {
-    let types = Shape::of(update).map_err(|_| DataError::NotMerged)?.types;
+    with_room_for(update, EMPTY, look)
+}
+
+/// The same for one that is to get a `later` update, too.
+pub(super) fn with_room_for<T: Send>(
+    update: &[u8],
+    later: &[u8],
+    look: impl FnOnce(&Doc) -> T + Send,
+) -> Result<T, DataError> {
+    let types_of = |update| Shape::of(update).map_err(|_| DataError::NotMerged);
+    let types = types_of(update)?.types + types_of(later)?.types;
     let load = || {
         // Cleaning up would delete formats, and no editor would be told.
         let doc = Doc::with_options(Options {
