@@ -5,11 +5,13 @@
 //! | [`writing`] | keeps the archive up to date, when it is this region's [`turn`]; [`tending`] checks and prunes it |
 //! | [`hearing`] | knows up to when the writes of each region have arrived |
 //! | [`creating`] | makes and verifies backups |
-//! | [`seeding`] | has a new store begin with a moment of an archive |
-//! | [`restoring`] | writes keys of a moment into the running store; [`scratch`] holds that moment, [`reverting`] decides for one key, [`writing_back`] writes many |
+//! | [`seeding`] | has a region without data begin with an archive, as [`beginning`] decides |
+//! | [`restoring`] | writes keys of a moment into the running store; [`scratch`] holds that moment, [`reverting`] decides for one key, [`writing_back`] writes many; [`texts`] and [`databases`] are for those two types |
 //! | [`jobs`] | remembers what was asked for, and how far it is |
 
+mod beginning;
 pub(crate) mod creating;
+mod databases;
 mod hearing;
 pub(crate) mod jobs;
 pub(crate) mod restoring;
@@ -17,6 +19,7 @@ mod reverting;
 pub(crate) mod scratch;
 mod seeding;
 mod tending;
+mod texts;
 mod turn;
 pub(crate) mod writing;
 mod writing_back;
@@ -26,7 +29,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use atoll_api::http::{BackupStatus, Reason};
-use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings, Moment, RestoreFromSpec};
+use atoll_api::manifest::{
+    ArchiveUrl, BackupName, BackupPolicy, BackupSettings, Moment, RestoreFromSpec,
+};
 use atoll_archive::{Archive, Progress, Variables, Writer};
 use atoll_core::VersionVector;
 
@@ -38,12 +43,14 @@ use crate::node::Inner;
 #[derive(Default)]
 pub(crate) struct Backups {
     /// Held for as long as the store's archive is written to.
-    writer: tokio::sync::Mutex<Option<(ArchiveUrl, Writer)>>,
+    writer: tokio::sync::Mutex<Option<Writer>>,
     written: Mutex<Option<Written>>,
     beats: Mutex<Beats>,
     /// Whether the weekly verification runs.
     is_verifying: AtomicBool,
     pub(crate) jobs: Jobs,
+    /// Whether the region is known to need no archive to begin with. Every request asks.
+    has_begun: AtomicBool,
     /// How far the store is with beginning from an archive.
     seeding: Mutex<Option<String>>,
 }
@@ -153,6 +160,10 @@ impl Inner {
 
     fn backup_settings(&self) -> Option<BackupSettings> {
         self.group.levels().settings().backup
+    }
+
+    fn backup_policy(&self) -> BackupPolicy {
+        self.group.levels().settings().backup_policy
     }
 
     /// The settings, if this is the region that writes the archive.

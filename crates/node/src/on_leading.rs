@@ -33,11 +33,11 @@ pub(crate) async fn lead(node: Node, told: Option<Arc<Catalog>>) {
         let leads = *leadership.borrow_and_update();
         if leads && !led {
             tracing::info!(node = %node.0.me.name, "this node leads the region");
-            let joins = node.0.published.recovery().restoring.is_none() && node.0.joins().await;
-            if !joins && node.0.awaits_restore() {
-                if !Box::pin(node.0.seed()).await {
-                    continue;
-                }
+            let awaited_restore = node.0.awaits_restore();
+            let Some(joins) = Box::pin(node.0.begin()).await else {
+                continue;
+            };
+            if awaited_restore {
                 found = node.catalog();
             }
             if let Err(why) = node.tell_the_log(joins, &found).await {

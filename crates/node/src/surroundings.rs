@@ -11,6 +11,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::net::TcpListener;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
+use atoll_api::node_config::NodeConfig;
 use atoll_client::otlp::Outlet;
 use atoll_client::{Duplex, Network, Stream};
 use atoll_store::engine::Engine;
@@ -30,6 +31,8 @@ pub struct Surroundings {
     pub work: Work,
     /// Where the process says its log to, so that a collector may get it.
     pub logs: Outlet,
+    /// Reads its configuration again, for a region that waits for a person before it begins.
+    pub reread: Option<Arc<dyn Fn() -> Option<NodeConfig> + Send + Sync>>,
 }
 
 /// Where work that blocks is done, such as long reads, flushes and syncs.
@@ -72,6 +75,7 @@ pub(crate) enum Listener {
 impl Default for Surroundings {
     fn default() -> Self {
         Surroundings {
+            reread: None,
             network: Network::Tcp,
             listen: None,
             engine: None,

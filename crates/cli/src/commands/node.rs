@@ -1,7 +1,9 @@
 //! `atoll node`: one storage node, until it is told to stop.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
+use atoll_api::node_config::{InvalidConfig, OwnArchive};
 use atoll_client::otlp::Outlet;
 use atoll_node::{Node, NodeConfig, Surroundings};
 use clap::Args;
@@ -25,14 +27,15 @@ impl NodeCommand {
     pub(crate) async fn run(self, logs: Outlet) -> Result<(), Failure> {
         // From here on: a container's first process that does not listen cannot be told to stop.
         let mut signals = Signals::new()?;
-        let file = self.config.display().to_string();
-        let text = input::text(&self.config)?;
-        let config = NodeConfig::from_yaml(&file, &text)
-            .map_err(|error| Failure::usage(error.to_string()))?;
+        let (config, file) = (read(&self.config)?, self.config.clone());
         let region = config.region.clone();
         let scheme = config.client_scheme();
         let surroundings = Surroundings {
             logs,
+            // Not a pipe, which would never end.
+            reread: Some(Arc::new(move || {
+                file.is_file().then(|| read(&file).ok())?
+            })),
             ..Surroundings::default()
         };
         let running = tokio::select! {
@@ -57,4 +60,18 @@ impl NodeCommand {
         running.leave(self.leaving.forgotten(&mut signals)).await;
         Ok(())
     }
+}
+
+fn read(file: &Path) -> Result<NodeConfig, Failure> {
+    let invalid = |error: InvalidConfig| Failure::usage(error.to_string());
+    let config = NodeConfig::from_yaml(&file.display().to_string(), &input::text(file)?);
+    let (mut config, beside) = (
+        config.map_err(invalid)?,
+        file.with_file_name(OwnArchive::FILE),
+    );
+    if config.archive.is_none() && beside != file && beside.exists() {
+        let read = config.read_archive(&beside.display().to_string(), &input::text(&beside)?);
+        read.map_err(invalid)?;
+    }
+    Ok(config)
 }

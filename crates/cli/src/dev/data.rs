@@ -11,6 +11,8 @@ use tempfile::TempDir;
 use super::plan::node_name;
 use crate::failure::Failure;
 
+/// So that the archive of a local store is known as such.
+pub(super) const ID_BEGINS: &str = "de70ca";
 const STORE_FILE: &str = "store.json";
 /// Where the nodes of a region lie, but for its first one.
 const NODES: &str = "nodes";
@@ -27,6 +29,9 @@ pub(crate) struct Data {
 struct StoreFile {
     name: String,
     id: String,
+    /// Whether its id is that of a former store, whose archive it begins with.
+    #[serde(default, rename = "goesOn", skip_serializing_if = "std::ops::Not::not")]
+    goes_on: bool,
 }
 
 impl Data {
@@ -117,6 +122,23 @@ impl Data {
         &self.store.id
     }
 
+    /// Whether no region has a directory yet.
+    pub(crate) fn is_empty(&self, manifest: &StoreManifest) -> bool {
+        let mut regions = manifest.regions.iter();
+        regions.all(|region| !self.node(&region.name, 0).exists())
+    }
+
+    /// Takes the id of a former store.
+    pub(crate) fn go_on_as(&mut self, id: String) -> Result<(), Failure> {
+        (self.store.id, self.store.goes_on) = (id, true);
+        Ok(self.store.write(&self.root.join(STORE_FILE))?)
+    }
+
+    /// Whether it has.
+    pub(crate) fn goes_on(&self) -> bool {
+        self.store.goes_on
+    }
+
     /// Removes the directory if it was a temporary one.
     pub(crate) fn close(self) -> Result<(), Failure> {
         match self.temporary {
@@ -131,6 +153,7 @@ impl StoreFile {
         StoreFile {
             name: manifest.name.to_string(),
             id: store_id(),
+            goes_on: false,
         }
     }
 
@@ -159,5 +182,5 @@ impl StoreFile {
 
 /// A new store's id.
 pub(crate) fn store_id() -> String {
-    format!("{:016x}", rand::random::<u64>())
+    format!("{ID_BEGINS}{:010x}", rand::random::<u64>() >> 24)
 }

@@ -11,6 +11,7 @@ pub(crate) mod control;
 pub(crate) mod cut;
 mod data;
 pub(crate) mod files;
+mod former;
 pub(crate) mod plan;
 pub(crate) mod ports;
 pub(crate) mod proxy;
@@ -47,7 +48,12 @@ pub(crate) struct Settings {
 /// Runs the store until a signal ends it.
 pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
     let manifest = files::read(&settings.files)?;
-    let data = Data::open(settings.data.as_deref(), &manifest)?;
+    let mut data = Data::open(settings.data.as_deref(), &manifest)?;
+    if data.is_empty(&manifest)
+        && let Some(id) = former::store_id(&manifest).await
+    {
+        data.go_on_as(id)?;
+    }
     let addresses = ports::of_nodes(settings.port, &manifest)?;
     let mut signals = Signals::new()?;
     let announced = control::announce();
@@ -60,7 +66,7 @@ pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
     let mut store = tokio::select! {
         started = starting => started?,
         // Reading an archive may take long.
-        () = async { while signals.next().await == Signal::Reload {} }, if manifest.restore_from.is_some() => {
+        () = async { while signals.next().await == Signal::Reload {} }, if manifest.restore_from.is_some() || data.goes_on() => {
             return Err(Failure::new("the store was ended before it had begun"));
         }
     };

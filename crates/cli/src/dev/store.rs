@@ -1,10 +1,12 @@
 //! The nodes of a local store, running in this process.
 
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use atoll_api::http::{MemberState, RegionSettings, Status};
 use atoll_api::manifest::{BackupSettings, Origin, RegionName, StoreManifest, TimeSpan};
+use atoll_api::node_config::OwnArchive;
 use atoll_node::{Node, NodeConfig, Running};
 use futures_util::future;
 
@@ -12,6 +14,7 @@ use super::data::Data;
 use super::plan::{NodePlan, node_name};
 use super::proxy::Proxy;
 use crate::failure::Failure;
+use crate::output;
 
 /// How long a start waits for the newest level; the store works without it, too.
 const LEVEL_WITHIN: Duration = Duration::from_secs(10);
@@ -66,7 +69,11 @@ impl LocalStore {
                     place,
                     nodes,
                 };
-                starting.push(start(manifest, region, place, plan.config()));
+                let config = NodeConfig {
+                    archive: OwnArchive::of(manifest).filter(|_| data.goes_on()),
+                    ..plan.config()
+                };
+                starting.push(start(manifest, region, place, config));
             }
         }
         let mut nodes = Vec::new();
@@ -82,7 +89,7 @@ impl LocalStore {
             proxies,
             wan,
         };
-        if failure.is_none() && manifest.restore_from.is_some() {
+        if failure.is_none() && (manifest.restore_from.is_some() || data.goes_on()) {
             failure = store.restored().await.err();
         }
         match failure {
@@ -104,12 +111,18 @@ impl LocalStore {
                 .iter()
                 .map(|(_, running)| running.node().status())
         };
+        let mut told = BTreeSet::new();
         while statuses().any(|status| status.restoring.is_some()) {
             if let Some(why) = statuses()
                 .filter_map(|status| status.restoring)
                 .find(|how_far| how_far.starts_with(Status::NOT_RESTORED))
             {
                 return Err(Failure::new(why));
+            }
+            for waits in statuses().filter_map(|status| status.restoring) {
+                if waits.contains("nothing has been written") && told.insert(waits.clone()) {
+                    output::note(&waits);
+                }
             }
             tokio::time::sleep(LOOKED_AT_EVERY).await;
         }
@@ -228,7 +241,7 @@ async fn start(
         secret: None,
         ..backup
     });
-    settings.backup_policy = manifest.backup_policy;
+    settings.backup_policy = manifest.backup_policy.clone();
     running
         .node()
         .set_settings(&settings)

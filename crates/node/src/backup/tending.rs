@@ -13,10 +13,10 @@ pub(super) async fn tend(inner: &Arc<Inner>, settings: &BackupSettings) {
     let mut held = inner.backups.writer.lock().await;
     // A verification would miss what is pruned meanwhile.
     let is_verifying = inner.backups.is_verifying.load(Ordering::Relaxed);
-    let Some((url, writer)) = held.as_mut().filter(|_| !is_verifying) else {
+    let Some(writer) = held.as_mut().filter(|_| !is_verifying) else {
         return;
     };
-    let now = inner.archive_time();
+    let (url, now) = (&settings.to, inner.archive_time());
     let mut tended = writer.audit(now).await;
     if tended.is_ok() && inner.is_clock_confirmed() {
         tended = writer.prune(settings.keep, now).await;
@@ -43,7 +43,7 @@ impl Inner {
     /// Where the store's archive is damaged, its writer adds a whole copy, so that later moments are sound.
     pub(super) async fn note_verified(&self, url: &ArchiveUrl, outcome: &Result<(), ArchiveError>) {
         let mut held = self.backups.writer.lock().await;
-        let Some((_, writer)) = held.as_mut().filter(|(own, _)| own == url) else {
+        let Some(writer) = held.as_mut().filter(|own| own.archive.url() == url) else {
             return;
         };
         match outcome {

@@ -2,14 +2,20 @@
 
 use std::time::Duration;
 
-use atoll_api::manifest::BackupSettings;
+use atoll_api::manifest::{BackupSettings, TimeSpan};
 use atoll_archive::Progress;
 
+use super::jobs::Failure;
 use super::writing::archived_every;
 use crate::node::Inner;
 
 /// Beside three rounds of the writer: for an election, or a restart.
 const GRACE: Duration = Duration::from_secs(10);
+
+/// An archive that is not written for so long has lost its writer.
+pub(super) fn patience(every: Option<TimeSpan>) -> Duration {
+    3 * archived_every(every) + GRACE
+}
 
 impl Inner {
     /// Whether this region is to write now. Otherwise it notes how old the archive is.
@@ -17,13 +23,18 @@ impl Inner {
         if self.is_named_in(settings) {
             return true;
         }
-        let progress = match self.group.levels().settings().backup_policy.any_region {
+        let progress = match self.backup_policy().any_region {
             true => self.progress_of(settings).await,
-            false => None,
+            false => Ok(None),
+        };
+        let progress = match progress {
+            // One that stands in goes on, and so tells why the bucket fails.
+            Err(_) if self.own_archive().is_some() => return true,
+            progress => progress.ok().flatten(),
         };
         let (me, now_ms) = (self.identity.region.as_str(), self.expiry_time());
         let since = |time_ms: u64| Duration::from_millis(now_ms.saturating_sub(time_ms));
-        let patience = (3 * archived_every(settings) + GRACE) * self.place_in_line(settings);
+        let patience = patience(Some(settings.every)) * self.place_in_line(settings);
         let stands_in = progress.as_ref().is_some_and(|progress| {
             progress.region == me || since(progress.written.as_millis()) > patience
         });
@@ -44,10 +55,10 @@ impl Inner {
     }
 
     /// A region begins no archive that another one is named for.
-    async fn progress_of(&self, settings: &BackupSettings) -> Option<Progress> {
-        let archive = self.open_archive(&settings.to).await.ok()?;
-        let progress = archive.progress().await.ok()?;
-        progress.filter(|_| archive.is_of(self.identity.store))
+    async fn progress_of(&self, settings: &BackupSettings) -> Result<Option<Progress>, Failure> {
+        let archive = self.open_archive(&settings.to).await?;
+        let progress = archive.progress().await?;
+        Ok(progress.filter(|_| archive.is_of(self.identity.store)))
     }
 
     /// From 1. Each waits longer than the one before it.

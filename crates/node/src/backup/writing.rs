@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::Reason;
-use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings, Moment};
+use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings, Moment, Schedule, TimeSpan};
 use atoll_archive::{Archive, BackedUp, Owner, Traffic, Variables, Writer};
 use atoll_core::{Level, MemberState};
 
@@ -34,6 +34,9 @@ pub(super) struct Named {
 
 pub(crate) async fn drive(inner: Arc<Inner>) {
     let (mut due_at, mut tended_at, mut known) = (Duration::ZERO, Duration::ZERO, None);
+    let testing = inner.config.testing.as_ref();
+    let tended_every = testing.and_then(|testing| testing.tended_every_ms);
+    let tended_every = tended_every.map_or(TENDED_EVERY, Duration::from_millis);
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
         let Some(settings) = inner.backup_settings().filter(|_| inner.group.leads()) else {
@@ -46,27 +49,45 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
         let began = inner.clock.elapsed();
         inner.with_written(&settings.to, |_| ());
         inner.hear_beats();
-        if known.replace(settings.clone()).as_ref() != Some(&settings) {
+        let declared = (settings.clone(), inner.backup_policy());
+        if known.replace(declared.clone()).as_ref() != Some(&declared) {
             due_at = began;
         }
         if began < due_at || inner.check_has_all().is_err() {
             continue;
         }
-        due_at = began + archived_every(&settings);
+        let now = inner.archive_time();
+        let scheduled =
+            (declared.1.schedule.as_ref()).and_then(|schedule| schedule.next_after(now));
+        let until_ms = scheduled.map_or(u64::MAX, |at| {
+            at.as_millis().saturating_sub(now.as_millis())
+        });
+        due_at = began + archived_every(Some(settings.every)).min(Duration::from_millis(until_ms));
         if !Box::pin(inner.takes_turn(&settings)).await {
             continue;
         }
         if Box::pin(inner.keep_up(&settings)).await.is_err() {
             due_at = inner.clock.elapsed() + TRIED_AGAIN_AFTER;
-        } else if began >= tended_at + TENDED_EVERY {
+        } else if began >= tended_at + tended_every {
             tended_at = began;
             Box::pin(tending::tend(&inner, &settings)).await;
         }
     }
 }
 
-pub(super) fn archived_every(settings: &BackupSettings) -> Duration {
-    ARCHIVED_EVERY.min(settings.every.as_duration())
+pub(super) fn archived_every(every: Option<TimeSpan>) -> Duration {
+    every.map_or(ARCHIVED_EVERY, |every| {
+        every.as_duration().min(ARCHIVED_EVERY)
+    })
+}
+
+/// Whether a named backup is due, when the last one is of that time. One from the future was made by a wrong clock.
+fn is_due(last: Moment, now: Moment, every: TimeSpan, schedule: Option<&Schedule>) -> bool {
+    let has_passed = last.as_millis().abs_diff(now.as_millis()) >= every.as_millis();
+    match schedule {
+        Some(schedule) if last <= now => schedule.next_after(last).is_some_and(|next| next <= now),
+        Some(_) | None => has_passed,
+    }
 }
 
 impl Inner {
@@ -94,9 +115,8 @@ impl Inner {
         let url = &settings.to;
         let time = self.archive_own(url, Arc::default(), None).await?.time;
         let last = self.with_written(url, |written| Some(written.last.as_ref()?.1));
-        // One from the future was made by a wrong clock.
-        let since_ms = last.map(|last| time.as_millis().abs_diff(last.as_millis()));
-        if since_ms.is_some_and(|since_ms| since_ms < settings.every.as_millis()) {
+        let schedule = self.backup_policy().schedule;
+        if last.is_some_and(|last| !is_due(last, time, settings.every, schedule.as_ref())) {
             return Ok(());
         }
         let digits = String::from_iter(time.to_string().chars().filter(char::is_ascii_digit));
@@ -118,8 +138,11 @@ impl Inner {
         let mut held = self.backups.writer.lock().await;
         let began = self.clock.elapsed();
         let attempt = async {
-            let mut writer = match held.take().filter(|(known, _)| known == url) {
-                Some((_, writer)) => writer,
+            let mut writer = match held
+                .take()
+                .filter(|held| self.goes_on_with(&held.archive, url))
+            {
+                Some(writer) => writer,
                 None => self.resume_own(url).await?,
             };
             writer.archive.count_in(traffic);
@@ -140,7 +163,7 @@ impl Inner {
             if let Some(named) = named.filter(|named| named.time == made.time) {
                 written.last = Some((named.name.clone(), made.time));
             }
-            *held = Some((url.clone(), writer));
+            *held = Some(writer);
             Ok(made)
         })
     }
@@ -169,6 +192,12 @@ impl Inner {
             time: round.now,
             lacks: round.lacks(round.now),
         })
+    }
+
+    /// Otherwise it is claimed again: its credentials have changed, or a key is demanded now.
+    fn goes_on_with(&self, archive: &Archive, url: &ArchiveUrl) -> bool {
+        archive.is_opened_with(url, &Variables::of_process(BackupSettings::VARIABLES))
+            && (archive.is_encrypted() || !self.backup_policy().encrypted)
     }
 
     async fn resume_own(&self, url: &ArchiveUrl) -> Result<Writer, Failure> {
@@ -205,7 +234,7 @@ impl Inner {
             id: self.identity.store,
             replica: self.replica(),
             members,
-            demands_encryption: self.group.levels().settings().backup_policy.encrypted,
+            demands_encryption: self.backup_policy().encrypted,
         };
         let variables = Variables::of_process(BackupSettings::VARIABLES);
         let archive = Archive::claim(url, &variables, &owner).await?;

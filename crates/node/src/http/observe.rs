@@ -15,12 +15,14 @@ use tower::{Layer, Service};
 use tracing::Instrument;
 
 use atoll_api::http::Reason;
-use atoll_api::openapi::ROUTES;
+use atoll_api::openapi::{Matter, ROUTES};
 use atoll_client::otlp::Within;
 
 use super::activity::UnderWay;
+use super::authorize::matter_of;
 use super::problem::{Refused, write_problem};
 use super::{Http, other_site, reply, sending, session};
+use crate::data::DataError;
 use crate::{couch, live};
 
 #[derive(Clone)]
@@ -83,6 +85,10 @@ where
         let region = &http.node().identity().region;
         let span = tracing::debug_span!("request", %region, route, method);
         let refused = refused.or_else(|| (!is_admitted).then(too_many));
+        // Without collections yet, it would say that they are not there.
+        let is_early =
+            http.node().0.awaits_restore() && matter_of_request(&request) == Some(Matter::Data);
+        let refused = refused.or_else(|| is_early.then(|| DataError::Recovering.into()));
         let answer = self.answer(request, refused);
         let observed = async move {
             let mut response = answer.await?;
@@ -147,6 +153,11 @@ async fn among_nodes(
         write_problem(&mut response, refused, INTERNAL);
     }
     Ok(sending::send(response, under_way, ()))
+}
+
+fn matter_of_request(request: &Request) -> Option<Matter> {
+    let path = request.extensions().get::<MatchedPath>();
+    matter_of(path.map(MatchedPath::as_str), request.method())
 }
 
 fn too_many() -> Refused {

@@ -1,7 +1,9 @@
 //! `/v1/admin/settings`.
 
 use axum::extract::{Request, State};
+use bytes::Bytes;
 use http::StatusCode;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
 use atoll_api::http::{REQUEST_BYTES_MAX, RegionSettings};
@@ -19,8 +21,9 @@ pub(super) async fn get(State(http): State<Http>, request: Request) -> Answer {
 }
 
 pub(super) async fn put(State(http): State<Http>, request: Request) -> Answer {
-    let given = admin::body_of(&http, request).await?;
-    set(&http, &given, &Value::Object(given.clone())).await
+    let given: Box<RawValue> = admin::body_of(&http, request).await?;
+    let text = Bytes::copy_from_slice(given.get().as_bytes());
+    set(&http, &json::shape(&text)?, &text).await
 }
 
 pub(super) async fn patch(State(http): State<Http>, request: Request) -> Answer {
@@ -35,11 +38,11 @@ pub(super) async fn patch(State(http): State<Http>, request: Request) -> Answer 
         return Err(invalid(format!("there is no setting {name:?}")));
     }
     merge(&mut settings, &given);
-    set(&http, &given, &settings).await
+    set(&http, &given, &settings.to_string().into()).await
 }
 
-async fn set(http: &Http, given: &Map<String, Value>, settings: &Value) -> Answer {
-    let settings: RegionSettings = json::shape(&settings.to_string().into())?;
+async fn set(http: &Http, given: &Map<String, Value>, settings: &Bytes) -> Answer {
+    let settings: RegionSettings = json::shape(settings)?;
     settings.check().map_err(invalid)?;
     let dropping = match given.contains_key("backup") {
         true => Dropping::Meant,

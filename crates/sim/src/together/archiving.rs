@@ -6,9 +6,9 @@ use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
 
 use atoll_api::manifest::Moment;
-use atoll_archive::{Archive, ArchiveError, Hearing, Owner, Wanted, Writer};
-use atoll_core::{Dot, Level, ReplicaId, StoreId, returning};
-use atoll_store::restore::Step;
+use atoll_archive::{Archive, ArchiveError, Hearing, Owner, Replay, Wanted, Writer};
+use atoll_core::{Dot, Level, ReplicaId, StoreId, Timestamp, returning};
+use atoll_store::restore::{Finish, Step};
 use atoll_store::{Command, Outcome, Region, Upkeep, compare};
 
 use super::trio::{Away, REGIONS, Seat, Trio, equal};
@@ -17,6 +17,8 @@ use crate::dice::Dice;
 
 /// Of each kind that is restored at the end.
 const MOMENTS: usize = 3;
+/// The region that a lost store comes back in.
+const SUCCESSOR: ReplicaId = ReplicaId(u64::MAX);
 
 pub(super) struct Archiving {
     dice: Dice,
@@ -83,6 +85,10 @@ impl Archiving {
             &Some(digest(store.region(0))?),
             &all.transpose()?,
         )?;
+        if self.dice.one_in(2) {
+            store.say("all regions are lost, and a new one goes on from the archive");
+            self.go_on(store.now_ms)?;
+        }
         for _ in 0..MOMENTS.min(self.known.len()) {
             let (wanted, expected) = self.known.swap_remove(self.dice.index(self.known.len()));
             store.say(&format!("{wanted:?} is restored"));
@@ -145,6 +151,25 @@ impl Archiving {
         Ok(())
     }
 
+    /// The archive then has the new store, and still all moments of the former one.
+    fn go_on(&self, now_ms: u64) -> Result<(), Violation> {
+        let replay = self.runtime.block_on(self.archive.replay(&Wanted::All));
+        let mut replay = replay.map_err(failed)?;
+        let mut region = self.take_in(&mut replay, SUCCESSOR)?;
+        let step = Step::Finish(Finish {
+            now: Timestamp::from_millis(now_ms).0,
+            collections: replay.collections(),
+        });
+        let finish = Command::Upkeep(Upkeep::Restore { attempt: 1, step });
+        region.apply(&[finish], Bytes::new())?;
+        let (mut writing, now) = (self.resume(&region)?, Moment::from_millis(now_ms));
+        let round = (writing.hearing).round(now, SUCCESSOR, &region.catalog().regions);
+        let archived = self.runtime.block_on(writing.writer.catch_up(&round));
+        archived.map_err(failed)?;
+        let again = self.restore(&Wanted::All)?.map(|again| digest(&again));
+        equal("restored", &Some(digest(&region)?), &again.transpose()?)
+    }
+
     fn resume(&self, region: &Region) -> Result<Writing, Violation> {
         let (engine, name) = (Arc::clone(region.engine()), &region.identity().region);
         let writer = Writer::resume(self.archive.clone(), engine, name.clone());
@@ -157,25 +182,33 @@ impl Archiving {
 
     /// `None` for a time that is refused, or partial. A named backup is what its region had, partial or not.
     fn restore(&self, wanted: &Wanted) -> Result<Option<Region>, Violation> {
-        let (mut region, is_time) = (
-            Seat::new(0, ReplicaId(0))?.region,
-            matches!(wanted, Wanted::At(_)),
-        );
-        let failed = |error: ArchiveError| Violation::new("restored", error.to_string());
+        let is_time = matches!(wanted, Wanted::At(_));
         let mut replay = match self.runtime.block_on(self.archive.replay(wanted)) {
             Ok(replay) if is_time && !replay.lacks().is_empty() => return Ok(None),
             Err(ArchiveError::Unusable(_)) if is_time => return Ok(None),
             replay => replay.map_err(failed)?,
         };
-        let mut next = Some(Step::Begin(()));
+        self.take_in(&mut replay, ReplicaId(0)).map(Some)
+    }
+
+    fn take_in(&self, replay: &mut Replay, replica: ReplicaId) -> Result<Region, Violation> {
+        let (mut region, mut next) = (Seat::new(0, replica)?.region, Some(Step::Begin(())));
         while let Some(step) = next {
             let command = Command::Upkeep(Upkeep::Restore { attempt: 1, step });
             let outcomes = region.apply(&[command], Bytes::new())?.outcomes;
             equal("restored", &vec![Outcome::Unfinished], &outcomes)?;
             next = self.runtime.block_on(replay.next()).map_err(failed)?;
         }
-        Ok(Some(region))
+        Ok(region)
     }
+}
+
+#[allow(
+    clippy::needless_pass_by_value,
+    reason = "the shape that map_err needs"
+)]
+fn failed(error: ArchiveError) -> Violation {
+    Violation::new("restored", error.to_string())
 }
 
 fn digest(region: &Region) -> Result<u128, Violation> {

@@ -90,6 +90,7 @@ impl Machine {
             lies: self.lies,
         };
         let surroundings = Surroundings {
+            reread: None,
             network: Network::Other(card.clone()),
             listen: Some(card),
             engine: Some(Arc::new(engine)),
