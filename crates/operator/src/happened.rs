@@ -6,7 +6,7 @@ use atoll_api::http::{Finding, MemberState, RecoveryPhase};
 use atoll_api::manifest::RegionName;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::observe::{Fate, Observed, PodSeen, RECOVERS_FROM_LEVEL};
+use crate::observe::{Fate, Observed, PodSeen, RECOVERS_FROM_LEVEL, RegionSeen};
 use crate::plan::{Next, Plan};
 use crate::validate::Declared;
 
@@ -99,6 +99,22 @@ pub(crate) fn all(
     all
 }
 
+/// A `restoreFrom` that was set or changed when the store had data. `at_first` is the one that was declared before it had.
+pub(crate) fn not_restored(
+    declared: &Declared,
+    observed: &Observed,
+    at_first: Option<&str>,
+) -> Option<Happening> {
+    let from = declared.manifest.restore_from.as_ref()?.to_string();
+    let has_begun = observed.regions.values().any(RegionSeen::is_active);
+    (has_begun && !observed.is_empty() && at_first != Some(&from)).then(|| {
+        let note = format!(
+            "restoreFrom has no effect on a store that has data: {from} is not restored. Use a StoreRestore, or a new store"
+        );
+        warning("RestoreFromIgnored", note, [from])
+    })
+}
+
 fn warning(reason: &str, note: String, about: impl IntoIterator<Item = String>) -> Happening {
     let about = about.into_iter().map(|what| format!("{reason} {what}"));
     Happening {
@@ -124,12 +140,14 @@ fn found(finding: &Finding) -> Happening {
 fn away_or_back(observed: &Observed, region: &RegionName) -> Option<Happening> {
     let (member, said) = (observed.member(region)?, observed.said(region));
     let about = [member.replica.clone()];
+    // A restored store has retired the members of the former one, whose volumes are gone.
+    let has_volumes = (observed.regions.get(region)).is_some_and(|seen| seen.has_volumes);
     let recovers = observed
         .answering()
         .any(|(_, said)| said.level >= RECOVERS_FROM_LEVEL);
     if recovers
         && member.state == MemberState::Retired
-        && said.is_none_or(|said| said.state == Some(MemberState::Active))
+        && said.map_or(has_volumes, |said| said.state == Some(MemberState::Active))
     {
         let note = format!(
             "the store goes on without region {region}; keep its volumes: it comes back by itself, with what only it has"

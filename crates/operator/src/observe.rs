@@ -299,6 +299,12 @@ impl Observed {
         regions.find(writes).unwrap_or(named)
     }
 
+    /// Whether the store is yet to get the data that it begins with, as far as this cluster's volumes and nodes tell.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.regions.values().all(|seen| !seen.has_volumes)
+            || self.answering().any(|(_, said)| said.restoring.is_some())
+    }
+
     /// Regions that have nodes are silent, not gone, when nobody could ask them.
     pub(crate) fn nobody_was_asked(&mut self, why: &str) {
         for seen in self.regions.values_mut() {

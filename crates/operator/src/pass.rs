@@ -331,7 +331,9 @@ impl Tools {
             ..
         } = world;
         let now = Timestamp::now();
-        let happenings = happened::all(declared, observed, plan, now);
+        let mut happenings = happened::all(declared, observed, plan, now);
+        let at_first = (store.status.as_ref()).and_then(|status| status.restore_from.as_deref());
+        happenings.extend(happened::not_restored(declared, observed, at_first));
         let news = self.told().news(&declared.uid, happenings, now);
         for happening in news {
             let (reason, note) = (&happening.reason, &happening.note);

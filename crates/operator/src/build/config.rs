@@ -1,5 +1,6 @@
 //! The configurations of a region's nodes: one file each, by the pod's name.
 
+use atoll_api::node_config::OwnArchive;
 use serde_json::{Map, Value, json};
 
 use super::{Built, Kind, Parts, node_config};
@@ -13,7 +14,11 @@ pub(super) fn build(parts: &Parts<'_>) -> (Built, String) {
         let text = serde_yaml_ng::to_string(&node_config::of(parts, ordinal));
         (file, Value::String(text.unwrap_or_default()))
     });
-    let files: Map<String, Value> = files.collect();
+    let archive = OwnArchive::of(&parts.declared.manifest).map(|archive| {
+        let text = serde_yaml_ng::to_string(&archive).unwrap_or_default();
+        (OwnArchive::FILE.to_owned(), Value::String(text))
+    });
+    let files: Map<String, Value> = files.chain(archive).collect();
     let joined = if parts.plan.joined { "true" } else { "false" };
     let labels = [(JOINED, joined)];
     let rest = json!({ "data": files });

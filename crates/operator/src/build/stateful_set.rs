@@ -94,6 +94,7 @@ fn pod(parts: &Parts<'_>, fingerprint: &str) -> Value {
         let secret = json!({ "secretName": name, "defaultMode": READABLE, "items": items });
         volumes.push(json!({ "name": "collector", "secret": secret }));
     }
+    archive_secrets(parts).for_each(|secret| secret.add_to(&mut spec));
     let scheduling = [
         ("affinity", affinity(parts)),
         ("tolerations", template.tolerations.clone()),
@@ -229,19 +230,62 @@ fn environment(parts: &Parts<'_>) -> Value {
     variables.into()
 }
 
-/// Credentials and keys of archives. The Secret of the one that the store began with may be deleted afterwards.
-fn archive_secrets(parts: &Parts<'_>) -> Vec<Value> {
-    let own = parts
-        .backup_secret()
-        .map(|name| json!({ "prefix": BackupSettings::VARIABLES, "secretRef": { "name": name } }));
-    let origin = parts
-        .declared
-        .manifest
-        .restore_from
-        .iter()
-        .flat_map(|from| &from.secret_ref);
-    let origin = origin.map(|secret| json!({ "prefix": RestoreFromSpec::VARIABLES, "secretRef": { "name": secret.name, "optional": true } }));
-    own.into_iter().chain(origin).collect()
+/// A Secret with the credentials and the key of an archive. Nodes read it as files, which change while they run; those of
+/// version 0.2.0 as variables.
+struct ArchiveSecret<'a> {
+    name: &'a str,
+    volume: &'static str,
+    /// What its variables begin with.
+    prefix: &'static str,
+    /// That of the archive which the store began with may be deleted afterwards.
+    is_optional: bool,
+}
+
+fn archive_secrets<'a>(parts: &'a Parts<'_>) -> impl Iterator<Item = ArchiveSecret<'a>> {
+    let own = parts.backup_secret().map(|name| ArchiveSecret {
+        name,
+        volume: "backup",
+        prefix: BackupSettings::VARIABLES,
+        is_optional: false,
+    });
+    let origin = parts.declared.manifest.restore_from.iter();
+    let origin = origin.flat_map(|from| &from.secret_ref);
+    own.into_iter().chain(origin.map(|secret| ArchiveSecret {
+        name: &secret.name,
+        volume: "restore",
+        prefix: RestoreFromSpec::VARIABLES,
+        is_optional: true,
+    }))
+}
+
+impl ArchiveSecret<'_> {
+    /// Gives it to a pod of one container.
+    fn add_to(&self, pod: &mut Value) {
+        let push = |list: &mut Value, item: Value| match list.as_array_mut() {
+            Some(list) => list.push(item),
+            None => *list = json!([item]),
+        };
+        let mut reference = json!({ "name": self.name });
+        let mut secret = json!({ "secretName": self.name, "defaultMode": READABLE });
+        if self.is_optional {
+            (reference["optional"], secret["optional"]) = (true.into(), true.into());
+        }
+        let (name, folder) = (self.volume, format!("/etc/atoll-{}", self.volume));
+        push(
+            &mut pod["volumes"],
+            json!({ "name": name, "secret": secret }),
+        );
+        let container = &mut pod["containers"][0];
+        let mount = json!({ "name": name, "mountPath": folder, "readOnly": true });
+        push(&mut container["volumeMounts"], mount);
+        let variable = format!("{}{}", self.prefix, BackupSettings::FOLDER_VARIABLE);
+        push(
+            &mut container["env"],
+            json!({ "name": variable, "value": folder }),
+        );
+        let all = json!({ "prefix": self.prefix, "secretRef": reference });
+        push(&mut container["envFrom"], all);
+    }
 }
 
 fn container(parts: &Parts<'_>, template: &NodeTemplate) -> Value {
@@ -303,10 +347,6 @@ fn container(parts: &Parts<'_>, template: &NodeTemplate) -> Value {
         variables.push(
             json!({ "name": "ATOLL_CA", "value": format!("{}/{}", node_config::TLS, files::CA) }),
         );
-    }
-    let secrets = archive_secrets(parts);
-    if !secrets.is_empty() {
-        container["envFrom"] = secrets.into();
     }
     if let Some(policy) = &template.image_pull_policy {
         container["imagePullPolicy"] = policy.as_str().into();

@@ -1,5 +1,6 @@
 //! Whether the regions that a store begins with have leaders, and have heard of each other.
 
+use atoll_api::http::Status;
 use atoll_api::manifest::conditions::ConditionReason;
 use atoll_api::manifest::{DeclaredRegion, RegionName};
 
@@ -8,15 +9,24 @@ use crate::observe::{NodeReport, RegionSeen};
 
 /// Regions that the store begins with elect their first leaders; none waits for another one.
 pub(super) fn next(world: &World<'_>) -> Next {
-    if let Some((region, how_far)) = world
-        .observed
-        .answering()
-        .find_map(|(region, said)| Some((region, said.restoring.as_ref()?)))
-    {
-        return Next::wait(
+    let restoring = world.observed.answering();
+    let restoring = restoring.filter_map(|(region, said)| Some((region, said.restoring.as_ref()?)));
+    // First what needs a person, and last a region that only waits for another.
+    let order = |how_far: &str| {
+        (
+            !how_far.starts_with(Status::NOT_RESTORED),
+            how_far.starts_with("waiting"),
+        )
+    };
+    if let Some((region, how_far)) = restoring.min_by_key(|(_, how_far)| order(how_far)) {
+        let (reason, message) = (
             ConditionReason::Restoring,
             format!("region {region}: {how_far}"),
         );
+        return match how_far.starts_with(Status::NOT_RESTORED) {
+            true => Next::blocked(reason, message),
+            false => Next::wait(reason, message),
+        };
     }
     let here: Vec<_> = world.declared.here().collect();
     let mut there = world.observed.regions.keys();
@@ -73,6 +83,24 @@ fn unheard(world: &World<'_>, here: &[&DeclaredRegion]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::super::scenarios::{STORE, at_rest, next};
+
+    #[test]
+    fn a_restore_that_waits_for_a_person_stalls_the_store() {
+        let told = |eu: &str, us: &str| {
+            let with = |how_far| format!("restoring: '{how_far}'\n      isConverged:  true");
+            let text = at_rest().replacen("isConverged: true", &with(eu), 1);
+            next(STORE, &text.replacen("isConverged: true", &with(us), 1))
+        };
+        assert_eq!(
+            told("waiting for us", "reading"),
+            "wait Restoring: region us: reading"
+        );
+        let failed = format!("{}: set it", super::Status::NOT_RESTORED);
+        assert_eq!(
+            told("reading", &failed),
+            format!("blocked Restoring: region us: {failed}")
+        );
+    }
 
     /// Caught: under a policy that let no node reach another region, a store that was `Ready` and had never replicated.
     #[test]

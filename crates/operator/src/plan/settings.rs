@@ -31,8 +31,8 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
     }
     // Any node may get the request, and an older one refuses this field.
     if said.level >= JobOptions::LEVEL {
-        settings.backup_policy = world.declared.manifest.backup_policy;
-        differs |= (said.backup_policy).is_some_and(|has| has != settings.backup_policy);
+        settings.backup_policy = world.declared.manifest.backup_policy.clone();
+        differs |= (said.backup_policy.as_ref()).is_some_and(|has| *has != settings.backup_policy);
     }
     differs.then(|| Chore::PutSettings {
         region: region.name.clone(),

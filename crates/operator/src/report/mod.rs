@@ -96,6 +96,10 @@ pub(crate) fn of_store(store: &GeoStore, found: &Found<'_>) -> GeoStoreStatus {
         max_lag: lag.map(rate::span).or(before.max_lag),
         conflicts_per_minute: conflicts.map(rate::shown).or(before.conflicts_per_minute),
         topology_revision: revision.or(before.topology_revision),
+        restore_from: match found.observed.is_empty() {
+            true => (found.declared.manifest.restore_from.as_ref()).map(ToString::to_string),
+            false => before.restore_from,
+        },
         step: step(&found.plan.next),
         regions,
     }
