@@ -27,6 +27,7 @@ class Load:
         self.servers = servers
         self._trust = Trust(read_ca)
         self._run = f"{time.time_ns():x}"
+        self.gives_up_after = GIVE_UP_AFTER
         self.failed = []
         self.written = {}  # key to the number in it
         self.votes = 0
@@ -71,7 +72,7 @@ class Load:
             else:
                 request = ("PUT", f"/v1/collections/pages/keys/{key}", count)
             began, why = time.monotonic(), None
-            while time.monotonic() - began < GIVE_UP_AFTER:
+            while time.monotonic() - began < self.gives_up_after:
                 why = line.ask(*request, f"{self._run}-{me}-{count}")
                 if why is None:
                     break

@@ -1,34 +1,21 @@
 """A store is backed up to an S3 server, encrypted. A deleted key is restored into it, and a new store begins with the backup."""
 
 import json
-import pathlib
-import secrets
-import subprocess
 from typing import Any
 
+import bucket
 import shop
-from story import CLUSTER, PROVIDER
 
 PATIENCE = 900
-BUCKETS = str(pathlib.Path(__file__).parent.parent.parent / "scripts/buckets")
 ARCHIVE = "s3://backups/shop"
 SECRET = {"name": "archive"}
 
 
 def tell(story: Any) -> None:
-    if "kind" in pathlib.Path(PROVIDER).name:
-        story.figure("left out: the S3 server is a program of this machine, which kind's nodes do not have")
+    if not bucket.is_possible(story):
         return
-    story.run([BUCKETS, "s3"], "", 600)
-    machine = story.get("nodes")["items"][0]
-    address = next(one["address"] for one in machine["status"]["addresses"] if one["type"] == "InternalIP")
-    command = [PROVIDER, "inside", CLUSTER, machine["metadata"]["name"], BUCKETS, "s3", "--host", address, "--port", "80"]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server:
-        variables = [f"encryptionKey={secrets.token_hex(32)}"]
-        while server.stdout and (line := server.stdout.readline()).startswith("export "):
-            variables.append(line.removeprefix("export ").strip())
-        story.expect("the S3 server runs", len(variables) > 1)
-        story.kubectl("create", "secret", "generic", SECRET["name"], *(f"--from-literal={variable}" for variable in variables))
+    with bucket.serving(story, "s3") as variables:
+        story.kubectl("create", "secret", "generic", SECRET["name"], *(f"--from-literal={name}={value}" for name, value in variables.items()))
         back_up(story)
         restore_into_it(story)
         begin_another(story)
@@ -44,6 +31,9 @@ def job(story: Any, kind: str, name: str, condition: str, **spec: object) -> str
 
 def back_up(story: Any) -> None:
     shop.opens(story, regions=("eu", "us"))
+    role = {"eks.amazonaws.com/role-arn": "arn:aws:iam::1:role/backups"}
+    story.kubectl("patch", "geostore/shop", "--type=merge", "-p", json.dumps({"spec": {"template": {"serviceAccountAnnotations": role}}}))
+    story.eventually("the ServiceAccount names the role", lambda: story.get("serviceaccount/shop-nodes")["metadata"].get("annotations") == role)
     shop.put(story, "eu", "home", "good")
     shop.is_read(story, ("us",), "home", "good")
     story.kubectl("patch", "geostore/shop", "--type=merge", "-p", json.dumps({"spec": {"backup": {"to": ARCHIVE, "secretRef": SECRET}}}))
@@ -61,6 +51,8 @@ def restore_into_it(story: Any) -> None:
     told = job(story, "StoreRestore", "too-early", "Failed", at="2020-01-01T00:00:00Z", collections=["pages"])
     story.expect("it says what can be had", "it has the moments from" in told)
     shop.put(story, "eu", "home", "later")
+    for reason in ("StoreBackupComplete", "StoreRestoreComplete", "StoreRestoreFailed"):
+        story.eventually(f"there is an event {reason}", lambda reason=reason: story.names("events", f"--field-selector=reason={reason}"))
 
 
 def begin_another(story: Any) -> None:
@@ -71,3 +63,7 @@ def begin_another(story: Any) -> None:
     story.figure(f"a GeoStore with restoreFrom is Ready after {seconds:.0f} s")
     for region in ("eu", "us"):
         story.eventually(f"{region} has the backup's value", lambda region=region: story.read("copy-eu-0", f"https://copy-{region}:7400", "pages", "home") == "good")
+    for reason in ("RegionLetGo", "RestoreFromIgnored"):
+        story.expect(f"there is no event {reason}", not story.names("events", f"--field-selector=reason={reason}"))
+    story.kubectl("patch", "geostore/copy", "--type=merge", "-p", json.dumps({"spec": {"restoreFrom": {"backup": "another"}}}))
+    story.eventually("a restoreFrom that comes too late is told of", lambda: story.names("events", "--field-selector=reason=RestoreFromIgnored"))

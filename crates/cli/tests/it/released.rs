@@ -177,3 +177,43 @@ async fn an_encrypted_archive_becomes_a_store_with_the_same_answers() {
     noted.is_answered_by(&eu.client()).await;
     keeps_its_rules(&eu.client()).await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn its_archive_brings_the_same_store_back_and_is_continued() {
+    let (noted, folder) = (Noted::read(), tempfile::tempdir().unwrap());
+    copy_directory(&fixture("archive"), folder.path()).unwrap();
+    let url = format!("file://{}", folder.path().display());
+    let label = fs::read(folder.path().join("archive.json")).unwrap();
+    let label: Value = serde_json::from_slice(&label).unwrap();
+    let mut store = noted.store(&["eu"], MINUTE_MS);
+    let eu = &mut store.regions[0];
+    eu.reconfigure(|config| {
+        config["store"]["id"] = label["storeId"].clone();
+        config["archive"] = json!({"url": url, "region": "eu"});
+    });
+    let name = "ATOLL_BACKUP_ENCRYPTION_KEY".to_owned();
+    eu.variables.push((name, noted.encryption_key.clone()));
+    crate::copies::lost::age(&url);
+    eu.start();
+    eu.ready().await;
+    let client = eu.client();
+    noted.is_answered_by(&client).await;
+    keeps_its_rules(&client).await;
+    let settings = json!({"backup": {"to": url, "region": "eu", "every": "1s"}});
+    client.patch_settings(&settings).await.unwrap();
+    let backups = until("the archive goes on", async || {
+        let backups = client.archive_contents(None).await.ok()?.list.backups;
+        let last_ms = i64::try_from(backups.last()?.time.as_millis()).ok()?;
+        (last_ms >= noted.made_ms + MINUTE_MS).then_some(backups)
+    })
+    .await;
+    assert!(backups.iter().any(|one| one.name.as_str() == "second"));
+
+    eu.kill();
+    eu.lose_disk();
+    crate::copies::lost::age(&url);
+    eu.start();
+    eu.ready().await;
+    let new = get(&client, "/v1/collections/companies/keys/new").await;
+    assert_eq!(new, json!({"vat": 9}));
+}

@@ -180,3 +180,172 @@ async fn another_region_goes_on_while_the_writer_is_gone() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn texts_and_databases_come_back_into_the_running_store() {
+    let bucket = Bucket::start("file").unwrap();
+    let collections = [("pads", "type: Text"), ("notes", "type: Revisions")];
+    let store = Store::start(&archived(&bucket, "", &collections)).await;
+    let rev =
+        async |path: &str| store.ok(&format!("eu GET /couch/notes/{path}")).await["_rev"].take();
+    // Root `t` gets "ab"; the second update makes "bX" of it.
+    let (ab, bx) = (
+        r#"{"update":"AQEBAAQBAXQCYWIA"}"#,
+        r#"{"update":"AQECAIQBAQFYAQEBAAE="}"#,
+    );
+    let file = r#""_attachments":{"f":{"content_type":"text/plain","data":"aGk="}}"#;
+    store
+        .play(&format!(
+            r#"
+        eu POST pads/keys/edited/ops {ab}
+        eu POST pads/keys/gone/ops {ab}
+        eu PUT /couch/notes/ann
+        eu PUT /couch/notes/bo
+        eu PUT /couch/notes/empty
+        eu PUT /couch/notes/ann/a {{"n":1,{file}}}
+        eu POST /couch/notes/ann/_bulk_docs {{"new_edits":false,"docs":[{{"_id":"old","_rev":"3-c","_deleted":true}}]}}
+        eu PUT /couch/notes/bo/b {{"n":1,{file}}}
+        eu PUT /couch/notes/bo/c {{"n":1}}
+        atoll backup create good"#
+        ))
+        .await;
+    let (a, b, c) = (rev("ann/a").await, rev("bo/b").await, rev("bo/c").await);
+    store
+        .play(&format!(
+            r#"
+        eu POST pads/keys/edited/ops {bx}
+        eu POST pads/keys/gone/ops {bx}
+        eu DELETE pads/keys/gone
+        eu POST pads/keys/new/ops {ab}
+        eu DELETE /couch/notes/ann
+        eu DELETE /couch/notes/empty
+        eu PUT /couch/notes/bo/b {{"_rev":{b},"n":2}}
+        eu PUT /couch/notes/bo/c {{"_rev":{c},"_deleted":true}}
+        eu PUT /couch/notes/bo/d {{}}
+        settle"#
+        ))
+        .await;
+    let counts = |more: &str| {
+        let line = format!("restore --backup good --collection notes,pads -o json{more}");
+        let job: Value = serde_json::from_str(&store.atoll(&line)).unwrap();
+        let of = |place: usize| {
+            ["broughtBack", "reverted", "deleted", "kept"]
+                .map(|name| job["collections"][place][name].as_u64().unwrap())
+        };
+        [of(0), of(1)]
+    };
+    assert_eq!(counts(" --mode AsOf --plan"), [[2, 1, 1, 0], [1, 1, 1, 0]]);
+    assert_eq!(counts(""), [[2, 0, 0, 2], [1, 0, 0, 2]]);
+    assert_eq!(counts(" --mode AsOf"), [[0, 1, 1, 0], [0, 1, 1, 0]]);
+    assert_eq!(counts(" --mode AsOf"), [[0; 4]; 2]);
+    store
+        .play(
+            r#"
+        settle
+        us GET /couch/notes/empty => 200
+        us GET /couch/notes/ann/old?rev=3-c => 200 "_deleted":true
+        us GET /couch/notes/ann/a?attachments=true => 200 "n":1 aGk=
+        us GET /couch/notes/bo/b?attachments=true => 200 "n":1 aGk= "3-
+        us GET /couch/notes/bo/c => 200 "3-
+        us GET /couch/notes/bo/d => 404
+        us GET pads/keys/new => 404"#,
+        )
+        .await;
+    assert_eq!(rev("ann/a").await, a);
+    for name in ["edited", "gone"] {
+        let text = store.send(&format!("us GET pads/keys/{name}?text=t")).await;
+        assert_eq!(text.text().await.unwrap(), "ab");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn keys_of_several_homes_take_one_write_for_each_home() {
+    let bucket = Bucket::start("file").unwrap();
+    let collections = [(
+        "users",
+        "type: Register, writes: {at: Home, home: {regions: [eu, us]}}",
+    )];
+    let store = Store::start(&archived(&bucket, "", &collections)).await;
+    let all =
+        |request: &str| String::from_iter((0..20).map(|n| request.replace('#', &n.to_string())));
+    store
+        .play(&(all("eu PUT users/keys/# 1\n") + "atoll backup create good"))
+        .await;
+    store
+        .play(&(all("eu DELETE users/keys/#\n") + "settle"))
+        .await;
+    let entries = async || {
+        let status = store.ok("eu GET /v1/status").await;
+        let seqs = status["vector"].as_object().unwrap().values();
+        seqs.filter_map(Value::as_u64).sum::<u64>()
+    };
+    let before = entries().await;
+    store.atoll("restore --backup good --collection users");
+    assert_eq!(entries().await - before, 2);
+    store.play(&all("eu GET users/keys/# => 200\n")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_commands_of_the_manual_print_what_it_shows() {
+    let bucket = Bucket::start("file").unwrap();
+    let store = Store::start(&archived(&bucket, "", &[("pages", "type: Register")])).await;
+    let good = "eu PUT pages/keys/home 1\n eu PUT pages/keys/about 1\n atoll backup create";
+    store.play(good).await;
+    let at = now();
+    tokio::time::sleep(Duration::from_millis(5)).await;
+    let mistake = "eu DELETE pages/keys/home\n eu PUT pages/keys/about 2\n settle";
+    store.play(mistake).await;
+    let page = include_str!("../../../../../docs/backups.md");
+    let page = page.replace("s3://backups/shop", &bucket.url("crm"));
+    let page = page
+        .replace("2026-12-20T14:00:00Z", &at)
+        .replace("kubectl atoll", "atoll");
+    let commands = Vec::from_iter(page.split("   $ atoll ").skip(1));
+    assert_eq!(commands.len(), 4);
+    for command in commands {
+        let (line, shown) = command.split_once('\n').unwrap();
+        let told = store.atoll(line);
+        // Figures, times and the store's own traits differ.
+        let is_fixed = |word: &&str| {
+            !word.contains(char::is_numeric) && !["shop", "encrypted", "KiB)"].contains(word)
+        };
+        for word in shown
+            .split("```")
+            .next()
+            .unwrap()
+            .split_whitespace()
+            .filter(is_fixed)
+        {
+            assert!(told.contains(word), "{line}: {word}\n{told}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_later_delete_stays_when_the_store_has_forgotten_it() {
+    let bucket = Bucket::start("file").unwrap();
+    let (short, collections) = (
+        "\n  retention: {changes: 1s}",
+        [("pages", "type: Register")],
+    );
+    let store = Store::start(&archived(&bucket, short, &collections)).await;
+    store
+        .play("eu PUT pages/keys/a 1\n atoll backup create good")
+        .await;
+    let after = now();
+    tokio::time::sleep(Duration::from_millis(5)).await;
+    store.play("eu DELETE pages/keys/a").await;
+    let mut number = 0;
+    until("no slot is left of it", async || {
+        number += 1;
+        store.atoll(&format!("backup create n{number}"));
+        (store.ok("eu POST /v1/admin/comparisons {}").await["slots"] == 0).then_some(())
+    })
+    .await;
+    let undo = "atoll restore --backup good --collection pages";
+    store
+        .play(&format!(
+            "atoll backup create\n {undo} --keep-after {after}\n eu GET pages/keys/a => 404\n {undo}\n eu GET pages/keys/a => 200"
+        ))
+        .await;
+}

@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 
-/// How `scripts/buckets` says that Go or npm is missing.
+/// How `scripts/buckets` says that its installer is missing.
 const CANNOT_INSTALL: i32 = 3;
 
 pub(crate) struct Bucket {
@@ -16,7 +16,7 @@ pub(crate) struct Bucket {
 }
 
 impl Bucket {
-    /// `kind` is `file`, `s3` or `azure`.
+    /// `kind` is `file`, `s3`, `minio` or `azure`.
     pub(crate) fn start(kind: &str) -> Option<Bucket> {
         let folder = tempfile::tempdir().unwrap();
         if kind == "file" {
@@ -49,10 +49,10 @@ impl Bucket {
             println!("LEFT OUT: no {kind} server can be installed here");
             return None;
         }
-        let root = if kind == "s3" {
-            "s3://backups"
-        } else {
+        let root = if kind == "azure" {
             "az://backups"
+        } else {
+            "s3://backups"
         };
         Some(Bucket {
             variables,

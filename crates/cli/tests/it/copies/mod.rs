@@ -12,7 +12,9 @@ mod bucket;
 mod counting;
 mod differences;
 mod expiry;
+pub(crate) mod lost;
 mod restores;
+mod routine;
 
 use serde_json::Value;
 

@@ -170,11 +170,7 @@ async fn every_type_comes_back_and_what_cannot_be_had_is_refused() {
         ("restore --collection r --backup bad", "good"),
         (
             "restore --collection x --backup good",
-            "these can be restored: c, m, r, s",
-        ),
-        (
-            "restore --collection t --backup good",
-            "into a new store only",
+            "these can be restored: c, m, r, s, t",
         ),
         ("backup create good", "another"),
         ("backup create --to s3://name:secret@bucket", "credentials"),
