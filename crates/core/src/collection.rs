@@ -167,7 +167,7 @@ impl CollectionSpec {
         let of_rules = if self.rules.is_empty() {
             Level::FIRST
         } else if self.rules.expires_after_ms.is_some() {
-            Level::SEVENTH
+            Level::EXPIRY
         } else {
             Level::FOURTH
         };

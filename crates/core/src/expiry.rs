@@ -171,7 +171,7 @@ pub(crate) fn decide<S: ReadState>(
     if said.is_some() {
         check_type(spec.data_type)?;
     }
-    if keyed.entry.level < Level::SEVENTH {
+    if keyed.entry.level < Level::EXPIRY {
         return said.map_or(Ok(None), |_| {
             Err(Refusal::RegionTooOld
                 .because("keys expire from level 7 on".into())

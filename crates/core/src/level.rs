@@ -25,6 +25,12 @@ impl Level {
     pub const SEVENTH: Level = Level(7);
     /// What regions that were let go rest on is kept, numbered keys are exclusive creations, and two stores become one again.
     pub const EIGHTH: Level = Level(8);
+    /// Keys expire. New gates name their feature, as these do.
+    pub const EXPIRY: Level = Level::SEVENTH;
+    /// Slots have checksums, and nodes compare and repair them.
+    pub const COMPARING: Level = Level::SEVENTH;
+    /// A region can begin with an archive.
+    pub const RESTORING: Level = Level::SEVENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::EIGHTH;
 

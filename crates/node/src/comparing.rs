@@ -135,7 +135,7 @@ fn with_data(catalog: &Catalog) -> Vec<&Member> {
 impl Inner {
     pub(crate) fn compared_status(&self) -> Option<ComparedStatus> {
         let (is_at_level, leads, now_ms) = (
-            self.published.catalog().level >= Level::SEVENTH,
+            self.published.catalog().level >= Level::COMPARING,
             self.group.leads(),
             self.clock.wall_ms(),
         );
@@ -173,7 +173,7 @@ impl Inner {
     /// Whether this node's slots are a function of its vector.
     fn can_compare(&self) -> bool {
         let catalog = self.published.catalog();
-        catalog.level >= Level::SEVENTH
+        catalog.level >= Level::COMPARING
             && matches!(
                 catalog.regions.state(self.replica()),
                 Some(MemberState::Active | MemberState::Draining)

@@ -145,7 +145,7 @@ impl Inner {
     }
 
     fn may_sweep(&self) -> bool {
-        self.published.catalog().level >= Level::SEVENTH
+        self.published.catalog().level >= Level::EXPIRY
             && self.group.leads()
             && !self.published.is_recovering()
             && self.clock_off_by().is_none()

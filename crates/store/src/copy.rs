@@ -35,6 +35,8 @@ pub(crate) struct Section {
     pub(crate) from: &'static [u8],
     pub(crate) to: &'static [u8],
     pub(crate) keys: Keys,
+    /// Sections are in the order of their levels.
+    level: Level,
 }
 
 /// What the keys of a section are.
@@ -65,12 +67,12 @@ pub(crate) const SECTIONS: [Section; 9] = [
     ),
     Section::new(Family::Meta, due::PREFIX, due::END, Keys::Due),
     Section::new(Family::Arrival, b"", END, Keys::Arrivals),
-    Section::new(Family::Meta, numbers::PREFIX, numbers::END, Keys::Shared),
-    Section::new(Family::Meta, expiry::PREFIX, expiry::END, Keys::Shared),
+    Section::new(Family::Meta, numbers::PREFIX, numbers::END, Keys::Shared).since(Level::FOURTH),
+    Section::new(Family::Meta, expiry::PREFIX, expiry::END, Keys::Shared).since(Level::EXPIRY),
 ];
 /// A source of an earlier level may not know the later ones.
 fn sections_of(level: Level) -> &'static [Section] {
-    &SECTIONS[..7 + usize::from(level >= Level::FOURTH) + usize::from(level >= Level::SEVENTH)]
+    &SECTIONS[..SECTIONS.partition_point(|section| section.level <= level)]
 }
 
 impl Section {
@@ -80,7 +82,12 @@ impl Section {
             from,
             to,
             keys,
+            level: Level::FIRST,
         }
+    }
+
+    const fn since(self, level: Level) -> Section {
+        Section { level, ..self }
     }
 }
 

@@ -228,7 +228,7 @@ impl Inner {
         replay: &mut Replay,
         traffic: &Traffic,
     ) -> Result<u64, Obstacle> {
-        (self.check_nodes_know(Level::SEVENTH)).map_err(Obstacle::for_good)?;
+        (self.check_nodes_know(Level::RESTORING)).map_err(Obstacle::for_good)?;
         let (attempt, mut next) = (rand::random(), Ok(Some(Step::Begin(()))));
         loop {
             match next {

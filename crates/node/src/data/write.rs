@@ -98,12 +98,11 @@ impl Data {
         let make = |catalog: &Catalog| {
             let intents = make(catalog)?;
             // A node of an older version would drop the expiry.
-            if catalog.level < Level::SEVENTH
-                && intents.iter().any(|intent| intent.expiry.is_some())
+            if catalog.level < Level::EXPIRY && intents.iter().any(|intent| intent.expiry.is_some())
             {
                 self.node()
                     .0
-                    .check_level(Level::SEVENTH, "keys that expire")
+                    .check_level(Level::EXPIRY, "keys that expire")
                     .map_err(DataError::from)?;
             }
             Ok(intents)

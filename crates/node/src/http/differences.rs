@@ -48,7 +48,7 @@ pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
 pub(super) async fn compare(State(http): State<Http>, request: Request) -> Answer {
     let ComparisonRequest { collection, start } = admin::body_of(&http, request).await?;
     let (node, catalog) = (&http.node().0, http.node().catalog());
-    node.check_level(Level::SEVENTH, "comparisons")?;
+    node.check_level(Level::COMPARING, "comparisons")?;
     let collection = collection
         .map(|name| path::collection_name(&name))
         .transpose()?;

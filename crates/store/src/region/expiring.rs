@@ -67,7 +67,7 @@ impl Work<'_> {
         let is_unknown =
             |intent: &Intent| !self.catalog.collections.contains_key(&intent.collection);
         // That request is refused, and a key of an unknown type cannot make way.
-        if self.catalog.level < Level::SEVENTH
+        if self.catalog.level < Level::EXPIRY
             || (self.catalog.level >= Level::EIGHTH && intents.iter().any(is_unknown))
         {
             return Ok(());

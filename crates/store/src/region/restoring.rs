@@ -44,7 +44,7 @@ impl Work<'_> {
         self.next = Applied::default();
         self.retained = Arc::default();
         self.catalog = Arc::new(Catalog {
-            level: Level::SEVENTH,
+            level: Level::RESTORING,
             ..Catalog::default()
         });
         self.recovery = Arc::new(Recovery {

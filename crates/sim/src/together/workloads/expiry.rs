@@ -35,7 +35,7 @@ struct Barrier {
 
 impl Workload for Expiry {
     fn level(&self) -> Level {
-        Level::SEVENTH
+        Level::EXPIRY
     }
 
     fn declare(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
