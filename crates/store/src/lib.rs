@@ -21,6 +21,7 @@ pub mod damage;
 pub mod engine;
 mod error;
 pub mod format;
+pub mod kinds;
 pub mod listing;
 pub mod log;
 pub mod lookup;

@@ -5,15 +5,14 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use atoll_core::state::SlotName;
-use atoll_core::text::VERSION_KEYS;
 use atoll_core::{CollectionName, DataType, Dot, Key, Timestamp, VersionVector, types};
 
 use crate::catalog::Catalog;
 use crate::engine::{Direction, Family, Read, prefix_end};
 use crate::error::StoreError;
+use crate::kinds;
 use crate::query::{self, Slots};
 use crate::records::{forgotten, retained, slot, slot_key};
-use crate::revisions::winners;
 
 /// Bytes of slots that are read at once; the last key may go beyond.
 const BYTES_MAX: usize = 256 << 10;
@@ -56,9 +55,8 @@ pub fn misses_deletes(
         .filter(|spec| only.is_none_or(|name| *name == spec.name))
     {
         let forgotten = forgotten::read(read, &spec.name)?;
-        // Folds remove pieces of a text, and a deleted one keeps them.
         if !since.covers_all(&forgotten.swept)
-            || !since.covers_all(&forgotten.removed) && spec.data_type != DataType::Text
+            || !since.covers_all(&forgotten.removed) && kinds::of(spec.data_type).shows_removals()
             || is_early && matches!(spec.data_type, DataType::Set | DataType::Map)
         {
             return Ok(true);
@@ -79,17 +77,14 @@ pub fn changed(
     from: &[u8],
 ) -> Result<(Vec<Listed>, Option<Vec<u8>>), StoreError> {
     let now = query::applied(read)?.time;
-    let Keys { mut keys, next, .. } = Keys::read(read, only, from)?;
-    for (collection, key, slots) in keys
-        .iter_mut()
-        .filter(|(collection, ..)| catalog.has_revisions(collection))
-    {
-        *slots = winners::slots(read, collection, key)?;
+    let (Keys { keys, next, .. }, mut shown) = (Keys::read(read, only, from)?, Vec::new());
+    for (collection, key, slots) in keys {
+        let slots = catalog
+            .kind(&collection)
+            .shown(read, &collection, &key, slots)?;
+        shown.extend(slots.map(|slots| (collection, key, slots)));
     }
-    keys.retain(|(collection, key, _)| {
-        !(key.as_str().starts_with(VERSION_KEYS) && catalog.has_texts(collection))
-    });
-    let listed = keys.into_iter().filter_map(|(collection, key, slots)| {
+    let listed = shown.into_iter().filter_map(|(collection, key, slots)| {
         let versions = || slots.iter().flat_map(|(_, slot)| &slot.siblings);
         let counted = slots
             .iter()

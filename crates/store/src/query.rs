@@ -6,20 +6,17 @@ use bytes::Bytes;
 
 use atoll_core::content::Content;
 use atoll_core::state::{ConflictId, LedgerRow, SlotName};
-use atoll_core::text::VERSION_KEYS;
 use atoll_core::view::{self, Lens};
-use atoll_core::{
-    CollectionName, DataType, Dot, Entry, Key, Path, Slot, Timestamp, expiry, types, wire,
-};
+use atoll_core::{CollectionName, Dot, Entry, Key, Path, Slot, Timestamp, expiry, types, wire};
 
 use crate::catalog::Catalog;
 use crate::engine::{Direction, Family, Read};
 use crate::error::StoreError;
+use crate::kinds;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival::{self, Arrival};
 use crate::records::ledger_row::{self, KeptRow};
 use crate::records::{idempotency, ledger_values, log_index, slot, slot_key};
-use crate::revisions::winners;
 use crate::transaction::Transaction;
 
 /// All slots of a key, in path order.
@@ -145,10 +142,17 @@ pub type Page = (Vec<(Key, Slots)>, Option<Key>);
 /// # Errors
 /// When the state cannot be read.
 pub fn page(read: &dyn Read, lens: &Lens<'_>, bounds: &PageBounds) -> Result<Page, StoreError> {
+    kinds::of(lens.spec.data_type).page(read, lens, bounds)
+}
+
+/// The same of keys that are their slots, up to an `end`.
+pub(crate) fn page_of_slots(
+    read: &dyn Read,
+    lens: &Lens<'_>,
+    bounds: &PageBounds,
+    end: Option<&[u8]>,
+) -> Result<Page, StoreError> {
     let collection = &lens.spec.name;
-    if lens.spec.data_type == DataType::Revisions {
-        return winners::page(read, collection, bounds);
-    }
     let prefix_len = slot_key::collection_prefix(collection).len();
     let start = bounds.start.clone().max(bounds.prefix.clone());
     let from = slot_key::lower_bound(collection, &start);
@@ -156,8 +160,8 @@ pub fn page(read: &dyn Read, lens: &Lens<'_>, bounds: &PageBounds) -> Result<Pag
     if let Some(last) = to.last_mut() {
         *last = 1; // names hold no byte below '-', so nothing of another collection lies between
     }
-    if lens.spec.data_type == DataType::Text {
-        to = slot_key::lower_bound(collection, VERSION_KEYS.as_bytes()).max(from.clone());
+    if let Some(end) = end {
+        to = slot_key::lower_bound(collection, end).max(from.clone());
     }
 
     let mut paging = Paging {

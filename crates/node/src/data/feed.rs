@@ -9,20 +9,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::revisions::Database;
-use atoll_core::revisions::keys::{self, Kind};
-use atoll_core::text::Notice;
-use atoll_core::{
-    CollectionName, Dot, Entry, Key, Operation, SlotWrite, StoreId, Timestamp, types, wire,
-};
+use atoll_core::{CollectionName, Dot, Entry, Key, Operation, StoreId, Timestamp, wire};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::records::retained;
-use atoll_store::revisions::winners;
-use atoll_store::{Arrival, Catalog, StoreError, listing, log, query, texts};
+use atoll_store::{Arrival, Catalog, StoreError, listing, log, query};
 
 use super::ChangeFilter;
 use super::cursor::{Cursor, Listing};
-use super::read::slots_of;
 use crate::node::Node;
 
 /// Entries read at once.
@@ -260,23 +253,13 @@ impl Feed {
     fn wanted<'a>(&self, entry: &'a Entry, catalog: &Catalog) -> Vec<&'a Operation> {
         let is_wanted = |operation: &&Operation| {
             (entry.changes_data() || operation.is_expiry())
-                && (!catalog.has_revisions(&operation.collection) || is_told(operation))
-                && (!catalog.has_texts(&operation.collection) || Notice::of(operation).is_some())
+                && catalog.kind(&operation.collection).is_change(operation)
                 && self
                     .collection
                     .as_ref()
                     .is_none_or(|name| *name == operation.collection)
         };
         entry.operations.iter().filter(is_wanted).collect()
-    }
-}
-
-/// Of a collection of type Revisions: new revisions, and the delete of a whole database.
-fn is_told(operation: &Operation) -> bool {
-    match keys::parse(&operation.key) {
-        Some((_, Kind::Document)) => !operation.deletes(),
-        Some((_, Kind::Database)) => Database::is_deleted_by(operation),
-        Some((_, Kind::Local | Kind::Owner)) | None => false,
     }
 }
 
@@ -298,6 +281,10 @@ impl Writer<'_> {
     ) -> Result<(), StoreError> {
         for (index, operation) in wanted.iter().enumerate() {
             let is_last = index + 1 == wanted.len();
+            let (kind, lens) = (
+                self.catalog.kind(&operation.collection),
+                self.catalog.lens(&operation.collection),
+            );
             let change = Change {
                 store: self.node.identity().store,
                 catalog: &self.catalog,
@@ -306,38 +293,10 @@ impl Writer<'_> {
                 dot: entry.version_dot(),
                 time: entry.time,
                 cursor: if is_last { after } else { before },
-                deletes_key: self.deletes_key(operation)?,
+                deletes_key: kind.deletes_key(self.state, lens, operation)?,
             };
             (self.write)(&change, out);
         }
         Ok(())
-    }
-
-    /// Whether an operation deleted its key, and not only fields or elements of it.
-    fn deletes_key(&self, operation: &Operation) -> Result<bool, StoreError> {
-        if self.catalog.has_revisions(&operation.collection) {
-            return Ok(
-                winners::slots(self.state, &operation.collection, &operation.key)?.is_empty(),
-            );
-        }
-        if self.catalog.has_texts(&operation.collection) {
-            return Ok(Notice::of(operation) == Some(Notice::Delete)
-                && texts::Reader::open(self.state, &operation.collection, &operation.key)?
-                    .text
-                    .is_deleted());
-        }
-        let writes = || operation.writes.iter().filter(|write| !write.sets_expiry());
-        if !writes().all(SlotWrite::deletes) {
-            return Ok(false);
-        }
-        if writes().any(|write| write.path().is_root()) {
-            return Ok(true);
-        }
-        let Some(lens) = self.catalog.lens(&operation.collection) else {
-            return Ok(true);
-        };
-        // Of a key of several slots only what is left tells.
-        let slots = slots_of(self.state, &lens, &operation.key)?;
-        Ok(!types::is_present(&lens, &slots))
     }
 }

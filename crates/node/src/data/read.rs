@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, DataType, Key, VersionVector, expiry};
+use atoll_core::{CollectionName, Key, VersionVector, expiry};
 use atoll_store::engine::Read;
+use atoll_store::kinds;
 use atoll_store::query::{self, Slots};
 use atoll_store::records::slot_key;
-use atoll_store::revisions::winners;
 use atoll_store::{Catalog, StoreError};
 
 use super::{Data, DataError, lens};
@@ -139,7 +139,9 @@ impl Data {
         show: &impl Fn(&Found<'_>) -> T,
     ) -> Result<Option<T>, DataError> {
         let (slots, vector) = self
-            .short_read(|read| slots_within(read, lens, key, READ_AT_ONCE_BYTES))
+            .short_read(|read| {
+                kinds::of(lens.spec.data_type).slots(read, lens, key, READ_AT_ONCE_BYTES)
+            })
             .inspect_err(|error| self.suspect(error, &lens.spec.name, key))?;
         let answer = slots.map(|mut slots| {
             self.hide_expired(&mut slots);
@@ -219,23 +221,6 @@ impl Data {
 
 /// The slots that make up a key.
 pub(super) fn slots_of(read: &dyn Read, lens: &Lens<'_>, key: &Key) -> Result<Slots, StoreError> {
-    let slots = slots_within(read, lens, key, usize::MAX)?;
+    let slots = kinds::of(lens.spec.data_type).slots(read, lens, key, usize::MAX)?;
     Ok(slots.unwrap_or_default())
-}
-
-/// The slots that make up a key, unless it has many that take more than so many bytes. For most, the one at the root is
-/// all.
-fn slots_within(
-    read: &dyn Read,
-    lens: &Lens<'_>,
-    key: &Key,
-    bytes_max: usize,
-) -> Result<Option<Slots>, StoreError> {
-    if lens.spec.data_type == DataType::Revisions {
-        return winners::slots(read, &lens.spec.name, key).map(Some);
-    }
-    if lens.spec.data_type.is_one_slot() {
-        return query::root(read, &lens.spec.name, key).map(Some);
-    }
-    query::slots_within(read, &lens.spec.name, key, bytes_max)
 }

@@ -76,9 +76,8 @@ impl Work<'_> {
             (Vec::<Operation>::new(), Vec::new(), self.tx.damage().times);
         let mut swept = BTreeSet::new();
         for (place, intent) in intents.iter().enumerate() {
-            if self.catalog.has_revisions(&intent.collection)
-                || self.catalog.has_texts(&intent.collection)
-            {
+            let spec = self.catalog.collections.get(&intent.collection);
+            if spec.is_some_and(|spec| !DataType::OF_KEYS.contains(&spec.data_type)) {
                 continue;
             }
             let root = SlotName::root(&intent.collection, &intent.key);

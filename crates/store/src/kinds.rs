@@ -1,0 +1,117 @@
+//! How the keys of a type lie in the state, where that differs from a key being its slots.
+
+mod revisions;
+mod texts;
+
+use atoll_core::view::Lens;
+use atoll_core::{CollectionName, DataType, Key, Operation, SlotWrite, types};
+
+use crate::catalog::Catalog;
+use crate::engine::Read;
+use crate::error::StoreError;
+use crate::query::{self, Page, PageBounds, Slots};
+
+/// What readers ask of a type. The defaults are those of a key that is its slots.
+pub trait Kind {
+    /// The slots that a reader gets of a key, unless they take more than so many bytes.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    fn slots(
+        &self,
+        read: &dyn Read,
+        lens: &Lens<'_>,
+        key: &Key,
+        bytes_max: usize,
+    ) -> Result<Option<Slots>, StoreError> {
+        match lens.spec.data_type.is_one_slot() {
+            true => query::root(read, &lens.spec.name, key).map(Some),
+            false => query::slots_within(read, &lens.spec.name, key, bytes_max),
+        }
+    }
+
+    /// The same of a key whose `stored` slots were read; `None` for one that no reader is told of.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    fn shown(
+        &self,
+        _read: &dyn Read,
+        _collection: &CollectionName,
+        _key: &Key,
+        stored: Slots,
+    ) -> Result<Option<Slots>, StoreError> {
+        Ok(Some(stored))
+    }
+
+    /// A page of present keys in order of their bytes.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    fn page(
+        &self,
+        read: &dyn Read,
+        lens: &Lens<'_>,
+        bounds: &PageBounds,
+    ) -> Result<Page, StoreError> {
+        query::page_of_slots(read, lens, bounds, None)
+    }
+
+    /// Whether a reader may have seen a slot that was removed without a tombstone.
+    fn shows_removals(&self) -> bool {
+        true
+    }
+
+    /// Whether the feed of changes tells of an operation.
+    fn is_change(&self, _operation: &Operation) -> bool {
+        true
+    }
+
+    /// Whether an operation has deleted its key, and not only fields or elements of it. No `lens`: it is not declared.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    fn deletes_key(
+        &self,
+        read: &dyn Read,
+        lens: Option<Lens<'_>>,
+        operation: &Operation,
+    ) -> Result<bool, StoreError> {
+        let writes = || operation.writes.iter().filter(|write| !write.sets_expiry());
+        if !writes().all(SlotWrite::deletes) {
+            return Ok(false);
+        }
+        let Some(lens) = lens.filter(|_| writes().all(|write| !write.path().is_root())) else {
+            return Ok(true);
+        };
+        // Of a key of several slots only what is left tells.
+        let slots = self.slots(read, &lens, &operation.key, usize::MAX)?;
+        Ok(!types::is_present(&lens, &slots.unwrap_or_default()))
+    }
+}
+
+struct Keys;
+
+impl Kind for Keys {}
+
+/// That of a type.
+#[must_use]
+pub fn of(data_type: DataType) -> &'static dyn Kind {
+    match data_type {
+        DataType::Register
+        | DataType::Document
+        | DataType::Counter
+        | DataType::Set
+        | DataType::Map => &Keys,
+        DataType::Revisions => &revisions::Revisions,
+        DataType::Text => &texts::Texts,
+    }
+}
+
+impl Catalog {
+    /// That of a collection. One that is not declared has plain keys.
+    #[must_use]
+    pub fn kind(&self, collection: &CollectionName) -> &'static dyn Kind {
+        (self.collections.get(collection)).map_or(&Keys, |spec| of(spec.data_type))
+    }
+}
