@@ -21,8 +21,13 @@ pub(crate) async fn ask(places: &[Place], pending: &[PendingPod]) -> Overview {
         pending: pending.to_vec(),
         ..Overview::default()
     };
-    for region in answers.into_iter().flatten() {
-        take(&mut whole, region);
+    for answer in answers {
+        for region in answer.regions {
+            take(&mut whole, region);
+        }
+        if whole.findings.is_empty() {
+            whole.findings = answer.findings;
+        }
     }
     let place = |region: &RegionOverview| places.iter().position(|p| p.name() == region.region);
     whole
@@ -42,18 +47,18 @@ fn take(whole: &mut Overview, region: RegionOverview) {
     }
 }
 
-async fn ask_one(place: &Place) -> Vec<RegionOverview> {
+async fn ask_one(place: &Place) -> Overview {
     let client = &place.client;
     let silent = |error: String| {
-        vec![RegionOverview {
+        of_one(RegionOverview {
             region: place.name(),
             server: client.server().to_owned(),
             error: Some(error),
             ..RegionOverview::default()
-        }]
+        })
     };
     match tokio::time::timeout(ANSWER_WITHIN, asked(client)).await {
-        Ok(Ok(regions)) => regions,
+        Ok(Ok(overview)) => overview,
         Ok(Err(error)) => silent(error.to_string()),
         Err(_) => silent(format!(
             "{} did not answer within {} s",
@@ -63,12 +68,18 @@ async fn ask_one(place: &Place) -> Vec<RegionOverview> {
     }
 }
 
-async fn asked(client: &Client) -> Result<Vec<RegionOverview>, ClientError> {
+fn of_one(region: RegionOverview) -> Overview {
+    Overview {
+        regions: vec![region],
+        ..Overview::default()
+    }
+}
+
+async fn asked(client: &Client) -> Result<Overview, ClientError> {
     match client.overview().await {
-        Ok(overview) => Ok(overview.regions),
         // A version that knows only of itself.
-        Err(error) if error.reason() == Some(Reason::NotFound) => Ok(vec![alone(client).await?]),
-        Err(error) => Err(error),
+        Err(error) if error.reason() == Some(Reason::NotFound) => alone(client).await.map(of_one),
+        answer => answer,
     }
 }
 

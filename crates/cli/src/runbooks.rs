@@ -12,6 +12,7 @@ const PAGES: &[(&str, &str)] = pages![
     "CannotLeave",
     "CertificateExpiring",
     "CertificateUnused",
+    "ChoreFailing",
     "ClockSkew",
     "CollectionsDiffer",
     "ConflictRateJump",

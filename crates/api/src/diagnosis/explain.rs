@@ -40,10 +40,10 @@ impl Found {
     /// Whether `other` ends when this does.
     fn explains(&self, other: &Found) -> bool {
         use Kind::{
-            BackupBehind, CannotLeave, CertificateExpiring, CertificateUnused, ClockSkew,
-            CollectionsDiffer, ConflictRateJump, ConstraintBroken, DiskFilling, EntryQuarantined,
-            FileDamaged, HomeAway, JoinWaits, LagAboveObjective, LeaderMissing, LinkDown,
-            LinkPaused, MajorityLost, NodeDown, RegionLetGo, RegionSilent, RegionsCutOff,
+            BackupBehind, CannotLeave, CertificateExpiring, CertificateUnused, ChoreFailing,
+            ClockSkew, CollectionsDiffer, ConflictRateJump, ConstraintBroken, DiskFilling,
+            EntryQuarantined, FileDamaged, HomeAway, JoinWaits, LagAboveObjective, LeaderMissing,
+            LinkDown, LinkPaused, MajorityLost, NodeDown, RegionLetGo, RegionSilent, RegionsCutOff,
             RegionsDiffer, RolledBack, TelemetryDropped, TwoStores, UnknownCa, VolumePending,
             WritesStopped, WrongEndpoint,
         };
@@ -94,7 +94,7 @@ impl Found {
             }
             WritesStopped | NodeDown | CollectionsDiffer | LagAboveObjective
             | CertificateUnused | CertificateExpiring | ConflictRateJump | ConstraintBroken
-            | TelemetryDropped | BackupBehind | RegionsDiffer | HomeAway => false,
+            | TelemetryDropped | BackupBehind | RegionsDiffer | HomeAway | ChoreFailing => false,
         }
     }
 }

@@ -86,6 +86,8 @@ kinds! {
     ConflictRateJump,
     /// No collector takes the telemetry.
     TelemetryDropped,
+    /// A node's work in the background keeps failing, and nothing else is found.
+    ChoreFailing,
 }
 
 impl fmt::Display for Kind {

@@ -15,7 +15,7 @@ mod regions;
 mod tests;
 mod world;
 
-use crate::http::{Finding, Overview};
+use crate::http::{Finding, Overview, StatusWithChores};
 
 pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
@@ -77,7 +77,8 @@ impl Found {
     }
 }
 
-/// What is wrong, worst first; what it says of findings already is passed over.
+/// What is wrong, worst first. Of the findings that it has already, only those of [`failing_chores`] count, and only where
+/// nothing else is found: a chore fails, too, while a region is away or a bucket is.
 #[must_use]
 pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     let world = World::new(overview);
@@ -88,7 +89,27 @@ pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     found.extend(collections::look(&world));
     // Findings of one kind stay in the order of regions.
     found.sort_by_key(|found| found.kind);
+    if found.is_empty() {
+        let known = overview.findings.iter().cloned();
+        return known
+            .filter(|one| one.name == Kind::ChoreFailing.as_str())
+            .collect();
+    }
     explain::grouped(found)
+}
+
+/// Those of a node whose every round has failed for a minute.
+#[must_use]
+pub fn failing_chores(said: &StatusWithChores) -> Vec<Finding> {
+    let node = &said.status.node;
+    let failing = said.chores.iter().filter_map(|chore| {
+        let seconds = chore.failing_seconds.filter(|seconds| *seconds >= 60.0)?;
+        let summary = format!("the chore {} of {node} keeps failing", chore.name);
+        let found = Found::new(Kind::ChoreFailing, nodes::of(&said.status), summary);
+        let found = found.lasting(Some(seconds)).seen(chore.last_error.clone());
+        Some(found.remedy("put right what it names: the chore goes on by itself"))
+    });
+    explain::grouped(failing.collect())
 }
 
 /// `eu`, `eu and us`, `eu, us and ap`.

@@ -29,7 +29,7 @@ pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     found
 }
 
-fn of(status: &Status) -> Subject {
+pub(super) fn of(status: &Status) -> Subject {
     Subject::Node {
         node: status.node.clone(),
         region: status.region.clone(),

@@ -9,6 +9,7 @@ mod admin;
 mod backups;
 mod batch;
 mod changes;
+mod chores;
 mod conflicts;
 mod consistency;
 mod differences;
@@ -41,6 +42,7 @@ pub use batch::{
     BatchAnswer, BatchFault, BatchItem, BatchItems, BatchOperation, BatchRequest, Change,
 };
 pub use changes::{ChangeLine, ChangesQuery};
+pub use chores::{ChoreStatus, StatusWithChores};
 pub use conflicts::{Conflict, ConflictList, ConflictQuery, ConflictVersion};
 pub use consistency::{Consistency, UnknownConsistency};
 pub use differences::{

@@ -313,6 +313,17 @@ fn status() -> Shape {
             ("compared", of("ComparedStatus")),
             ("backup", of("BackupStatus")),
             ("restoring", text()),
+            (
+                "chores",
+                list(&object(
+                    vec![("name", text())],
+                    vec![
+                        ("lastRoundSeconds", number()),
+                        ("lastError", text()),
+                        ("failingSeconds", number()),
+                    ],
+                )),
+            ),
         ],
     )
 }

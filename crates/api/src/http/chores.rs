@@ -1,0 +1,43 @@
+//! What a node does in the background.
+
+use serde::{Deserialize, Serialize};
+
+use super::Status;
+
+/// The answer to `GET /v1/status`, whole.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StatusWithChores {
+    /// All but the chores.
+    #[serde(flatten)]
+    pub status: Status,
+    /// Those that run; none in version 0.2.0.
+    #[serde(default)]
+    pub chores: Vec<ChoreStatus>,
+}
+
+/// One task of a node.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ChoreStatus {
+    /// What it is called.
+    pub name: String,
+    /// Seconds since its last round ended; absent before the first one, and for a chore that only waits for events.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_round_seconds: Option<f64>,
+    /// Why the last round that failed did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_error: Option<String>,
+    /// For how long every round has failed; absent when the last one has not.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing_seconds: Option<f64>,
+}
+
+impl StatusWithChores {
+    /// Of both parts.
+    #[must_use]
+    pub fn new(status: Status, chores: Vec<ChoreStatus>) -> Self {
+        StatusWithChores { status, chores }
+    }
+}
