@@ -4,12 +4,11 @@
 pub(crate) mod judging;
 pub(crate) mod message;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use atoll_api::http::ComparedStatus;
@@ -34,7 +33,6 @@ use crate::status;
 const REST: Duration = Duration::from_secs(10);
 /// How long one side waits for the other's entries.
 const REACHED_WITHIN: Duration = Duration::from_secs(5);
-const SUSPECTS_MAX: usize = 64;
 const DAY_MS: u64 = 86_400_000;
 
 /// What this node has found.
@@ -49,37 +47,6 @@ struct Found {
     open: BTreeMap<Bytes, Difference>,
     /// When the slots were found that the region has repaired, as read a moment ago.
     repaired_ms: Vec<u64>,
-}
-
-/// Slots that wait to be judged. Those that find no room come up again in the next round.
-#[derive(Default)]
-pub(crate) struct Suspects {
-    ranges: Mutex<VecDeque<Range>>,
-    added: Notify,
-}
-
-impl Suspects {
-    pub(crate) fn add(&self, range: Range) {
-        let mut ranges = self.ranges.lock().unwrap_or_else(PoisonError::into_inner);
-        if ranges.len() < SUSPECTS_MAX && !ranges.contains(&range) {
-            ranges.push_back(range);
-            self.added.notify_one();
-        }
-    }
-
-    async fn next(&self) -> Range {
-        loop {
-            if let Some(range) = self
-                .ranges
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .pop_front()
-            {
-                return range;
-            }
-            self.added.notified().await;
-        }
-    }
 }
 
 impl Comparing {

@@ -3,8 +3,6 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::rt::WatchReceiver as _;
-
 use atoll_api::http::ConnectivityState;
 use atoll_core::{Level, ReplicaId, VersionVector};
 use atoll_replication::healing::Role;
@@ -14,8 +12,7 @@ use atoll_store::query;
 use crate::link::overview::Measured;
 use crate::node::Inner;
 use crate::telemetry::{
-    DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, ObjectivesGauge, OriginLag, RaftGauge,
-    TopologyGauge,
+    DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, ObjectivesGauge, OriginLag, TopologyGauge,
 };
 use crate::tls::NodeTls;
 
@@ -85,7 +82,7 @@ impl Inner {
             },
             open_conflicts: self.open_conflicts.load(Ordering::Relaxed),
             machine: MachineGauge {
-                raft: self.raft_gauge(),
+                raft: self.group.gauge(),
                 disk: disk.map(|disk| DiskGauge {
                     used: disk.used_bytes,
                     free: disk.free_bytes,
@@ -154,23 +151,6 @@ impl Inner {
             blocked_by: most
                 .filter(|(lacks, _)| *lacks > 0)
                 .map(|(_, replica)| catalog.regions.shown(replica)),
-        }
-    }
-
-    fn raft_gauge(&self) -> RaftGauge {
-        // One that lost its majority goes on calling itself the leader, and takes no writes.
-        let is_cut_off = self.group.is_cut_off();
-        let leads = self.group.leads() && !is_cut_off;
-        let metrics = self.group.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let index = |id: Option<u64>| id.unwrap_or_default();
-        let applied = metrics.last_applied.as_ref().map(|id| id.index);
-        RaftGauge {
-            leads,
-            has_leader: metrics.current_leader.is_some() && !is_cut_off,
-            nodes: metrics.membership_config.membership().nodes().count() as u64,
-            term: metrics.current_term,
-            unapplied: index(metrics.last_log_index).saturating_sub(index(applied)),
         }
     }
 }

@@ -23,6 +23,7 @@
 
 mod access;
 mod backup;
+mod chunks;
 mod clock;
 mod clock_check;
 mod collections;
@@ -63,6 +64,7 @@ mod start;
 mod status;
 mod subscribers;
 pub mod surroundings;
+mod suspects;
 mod tasks;
 pub mod telemetry;
 mod tls;

@@ -16,7 +16,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future;
 use http::HeaderMap;
-use openraft::ChangeMembers;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -144,8 +143,8 @@ impl Node {
         tracing::info!(node = %leaver.member, id = leaver.id, "a node leaves the region");
         let leaving = BTreeSet::from([leaver.id]);
         let change: Change = match leaver.part {
-            Part::Learner => ChangeMembers::RemoveNodes(leaving),
-            Part::Leader | Part::Follower => ChangeMembers::RemoveVoters(leaving),
+            Part::Learner => Change::RemoveNodes(leaving),
+            Part::Leader | Part::Follower => Change::RemoveVoters(leaving),
         };
         inner.change(turn, change).await
     }

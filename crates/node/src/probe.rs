@@ -3,12 +3,10 @@
 //! Unit tests start no node: their program would hold all of the node again, and take as long to compile as the crate.
 //! For the same reason futures are boxed here.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use openraft::rt::WatchReceiver as _;
-use openraft::{ChangeMembers, EntryPayload, Membership};
 use tokio::net::TcpListener;
 use tokio::sync::OwnedMutexGuard;
 use tokio_util::sync::CancellationToken;
@@ -19,6 +17,7 @@ use atoll_core::VersionVector;
 use crate::Node;
 use crate::access::Door;
 pub use crate::http::Bounds;
+use crate::raft::changing::Change;
 use crate::raft::member::RegionNode;
 use crate::surroundings::Listener;
 
@@ -62,17 +61,7 @@ impl<'a> Probe<'a> {
 
     /// The first of the two steps by which a node leaves.
     pub fn begin_removal(self, leaver: u64) -> BoxFuture<'a, Outcome> {
-        Box::pin(async move {
-            let raft = &self.0.0.group.raft;
-            let metrics = raft.server_metrics().borrow_watched().clone();
-            let membership = metrics.membership_config.membership();
-            let old = membership.get_joint_config()[0].clone();
-            let new = &old - &BTreeSet::from([leaver]);
-            let nodes = membership.nodes().map(|(id, node)| (*id, node.clone()));
-            let joint = Membership::new(vec![old, new], BTreeMap::from_iter(nodes));
-            let joint = joint.map_err(|error| error.to_string())?;
-            told(raft.append_membership(joint, EntryPayload::Blank, []).await)
-        })
+        Box::pin(self.0.0.group.begin_removal(leaver))
     }
 
     /// Has the region know of a node, which is not asked whether it is there.
@@ -80,7 +69,7 @@ impl<'a> Probe<'a> {
         Box::pin(async move {
             let known = BTreeMap::from([(id, RegionNode { name, address })]);
             let turn = self.0.0.turn().await.map_err(|error| error.to_string())?;
-            told(self.0.0.change(turn, ChangeMembers::SetNodes(known)).await)
+            told(self.0.0.change(turn, Change::SetNodes(known)).await)
         })
     }
 

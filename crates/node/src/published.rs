@@ -19,11 +19,10 @@ use atoll_store::records::retained::Retained;
 use atoll_store::region::Resolution;
 use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
-use crate::comparing::Suspects;
-use crate::comparing::message::Range;
-use crate::pacing::{self, BufferedChunks};
+use crate::chunks::{self, BufferedChunks};
 use crate::rates::ConflictRates;
 use crate::subscribers::Subscribers;
+use crate::suspects::{Range, Suspects};
 use crate::telemetry::Metrics;
 use crate::waiters::Waiters;
 
@@ -362,12 +361,12 @@ impl Published {
 impl Tail {
     fn extend(&mut self, arrivals: Vec<Arrival>) {
         for arrival in arrivals {
-            self.bytes += pacing::weight(arrival.frame.len());
+            self.bytes += chunks::weight(arrival.frame.len());
             self.entries.push_back(arrival);
         }
         while self.bytes > TAIL_BYTES && self.entries.len() > 1 {
             if let Some(oldest) = self.entries.pop_front() {
-                self.bytes -= pacing::weight(oldest.frame.len());
+                self.bytes -= chunks::weight(oldest.frame.len());
             }
         }
     }

@@ -137,9 +137,7 @@ impl Running {
         inner.tasks.token.cancel();
         inner.tasks.tracker.close();
         let _ = tokio::time::timeout(STOP_WITHIN, inner.tasks.tracker.wait()).await;
-        if let Err(error) = inner.group.raft.shutdown().await {
-            tracing::warn!(%error, "the Raft group did not stop in order");
-        }
+        inner.group.stop().await;
         let engine = Arc::clone(&inner.engine);
         match inner.surroundings.work.run(move || engine.flush()).await {
             Ok(Ok(())) => {}

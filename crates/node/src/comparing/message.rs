@@ -5,17 +5,9 @@ use prost::Message;
 
 use atoll_core::wire::pb;
 use atoll_replication::stamp::Stamp;
-use atoll_store::compare::{self, Records};
-use atoll_store::engine::prefix_end;
+use atoll_store::compare::Records;
 
-/// The slots from `from` to before `to`.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Range {
-    #[prost(bytes = "bytes", tag = "1")]
-    pub(crate) from: Bytes,
-    #[prost(bytes = "bytes", tag = "2")]
-    pub(crate) to: Bytes,
-}
+pub(crate) use crate::suspects::Range;
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Question {
@@ -49,22 +41,4 @@ pub(super) struct Answer {
     pub(super) node: String,
     #[prost(fixed64, tag = "6")]
     pub(super) replica: u64,
-}
-
-impl Range {
-    /// One slot.
-    pub(crate) fn of(slot: &Bytes) -> Range {
-        Range {
-            from: slot.clone(),
-            to: compare::after(slot),
-        }
-    }
-
-    /// All slots that begin so.
-    pub(crate) fn below(prefix: Vec<u8>) -> Range {
-        Range {
-            to: prefix_end(&prefix).map_or(compare::END, Into::into),
-            from: prefix.into(),
-        }
-    }
 }

@@ -7,7 +7,6 @@ use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::rt::WatchReceiver as _;
 use tokio::time::Instant;
 
 use atoll_api::http::Reason;
@@ -15,6 +14,7 @@ use atoll_api::http::Reason;
 use super::{Data, DataError};
 use crate::raft::group::Leader;
 use crate::raft::network;
+use crate::raft::watching::Changes as _;
 
 /// Where the leader takes a follower's write.
 pub(crate) const WRITE_PATH: &str = "/internal/v1/raft/write";
@@ -55,7 +55,7 @@ impl Data {
     /// Waits for a leader. `None`: this node leads, and has applied all that earlier leaders acknowledged.
     pub(super) async fn other_leader(&self, until: Instant) -> Result<Option<Leader>, DataError> {
         let group = &self.node().0.group;
-        let mut changes = group.raft.metrics();
+        let mut changes = group.changes();
         loop {
             if group.has_taken_over() {
                 return Ok(None);
@@ -63,8 +63,8 @@ impl Data {
             if let Some(leader) = group.followed() {
                 return Ok(Some(leader));
             }
-            let changed = tokio::time::timeout_at(until, changes.changed()).await;
-            if !matches!(changed, Ok(Ok(()))) {
+            let changed = tokio::time::timeout_at(until, changes.next()).await;
+            if changed != Ok(true) {
                 return Err(DataError::NoLeader);
             }
         }

@@ -22,7 +22,6 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::future::{BoxFuture, Either};
 use http::{HeaderMap, HeaderName, StatusCode};
-use openraft::rt::WatchReceiver as _;
 use tokio::time::Instant;
 use tower::{Layer, Service};
 
@@ -37,6 +36,7 @@ use crate::data::leader::{LEADER_WITHIN, pause_before_retry};
 use crate::nodes::JOIN_PATH;
 use crate::raft::group::Leader;
 use crate::raft::member::RegionNode;
+use crate::raft::watching::Changes as _;
 use crate::status;
 
 /// A write that carries it may be handed on twice: it is applied once.
@@ -268,7 +268,7 @@ impl Handling<'_> {
     async fn place(&self) -> Result<Place, Refused> {
         let node = &self.http.node().0;
         let group = &node.group;
-        let mut changes = group.raft.metrics();
+        let mut changes = group.changes();
         loop {
             if self.need == Need::LocalState && status::has_its_state(node) {
                 return Ok(Place::Here);
@@ -285,8 +285,8 @@ impl Handling<'_> {
             } else if let Some(leader) = group.followed() {
                 return Box::pin(self.place_at_follower(leader)).await;
             }
-            let changed = tokio::time::timeout_at(self.waits_until(), changes.changed()).await;
-            if !matches!(changed, Ok(Ok(()))) {
+            let changed = tokio::time::timeout_at(self.waits_until(), changes.next()).await;
+            if changed != Ok(true) {
                 return match self.need {
                     // Nobody leads: what is here is all there is.
                     Need::LocalState => Ok(Place::Here),

@@ -70,7 +70,8 @@ async fn appends(State(http): State<Http>, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let (node, stopping) = (http.node().clone(), http.0.stopping.child_token());
     Ok(Response::new(append_stream::answer(
-        node,
+        node.0.group.clone(),
+        move || node.0.full_disk(),
         request.into_body(),
         stopping,
     )))

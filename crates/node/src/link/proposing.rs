@@ -5,17 +5,14 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::TryStreamExt;
-use openraft::errors::{ClientWriteError, Fatal};
-
 use atoll_core::wire::EntryFrame;
 use atoll_core::{ReplicaId, Timestamp};
 use atoll_replication::delivery::Ready;
 use atoll_store::{Command, Outcome};
 
 use super::inbound::Inbound;
-use crate::pacing;
-use crate::raft::{Proposal, TypeConfig};
+use crate::chunks;
+use crate::raft::Proposal;
 use crate::telemetry::{Application, Arrived, EntryResult};
 
 /// Bytes of entries proposed at once.
@@ -53,20 +50,18 @@ impl Inbound {
         let followed = self.count(&ready);
         let may_have_chunks = ready
             .iter()
-            .any(|entry| pacing::is_long(entry.frame.size()));
+            .any(|entry| chunks::is_long(entry.frame.size()));
         let paced = may_have_chunks.then(|| Arc::clone(&self.node));
         let (proposals, followed) = by_sender(ready, followed, self.node.clock.timestamp());
-        let raft = self.node.group.raft.clone();
+        let group = self.node.group.clone();
         let metrics = Arc::clone(&self.node.metrics);
         self.under_way = Some(Box::pin(async move {
             if let Some(node) = paced {
                 node.room_for_chunks().await;
             }
-            let stopped = |fatal: Fatal<_>| NotApplied::Failed(fatal.to_string());
-            let answers = raft.client_write_many(proposals).await.map_err(stopped)?;
-            let answers: Vec<_> = answers.try_collect().await.map_err(stopped)?;
-            for answer in answers {
-                match answer.map_err(|error| not_applied(&error))?.response {
+            let answers = group.propose_many(proposals).await;
+            for answer in answers.map_err(NotApplied::Failed)? {
+                match answer.ok_or(NotApplied::NotLeading)? {
                     Outcome::Merged(merged) if merged.refused > 0 => {
                         return Err(NotApplied::FromRemoved);
                     }
@@ -111,15 +106,6 @@ impl Inbound {
             }
         }
         followed
-    }
-}
-
-fn not_applied(error: &ClientWriteError<TypeConfig>) -> NotApplied {
-    match error {
-        ClientWriteError::ForwardToLeader(_) | ClientWriteError::LogEntryDiscarded(_) => {
-            NotApplied::NotLeading
-        }
-        other => NotApplied::Failed(other.to_string()),
     }
 }
 

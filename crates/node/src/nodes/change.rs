@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::rt::WatchReceiver as _;
 use tokio::sync::{OwnedMutexGuard, oneshot};
 
 use super::choice::Change;
 use super::{LOOK_EVERY, NotChanged};
 use crate::node::Inner;
 use crate::raft::changing::NotMade;
+use crate::raft::watching::Changes as _;
 use crate::write_error::WriteError;
 
 /// How long a change waits for the one before.
@@ -50,7 +50,7 @@ impl Inner {
 
 /// Ends the changes that another leader began, which died or was replaced before it could.
 pub(crate) async fn end_what_was_begun(inner: Arc<Inner>) {
-    let mut changes = inner.group.raft.server_metrics();
+    let mut changes = inner.group.changes_of_roles();
     let left = || inner.group.changing().filter(|_| inner.group.leads());
     loop {
         if left().is_some() {
@@ -67,7 +67,7 @@ pub(crate) async fn end_what_was_begun(inner: Arc<Inner>) {
                 }
             }
             drop(turn);
-        } else if changes.changed().await.is_err() {
+        } else if !changes.next().await {
             return; // with the group
         }
     }

@@ -2,16 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use openraft::ChangeMembers;
-
 use super::{Applicant, NotChanged};
+pub(crate) use crate::raft::changing::Change;
 use crate::raft::group::{Part, Standing};
-use crate::raft::member::RegionNode;
 
 /// A learner this close behind gets its vote.
 const CAUGHT_UP: u64 = 100;
-
-pub(crate) type Change = ChangeMembers<u64, RegionNode>;
 
 /// What is next for a node that asks to be one of the region's.
 #[derive(Debug, PartialEq, Eq)]
@@ -55,7 +51,7 @@ pub(super) fn next(
             return Err(moved.unwrap_or(NotChanged::Removed));
         }
         let told = BTreeMap::from([(*id, member.clone())]);
-        return Ok(Next::Introduce(ChangeMembers::SetNodes(told)));
+        return Ok(Next::Introduce(Change::SetNodes(told)));
     };
     if has_vote {
         return Ok(Next::Done);
@@ -71,9 +67,9 @@ pub(super) fn next(
     let mut voters = voting(nodes);
     voters.retain(|voter| !leaving.contains(voter));
     voters.insert(*id);
-    Ok(Next::Vote(ChangeMembers::Batch(vec![
-        ChangeMembers::RemoveNodes(ids(learners)),
-        ChangeMembers::ReplaceAllVoters(voters),
+    Ok(Next::Vote(Change::Batch(vec![
+        Change::RemoveNodes(ids(learners)),
+        Change::ReplaceAllVoters(voters),
     ])))
 }
 
@@ -111,6 +107,7 @@ pub(super) fn gone<'a>(called: &[(&'a Standing, bool)]) -> Result<&'a Standing, 
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
     use super::*;
+    use crate::raft::member::RegionNode;
 
     fn member(name: &str, at: u16) -> RegionNode {
         RegionNode {
@@ -156,7 +153,7 @@ mod tests {
             let known = region(&[node(9, "eu-3", part, 0)]);
             let moved = comes(9, "eu-3", 7);
             let told = BTreeMap::from([(9, moved.member.clone())]);
-            let introduced = Next::Introduce(ChangeMembers::SetNodes(told));
+            let introduced = Next::Introduce(Change::SetNodes(told));
             assert_eq!(next_of(&moved, &known), introduced);
         }
     }
@@ -190,9 +187,9 @@ mod tests {
     fn a_node_takes_the_place_of_all_that_had_its_name() {
         let tried_before = node(8, "eu-2", Part::Learner, 5000);
         let known = region(&[tried_before, node(9, "eu-2", Part::Learner, 0)]);
-        let vote = Next::Vote(ChangeMembers::Batch(vec![
-            ChangeMembers::RemoveNodes(BTreeSet::from([8])),
-            ChangeMembers::ReplaceAllVoters(BTreeSet::from([9, 10, 11])),
+        let vote = Next::Vote(Change::Batch(vec![
+            Change::RemoveNodes(BTreeSet::from([8])),
+            Change::ReplaceAllVoters(BTreeSet::from([9, 10, 11])),
         ]));
         assert_eq!(next_of(&comes(9, "eu-2", 1), &known), vote);
     }

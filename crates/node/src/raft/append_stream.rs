@@ -17,9 +17,9 @@ use tokio_util::sync::CancellationToken;
 
 use atoll_client::{NodeAnswer, NodeClient};
 
+use super::Group;
 use super::network::MESSAGE_BYTES_MAX;
 use super::serve;
-use crate::node::Node;
 
 /// Not below the path of the calls: the first release would wait for the body's end there before it answers 404.
 pub(crate) const PATH: &str = "/internal/v1/raft-appends";
@@ -82,18 +82,29 @@ impl AppendStream {
 }
 
 /// The follower's end: the answers to `messages`.
-pub(crate) fn answer(node: Node, messages: Body, stopping: CancellationToken) -> Body {
-    let state = (node, messages.into_data_stream(), Frames::new());
-    let answers = stream::unfold(state, |(node, mut messages, mut frames)| async move {
-        let message = loop {
-            let chunk = tokio::time::timeout(IDLE_AFTER, messages.next()).await;
-            if let Some(message) = frames.push(&chunk.ok()??.ok()?).ok()? {
-                break message;
-            }
-        };
-        let answer = serve::append(&node.0.group, node.0.full_disk(), message).await;
-        Some((frames.frame(answer.ok()?)?, (node, messages, frames)))
-    });
+pub(crate) fn answer(
+    group: Group,
+    full_disk: impl Fn() -> Option<String> + Send + Sync + 'static,
+    messages: Body,
+    stopping: CancellationToken,
+) -> Body {
+    let state = (group, full_disk, messages.into_data_stream(), Frames::new());
+    let answers = stream::unfold(
+        state,
+        |(group, full_disk, mut messages, mut frames)| async move {
+            let message = loop {
+                let chunk = tokio::time::timeout(IDLE_AFTER, messages.next()).await;
+                if let Some(message) = frames.push(&chunk.ok()??.ok()?).ok()? {
+                    break message;
+                }
+            };
+            let answer = serve::append(&group, full_disk(), message).await;
+            Some((
+                frames.frame(answer.ok()?)?,
+                (group, full_disk, messages, frames),
+            ))
+        },
+    );
     Body::from_stream(
         answers
             .take_until(stopping.cancelled_owned())

@@ -1,12 +1,12 @@
 //! Changes of the region's nodes, as Raft makes them: those with a vote change in two steps, between which the old ones
 //! and the new ones both have to agree to everything.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use openraft::ChangeMembers;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
 use openraft::rt::WatchReceiver as _;
+use openraft::{ChangeMembers, EntryPayload, Membership};
 
 use super::group::refusal;
 use super::member::RegionNode;
@@ -15,6 +15,9 @@ use crate::write_error::WriteError;
 
 /// How long what is committed may take to be seen here.
 const SEEN_WITHIN: Duration = Duration::from_secs(3);
+
+/// What is to become of the nodes.
+pub(crate) type Change = ChangeMembers<u64, RegionNode>;
 
 /// A change between its two steps, by the ids of the nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -31,6 +34,19 @@ pub(crate) enum NotMade {
 }
 
 impl Group {
+    /// The first of the two steps by which a node leaves, for tests of who ends it.
+    pub(crate) async fn begin_removal(&self, leaver: u64) -> Result<(), String> {
+        let metrics = self.raft.server_metrics().borrow_watched().clone();
+        let membership = metrics.membership_config.membership();
+        let old = membership.get_joint_config()[0].clone();
+        let new = &old - &BTreeSet::from([leaver]);
+        let nodes = membership.nodes().map(|(id, node)| (*id, node.clone()));
+        let joint = Membership::new(vec![old, new], BTreeMap::from_iter(nodes));
+        let joint = joint.map_err(|error| error.to_string())?;
+        let appended = self.raft.append_membership(joint, EntryPayload::Blank, []);
+        appended.await.map(drop).map_err(|error| error.to_string())
+    }
+
     /// The change that is between its two steps.
     pub(crate) fn changing(&self) -> Option<Changing> {
         let metrics = self.raft.server_metrics();
@@ -39,10 +55,7 @@ impl Group {
     }
 
     /// Changes the nodes; returns when both steps are done, and seen here. A node that has no vote any more is forgotten.
-    pub(crate) async fn change(
-        &self,
-        change: ChangeMembers<u64, RegionNode>,
-    ) -> Result<(), NotMade> {
+    pub(crate) async fn change(&self, change: Change) -> Result<(), NotMade> {
         // A leader that was replaced may never be told what became of it: the next one ends it.
         let changed = tokio::select! {
             changed = self.raft.change_membership(change, false) => changed,

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
+use futures_util::TryStreamExt as _;
 use openraft::errors::Fatal;
 use openraft::metrics::RaftServerMetrics;
 use openraft::rt::WatchReceiver as _;
@@ -372,6 +373,30 @@ impl Group {
     ) -> Result<atoll_store::Outcome, WriteError> {
         let answer = self.raft.client_write(proposal).await;
         answer.map(|done| done.data).map_err(|e| refusal(&e))
+    }
+
+    /// Commits them in their order. One has no outcome where this node did not lead.
+    pub(crate) async fn propose_many(
+        &self,
+        proposals: Vec<Proposal>,
+    ) -> Result<Vec<Option<atoll_store::Outcome>>, String> {
+        use openraft::errors::ClientWriteError::{ForwardToLeader, LogEntryDiscarded};
+        let answers = self.raft.client_write_many(proposals).await;
+        let answers = answers.map_err(|fatal| fatal.to_string())?.try_collect();
+        let answers: Vec<_> = answers.await.map_err(|fatal| fatal.to_string())?;
+        let outcomes = answers.into_iter().map(|answer| match answer {
+            Ok(answer) => Ok(Some(answer.response)),
+            Err(ForwardToLeader(_) | LogEntryDiscarded(_)) => Ok(None),
+            Err(other) => Err(other.to_string()),
+        });
+        outcomes.collect()
+    }
+
+    /// Ends this node's part in it.
+    pub(crate) async fn stop(&self) {
+        if let Err(error) = self.raft.shutdown().await {
+            tracing::warn!(%error, "the Raft group did not stop in order");
+        }
     }
 }
 

@@ -22,7 +22,7 @@ use atoll_store::engine::Engine;
 use atoll_store::raft_log::{RaftLog, RaftLogError};
 
 use super::{TypeConfig, codec, syncing};
-use crate::pacing;
+use crate::chunks;
 use crate::surroundings::Work;
 
 type Entry = DefaultEntryOf<TypeConfig>;
@@ -75,14 +75,14 @@ impl Recent {
             if !self.entries.back().is_none_or(follows) {
                 self.clear();
             }
-            self.bytes += pacing::weight(size(&entry));
+            self.bytes += chunks::weight(size(&entry));
             self.entries.push_back(entry);
         }
         while self.entries.len() > RECENT_ENTRIES || self.bytes > RECENT_BYTES {
             let Some(oldest) = self.entries.pop_front() else {
                 return;
             };
-            self.bytes -= pacing::weight(size(&oldest));
+            self.bytes -= chunks::weight(size(&oldest));
         }
     }
 

@@ -4,7 +4,7 @@
 //! goes through here, once.
 //!
 //! - `member`: who the nodes are, `changing`: how they change; `group`: this node's part in it, who leads, reads that are
-//!   current; `recovery`: whether it has its state again after a start; `disks`: whether the others have room
+//!   current; `recovery`: whether it has its state again after a start; `disks`: whether the others have room; `watching`: how it stands
 //! - `log_store`, `state_machine`: what Raft keeps, `syncing`: when it is durable, `purging`: for how long; `codec`: its bytes
 //! - `snapshot`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
@@ -30,6 +30,7 @@ mod snapshot;
 pub(crate) mod spool;
 mod state_machine;
 mod syncing;
+pub(crate) mod watching;
 
 use std::fmt;
 use std::sync::Arc;

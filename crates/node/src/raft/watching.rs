@@ -1,0 +1,50 @@
+//! How the group stands, for those who wait for it or show it.
+
+use openraft::rt::WatchReceiver as _;
+use openraft::type_config::alias::WatchReceiverOf;
+
+use super::{Group, TypeConfig};
+use crate::telemetry::RaftGauge;
+
+/// Wakes whoever waits for the group.
+pub(crate) trait Changes: Send {
+    /// Ends with the next change since this was made, or last asked; `false` once the group has stopped.
+    fn next(&mut self) -> impl Future<Output = bool> + Send;
+}
+
+struct Watched<T: Send + Sync>(WatchReceiverOf<TypeConfig, T>);
+
+impl<T: Send + Sync> Changes for Watched<T> {
+    async fn next(&mut self) -> bool {
+        self.0.changed().await.is_ok()
+    }
+}
+
+impl Group {
+    /// Also of what is applied.
+    pub(crate) fn changes(&self) -> impl Changes + use<> {
+        Watched(self.raft.metrics())
+    }
+
+    /// Of who leads, and who the nodes are.
+    pub(crate) fn changes_of_roles(&self) -> impl Changes + use<> {
+        Watched(self.raft.server_metrics())
+    }
+
+    pub(crate) fn gauge(&self) -> RaftGauge {
+        // One that lost its majority goes on calling itself the leader, and takes no writes.
+        let is_cut_off = self.is_cut_off();
+        let leads = self.leads() && !is_cut_off;
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        let index = |id: Option<u64>| id.unwrap_or_default();
+        let applied = metrics.last_applied.as_ref().map(|id| id.index);
+        RaftGauge {
+            leads,
+            has_leader: metrics.current_leader.is_some() && !is_cut_off,
+            nodes: metrics.membership_config.membership().nodes().count() as u64,
+            term: metrics.current_term,
+            unapplied: index(metrics.last_log_index).saturating_sub(index(applied)),
+        }
+    }
+}
