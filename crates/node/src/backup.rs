@@ -37,7 +37,7 @@ use atoll_core::VersionVector;
 
 use self::hearing::Beats;
 use self::jobs::{Failure, Jobs};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// What a node keeps of backups and restores.
 #[derive(Default)]
@@ -83,7 +83,7 @@ impl Backups {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     pub(crate) fn backup_status(&self) -> Option<BackupStatus> {
         let (leads, writes) = (self.group.leads(), self.own_archive().is_some());
         let Some(settings) = self.backup_settings() else {

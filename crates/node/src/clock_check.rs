@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use atoll_replication::Now;
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// How long a time must hold after a jump when no other region can be reached to confirm it.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The same in a store of one region, where no write is concurrent with another.
 const PATIENCE_ALONE: Duration = Duration::from_secs(5);
 
-impl Inner {
+impl LocalRegion {
     /// By how many milliseconds the wall clock is ahead, when it is too far off to write.
     pub(crate) fn clock_off_by(&self) -> Option<i64> {
         let now = self.clock.now();

@@ -8,14 +8,14 @@ use atoll_core::collection::Rules;
 use atoll_core::intent::Rejection;
 use atoll_core::{CollectionSpec, DataType, Policy, RegionName, UpdateDelete};
 
-use crate::node::Node;
+use crate::node::LocalRegion;
 use crate::overview::regions_statuses;
 use crate::write_error::WriteError;
 
 /// Collections of other regions: name → its type, and who has it.
 type Elsewhere = BTreeMap<String, (DataType, RegionName)>;
 
-impl Node {
+impl LocalRegion {
     /// Refuses collections that other regions have with another type.
     ///
     /// # Errors
@@ -84,11 +84,11 @@ impl Node {
         if declared.iter().find(is_new).is_none() {
             return Some(known);
         }
-        let statuses = regions_statuses(&self.0).await;
+        let statuses = regions_statuses(self).await;
         let no_member_answers = statuses
             .iter()
             .all(|(_, status)| status.state == Some(MemberState::Joining));
-        if self.0.is_joiner() && catalog.collections.is_empty() && no_member_answers {
+        if self.is_joiner() && catalog.collections.is_empty() && no_member_answers {
             return None;
         }
         for (region, status) in statuses {

@@ -24,7 +24,7 @@ use atoll_store::records::difference::{self, Difference};
 use atoll_store::{Catalog, StoreError};
 
 use self::message::{Answer, Question, Range};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::recovery::give::NotGiven;
 use crate::recovery::message::{Peer, Wants};
 use crate::status;
@@ -55,7 +55,7 @@ impl Comparing {
     }
 }
 
-pub(crate) async fn walk(inner: Arc<Inner>) {
+pub(crate) async fn walk(inner: Arc<LocalRegion>) {
     let (mut from, mut began, mut peer, mut failures) = (Bytes::new(), Duration::ZERO, None, 0);
     let mut pause = REST;
     loop {
@@ -99,7 +99,7 @@ fn with_data(catalog: &Catalog) -> Vec<&Member> {
         .collect()
 }
 
-impl Inner {
+impl LocalRegion {
     pub(crate) fn compared_status(&self) -> Option<ComparedStatus> {
         let (is_at_level, leads, now_ms) = (
             self.published.catalog().level >= Level::COMPARING,

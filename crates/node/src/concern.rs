@@ -7,7 +7,7 @@ use atoll_api::http::WriteConcern;
 use atoll_core::member::Regions;
 use atoll_core::{MemberState, RegionName, ReplicaId};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// The regions that write concerns count.
 #[derive(Debug, PartialEq, Eq)]
@@ -51,7 +51,7 @@ impl Counted {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// The regions that write concerns count now.
     pub(crate) fn counted(&self) -> Counted {
         Counted::of(&self.published.catalog().regions, self.configured_peers())

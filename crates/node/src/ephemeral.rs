@@ -12,7 +12,7 @@ use atoll_core::ReplicaId;
 use atoll_replication::ephemeral::{Message, Queue, Recent, Taken};
 use atoll_replication::source::Source;
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::raft::network;
 use crate::subscribers::{Subscribers, Subscription};
 
@@ -55,7 +55,7 @@ impl Ephemeral {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// What other nodes announce on a channel.
     pub(crate) fn listen(&self, channel: Bytes) -> Subscription<Bytes, Bytes> {
         let subscription = self.ephemeral.listeners.subscribe(channel);
@@ -151,7 +151,7 @@ impl Inner {
 }
 
 /// The follower's part.
-pub(crate) async fn exchange(node: Arc<Inner>) {
+pub(crate) async fn exchange(node: Arc<LocalRegion>) {
     let (mut sent, mut received) = (0, None);
     loop {
         if node.ephemeral.listeners.is_empty() {

@@ -14,7 +14,7 @@ use atoll_core::{Dot, Level, ReplicaId, sweep};
 use atoll_store::records::expiry;
 use atoll_store::{Upkeep, compare, query};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// Far above the skew at which a region stops writing.
@@ -33,7 +33,7 @@ struct Sweeper {
     rescanned_at: Duration,
 }
 
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     let mut sweeper = Sweeper::default();
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
@@ -46,7 +46,7 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
 }
 
 impl Sweeper {
-    async fn advance(&mut self, inner: &Inner) -> Result<(), String> {
+    async fn advance(&mut self, inner: &LocalRegion) -> Result<(), String> {
         let keeps_some = !inner.published.retained().known_to_removed.is_empty();
         let every = if keeps_some {
             RESCAN_KEPT_EVERY
@@ -104,7 +104,7 @@ impl Sweeper {
     /// Records of some origin that this region clears up after.
     async fn next_due(
         &self,
-        inner: &Inner,
+        inner: &LocalRegion,
         before: u64,
     ) -> Result<Option<(ReplicaId, Vec<Bytes>)>, String> {
         let (catalog, me) = (inner.published.catalog(), inner.replica());
@@ -135,7 +135,7 @@ impl Sweeper {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// The time by which readers find a key expired. A wrong clock expires nothing.
     pub(crate) fn expiry_time(&self) -> u64 {
         match self.clock_off_by() {

@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use atoll_api::http::Status;
 use atoll_core::{Level, RegionName};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// For other founders that start at the same time. Those that come later are taken to run this version, too.
 const FOUNDERS_HEARD_WITHIN: Duration = Duration::from_secs(2);
@@ -18,7 +18,7 @@ pub(crate) fn starting_path() -> String {
     format!("/internal/v1/starting/{}", Level::NEWEST)
 }
 
-impl Inner {
+impl LocalRegion {
     /// Before its announcement: whether all that answers of the store begins with this version, or is at its level.
     pub(crate) async fn founds_at_the_newest_level(&self) -> bool {
         if !self.published.vector().is_empty() {

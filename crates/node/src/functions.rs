@@ -13,7 +13,7 @@ use atoll_core::{CollectionName, CollectionSpec, Value};
 use atoll_functions::Failure;
 
 use crate::data::DataError;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const ENGINES: usize = 2;
 /// For a free engine and its result.
@@ -98,7 +98,7 @@ pub(crate) fn check(setting: Setting, specs: &[CollectionSpec]) -> Result<(), St
     Ok(())
 }
 
-impl Inner {
+impl LocalRegion {
     /// What a function makes of one slot.
     pub(crate) async fn merge(
         &self,

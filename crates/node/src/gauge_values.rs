@@ -10,13 +10,13 @@ use atoll_store::engine::{Family, Figures};
 use atoll_store::query;
 
 use crate::link::overview::Measured;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::telemetry::{
     DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, ObjectivesGauge, OriginLag, TopologyGauge,
 };
 use crate::tls::NodeTls;
 
-impl Inner {
+impl LocalRegion {
     pub(crate) fn gauges(&self) -> Gauges {
         let catalog = self.published.catalog();
         let shown = |replica: ReplicaId| catalog.regions.shown(replica);

@@ -9,14 +9,14 @@ use atoll_core::{CollectionSpec, Level};
 use atoll_replication::level::{self, Next};
 use atoll_store::Command;
 
-use crate::node::{Inner, Node};
+use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(100);
 
 /// Runs until the store has the greatest level that this program knows.
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     if inner.published.catalog().level >= Level::NEWEST {
         return;
     }
@@ -30,21 +30,20 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
     );
 }
 
-impl Node {
+impl LocalRegion {
     /// Changes the settings of this node's region.
     ///
     /// # Errors
     /// [`WriteError::Failed`] when they cannot be written to the disk; they are as they were then.
     pub fn set_settings(&self, settings: &RegionSettings) -> Result<(), WriteError> {
-        self.0
-            .group
+        self.group
             .levels()
             .set(settings, crate::raft::levels::Dropping::Meant)
             .map_err(WriteError::Failed)
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// Refuses a collection that some node could not follow. Every version applies the entries of the newer types, so only
     /// this region's nodes have to know one.
     pub(crate) fn check_knows(&self, spec: &CollectionSpec) -> Result<(), Rejection> {

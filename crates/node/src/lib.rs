@@ -38,6 +38,7 @@ mod formation;
 mod founding;
 mod functions;
 mod gauge_values;
+mod handle;
 mod http;
 mod level;
 pub mod limits;
@@ -73,7 +74,7 @@ mod wellbeing;
 mod write_error;
 
 pub use config::NodeConfig;
-pub use node::Node;
+pub use handle::Node;
 pub use start::{Running, StartError};
 pub use surroundings::Surroundings;
 pub use write_error::WriteError;

@@ -23,7 +23,7 @@ use atoll_replication::membership::{self, Standing};
 use atoll_store::region::NotChanged;
 use atoll_store::{Catalog, Command, Outcome};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
 
@@ -105,7 +105,7 @@ impl From<ChangeRefused> for MembersRefused {
 }
 
 /// Takes this region where its state leads: from Joining to Active, from Draining to Retired.
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
         if !inner.group.leads() {
@@ -125,7 +125,7 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// The other regions in the node's file.
     pub(crate) fn configured_peers(&self) -> impl Iterator<Item = RegionName> {
         let peers = self.config.peers.iter();

@@ -45,13 +45,10 @@ use crate::tls::{self, NodeTls};
 use crate::wellbeing::Wellbeing;
 use crate::write_error::WriteError;
 
-/// A running node, shared.
-#[derive(Clone)]
-pub struct Node(pub(crate) Arc<Inner>);
-
-pub(crate) struct Inner {
+/// This node's part of its region.
+pub struct LocalRegion {
     pub(crate) config: NodeConfig,
-    /// Its replica id is the region's first, and names the Raft group. Entries go by [`Inner::replica`].
+    /// Its replica id is the region's first, and names the Raft group. Entries go by [`LocalRegion::replica`].
     pub(crate) identity: Identity,
     pub(crate) clock: Clock,
     pub(crate) surroundings: Surroundings,
@@ -101,53 +98,53 @@ pub(crate) struct Inner {
     pub(crate) closing: CancellationToken,
 }
 
-impl Node {
+impl LocalRegion {
     /// Its configuration.
     #[must_use]
     pub fn config(&self) -> &NodeConfig {
-        &self.0.config
+        &self.config
     }
 
     /// Whose node it is.
     #[must_use]
     pub fn identity(&self) -> &Identity {
-        &self.0.identity
+        &self.identity
     }
 
     /// The collections and regions.
     #[must_use]
     pub fn catalog(&self) -> Arc<Catalog> {
-        self.0.published.catalog()
+        self.published.catalog()
     }
 
     /// The storage.
     #[must_use]
     pub fn engine(&self) -> &Arc<dyn Engine> {
-        &self.0.engine
+        &self.engine
     }
 
     /// Entries in order of arrival.
     #[must_use]
     pub fn log(&self) -> &LogReader {
-        &self.0.log
+        &self.log
     }
 
     /// All that the region has applied.
     #[must_use]
     pub fn vector(&self) -> Arc<VersionVector> {
-        self.0.published.vector()
+        self.published.vector()
     }
 
     /// The last arrival index; changes after every commit that added entries.
     #[must_use]
     pub fn arrivals(&self) -> watch::Receiver<u64> {
-        self.0.published.arrivals()
+        self.published.arrivals()
     }
 
     /// The metrics.
     #[must_use]
     pub fn metrics(&self) -> &Metrics {
-        &self.0.metrics
+        &self.metrics
     }
 
     /// Proposes one atomic write and waits until it is committed.
@@ -155,25 +152,12 @@ impl Node {
     /// # Errors
     /// [`WriteError`].
     pub async fn write(&self, request: Request) -> Result<Written, WriteError> {
-        let inner = &self.0;
-        inner.ask_for_the_past().await;
-        inner.may_write(&request)?;
+        self.ask_for_the_past().await;
+        self.may_write(&request)?;
         if request.generates_key {
-            inner.check_knows_rules("generated keys")?;
+            self.check_knows_rules("generated keys")?;
         }
-        inner.proposer.write(request).await
-    }
-
-    /// Waits until the region covers `vector`.
-    ///
-    /// # Errors
-    /// What is missing when the time is over.
-    pub async fn reach(
-        &self,
-        vector: &VersionVector,
-        timeout: Duration,
-    ) -> Result<(), VersionVector> {
-        self.0.reach(vector, timeout).await
+        self.proposer.write(request).await
     }
 
     /// Waits until the entry `dot` is durable in as many regions as `concern` wants. Answers with the regions
@@ -184,16 +168,15 @@ impl Node {
         concern: WriteConcern,
         timeout: Duration,
     ) -> (Vec<ReplicaId>, bool) {
-        let inner = &self.0;
         let judged = || {
-            let mut holders = inner.peers.confirmed_by(dot);
-            if !holders.contains(&inner.replica()) {
-                holders.push(inner.replica());
+            let mut holders = self.peers.confirmed_by(dot);
+            if !holders.contains(&self.replica()) {
+                holders.push(self.replica());
             }
-            inner.counted().judge(concern, holders)
+            self.counted().judge(concern, holders)
         };
-        inner.peers.flush();
-        let mut revision = inner.peers.revision();
+        self.peers.flush();
+        let mut revision = self.peers.revision();
         let enough = async {
             loop {
                 revision.mark_unchanged();
@@ -212,14 +195,14 @@ impl Node {
     /// # Errors
     /// [`WriteError`]; the collections are as they were then.
     pub async fn configure(&self, collections: Vec<CollectionSpec>) -> Result<(), WriteError> {
-        if self.0.awaits_restore() {
+        if self.awaits_restore() {
             return Err(Rejection::Joining.into());
         }
         collections
             .iter()
-            .try_for_each(|spec| self.0.check_knows(spec))?;
+            .try_for_each(|spec| self.check_knows(spec))?;
         let command = Proposal::new(Command::Configure { collections });
-        match self.0.group.propose_as_leader(&command).await? {
+        match self.group.propose_as_leader(&command).await? {
             Outcome::Configured(Err(problem)) => Err(Rejection::TypeMismatch(problem).into()),
             Outcome::Configured(Ok(()))
             | Outcome::Unfinished
@@ -233,8 +216,8 @@ impl Node {
     /// The links into this region.
     #[must_use]
     pub fn links(&self) -> Vec<LinkStatus> {
-        let mut links = self.0.board.list(self.0.clock.elapsed());
-        self.0.name_those_let_go(&mut links);
+        let mut links = self.board.list(self.clock.elapsed());
+        self.name_those_let_go(&mut links);
         links
     }
 
@@ -244,22 +227,22 @@ impl Node {
     pub fn set_link_paused(&self, name: &str, paused: bool) -> Option<LinkStatus> {
         let (from, to) = name.split_once(':')?;
         let from: RegionName = from.parse().ok()?;
-        if self.0.addresses_of(&from).is_empty() || to != self.0.config.region {
+        if self.addresses_of(&from).is_empty() || to != self.config.region {
             return None;
         }
-        let now = self.0.clock.elapsed();
-        Some(self.0.board.set_paused(&from, paused, now))
+        let now = self.clock.elapsed();
+        Some(self.board.set_paused(&from, paused, now))
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// The replica id that the region has now.
     pub(crate) fn replica(&self) -> ReplicaId {
         self.published.incarnation().replica
     }
 
-    /// As [`Node::reach`].
-    pub(crate) async fn reach(
+    /// Waits until the region covers `vector`. Answers with what is missing when the time is over.
+    pub async fn reach(
         &self,
         vector: &VersionVector,
         timeout: Duration,

@@ -24,7 +24,7 @@ use atoll_client::ClientError;
 
 use self::choice::{Change, Next, voting};
 use crate::formation::{self, Introduction};
-use crate::node::{Inner, Node};
+use crate::node::LocalRegion;
 use crate::raft::group::{Part, Standing};
 use crate::raft::member::RegionNode;
 use crate::write_error::WriteError;
@@ -65,18 +65,18 @@ pub(crate) enum NotChanged {
     Refused(#[from] WriteError),
 }
 
-impl Node {
+impl LocalRegion {
     /// The region's nodes, as this one knows them.
     #[must_use]
     pub fn nodes(&self) -> Vec<NodeStatus> {
-        let standings = self.0.group.standings().into_iter();
-        standings.map(|standing| self.0.shown(standing)).collect()
+        let standings = self.group.standings().into_iter();
+        standings.map(|standing| self.shown(standing)).collect()
     }
 
     /// The same, and whether they are being changed.
     pub(crate) fn node_list(&self) -> NodeList {
         let texts = |ids: BTreeSet<u64>| ids.iter().map(ToString::to_string).collect();
-        let changing = self.0.group.changing();
+        let changing = self.group.changing();
         NodeList {
             nodes: self.nodes(),
             changing: changing.map(|changing| NodesChanging {
@@ -88,7 +88,6 @@ impl Node {
 
     /// Asks the node at `address` who it is and makes it one of the region's.
     pub(crate) async fn add_node(&self, address: &str) -> Result<(), NotChanged> {
-        let inner = &self.0;
         let Introduction {
             store,
             region,
@@ -96,10 +95,10 @@ impl Node {
             id,
             member,
             ..
-        } = formation::introduce(&inner.region_nodes, address)
+        } = formation::introduce(&self.region_nodes, address)
             .await
             .map_err(NotChanged::Invalid)?;
-        let identity = &inner.identity;
+        let identity = &self.identity;
         let is_ours = store == identity.store.to_string() && region == identity.region.to_string();
         let is_of_this_life = replica.is_none_or(|r| r == identity.replica.to_string());
         if !is_ours || !is_of_this_life {
@@ -114,16 +113,15 @@ impl Node {
     /// Makes a node one of the region's, and returns when it has a vote. One whose request breaks off asks again.
     pub(crate) async fn admit(&self, applicant: Applicant) -> Result<(), NotChanged> {
         let late = || NotChanged::Invalid("the node did not catch up; see its log".into());
-        let admitted = tokio::time::timeout(JOIN_WITHIN, self.0.admit(&applicant)).await;
+        let admitted = tokio::time::timeout(JOIN_WITHIN, self.lead_in(&applicant)).await;
         admitted.unwrap_or_else(|_| Err(late()))
     }
 
     /// Removes a node, which may be gone already: by its name, or by its id.
     pub(crate) async fn remove_node(&self, called: &str) -> Result<(), NotChanged> {
-        let inner = &self.0;
-        let turn = inner.turn().await?;
-        let standings = inner.group.standings();
-        let leaver = inner.meant(called, &standings).await?;
+        let turn = self.turn().await?;
+        let standings = self.group.standings();
+        let leaver = self.meant(called, &standings).await?;
         if voting(&standings) == BTreeSet::from([leaver.id]) {
             return Err(NotChanged::Invalid(format!(
                 "{called} is the region's only node; remove the region instead"
@@ -132,12 +130,12 @@ impl Node {
         if leaver.part != Part::Learner {
             self.majority_without(leaver, &standings).await?;
         }
-        if leaver.id == inner.group.me && !inner.group.hand_over().await {
+        if leaver.id == self.group.me && !self.group.hand_over().await {
             return Err(NotChanged::Invalid(format!(
                 "{called} leads the region, and no other node can; start another node first"
             )));
         }
-        if !inner.group.leads() {
+        if !self.group.leads() {
             return Err(NotChanged::Refused(WriteError::NoLeader)); // handed over: the new leader does it
         }
         tracing::info!(node = %leaver.member, id = leaver.id, "a node leaves the region");
@@ -146,7 +144,7 @@ impl Node {
             Part::Learner => Change::RemoveNodes(leaving),
             Part::Leader | Part::Follower => Change::RemoveVoters(leaving),
         };
-        inner.change(turn, change).await
+        self.change(turn, change).await
     }
 
     /// Refuses to take a node away that the others need.
@@ -158,7 +156,7 @@ impl Node {
         let stays = |s: &&Standing| s.part != Part::Learner && s.id != leaver.id;
         let began = Instant::now();
         loop {
-            let hears = |s: &&Standing| self.0.group.hears(s.id);
+            let hears = |s: &&Standing| self.group.hears(s.id);
             let (here, silent): (Vec<_>, Vec<_>) = standings.iter().filter(stays).partition(hears);
             if here.len() > silent.len() {
                 return Ok(());
@@ -178,8 +176,8 @@ impl Node {
     }
 }
 
-impl Inner {
-    async fn admit(&self, applicant: &Applicant) -> Result<(), NotChanged> {
+impl LocalRegion {
+    async fn lead_in(&self, applicant: &Applicant) -> Result<(), NotChanged> {
         let next = |is_introduced| {
             let hears = |id| self.group.hears(id);
             let next = choice::next(applicant, is_introduced, &self.group.standings(), hears)?;
@@ -320,7 +318,7 @@ impl Inner {
 
 /// Asks the region's nodes, one after the other, until its leader says that this one is a voter. Also tells them a new
 /// address. What this node knows itself does not count unless it leads: one that was removed never hears of it.
-pub(crate) async fn join(inner: Arc<Inner>, others: Vec<String>) {
+pub(crate) async fn join(inner: Arc<LocalRegion>, others: Vec<String>) {
     let applicant = Applicant {
         id: inner.group.me,
         member: inner.me.clone(),

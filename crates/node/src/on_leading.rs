@@ -12,29 +12,29 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
 
 use crate::members::removal::{ANSWER_WITHIN, ask_any};
-use crate::node::{Inner, Node};
+use crate::node::LocalRegion;
 use crate::raft::Proposal;
 
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 /// Tells the log what a leader has to tell it, each time this node comes to lead. `told` is what the node had found
 /// when it started, if it has led since then and told it all.
-pub(crate) async fn lead(node: Node, told: Option<Arc<Catalog>>) {
-    let mut leadership = node.0.group.leadership();
+pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
+    let mut leadership = node.group.leadership();
     let mut led = told.is_some();
     let mut found = match told {
         Some(found) => found,
         None => {
-            node.0.group.applied_what_it_found().await;
+            node.group.applied_what_it_found().await;
             node.catalog()
         }
     };
     loop {
         let leads = *leadership.borrow_and_update();
         if leads && !led {
-            tracing::info!(node = %node.0.me.name, "this node leads the region");
-            let awaited_restore = node.0.awaits_restore();
-            let Some(joins) = Box::pin(node.0.begin()).await else {
+            tracing::info!(node = %node.me.name, "this node leads the region");
+            let awaited_restore = node.awaits_restore();
+            let Some(joins) = Box::pin(node.begin()).await else {
                 continue;
             };
             if awaited_restore {
@@ -51,13 +51,16 @@ pub(crate) async fn lead(node: Node, told: Option<Arc<Catalog>>) {
     }
 }
 
-impl Node {
+impl LocalRegion {
     /// Announces the replica id, once in its life, and the collections as configured. Those of the file count while
     /// the catalog is as this node had `found` it: whatever was declared since is newer.
-    pub(crate) async fn tell_the_log(&self, joins: bool, found: &Catalog) -> Result<(), String> {
-        let inner = &self.0;
-        let founds = !joins && Box::pin(inner.founds_at_the_newest_level()).await;
-        let now = inner.clock.timestamp();
+    pub(crate) async fn tell_the_log(
+        self: &Arc<Self>,
+        joins: bool,
+        found: &Catalog,
+    ) -> Result<(), String> {
+        let founds = !joins && Box::pin(self.founds_at_the_newest_level()).await;
+        let now = self.clock.timestamp();
         let announce = Proposal::new(if joins {
             Command::Join { now }
         } else {
@@ -71,22 +74,21 @@ impl Node {
         let proposals = [Some(&announce), founds.then_some(&level)]
             .into_iter()
             .flatten();
-        let proposed =
-            future::try_join_all(proposals.map(|one| inner.group.propose_as_leader(one)));
+        let proposed = future::try_join_all(proposals.map(|one| self.group.propose_as_leader(one)));
         proposed.await.map_err(|e| e.to_string())?;
         if !self.declare_as_configured(joins, found).await? {
             tracing::info!(
                 "the collections are declared once their types are known and the level allows their rules"
             );
             let later = self.clone().declare_when_told(joins, found.clone());
-            inner.tasks.spawn_until_stopped(later);
+            self.tasks.spawn_until_stopped(later);
         }
         Ok(())
     }
 
     /// `false` when this region joins, and no member has told it the store's types; or when a collection waits for older nodes.
     async fn declare_as_configured(&self, joins: bool, found: &Catalog) -> Result<bool, String> {
-        let Some(declared) = self.0.config.declared_collections()? else {
+        let Some(declared) = self.config.declared_collections()? else {
             return Ok(true);
         };
         let mut specs: Vec<CollectionSpec> = declared.into_iter().map(Into::into).collect();
@@ -97,9 +99,7 @@ impl Node {
             specs = typed;
         }
         // Until then a collection with rules stays as it was, or absent: without them it would take writes that break them.
-        let waiting = specs
-            .iter()
-            .filter(|spec| self.0.check_knows(spec).is_err());
+        let waiting = specs.iter().filter(|spec| self.check_knows(spec).is_err());
         let waiting: Vec<_> = waiting.map(|spec| spec.name.clone()).collect();
         let for_now = |spec: &CollectionSpec| {
             Some(spec)
@@ -126,8 +126,8 @@ impl Node {
     }
 
     /// Asks again for as long as this node leads; the next leader begins anew.
-    async fn declare_when_told(self, joins: bool, found: Catalog) {
-        while self.0.group.leads() {
+    async fn declare_when_told(self: Arc<Self>, joins: bool, found: Catalog) {
+        while self.group.leads() {
             match self.declare_as_configured(joins, &found).await {
                 Ok(true) => return,
                 Ok(false) => {}
@@ -154,7 +154,7 @@ fn is_on_the_way(catalog: &Catalog, found: &Catalog, configured: &[CollectionSpe
             .all(|name| configured.iter().any(|spec| spec.name == *name))
 }
 
-impl Inner {
+impl LocalRegion {
     /// Whether this region joins a store that is there when it announces itself: its file says so, or others know it
     /// from before its data was lost. It must not write then before it has seen what they have: values that it had
     /// deleted would come back.

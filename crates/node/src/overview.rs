@@ -14,7 +14,7 @@ use atoll_api::http::{LinkList, NodeList, Overview, RegionOverview, Status, faul
 use atoll_client::{ClientError, NodeClient};
 use atoll_core::RegionName;
 
-use crate::node::{Inner, Node};
+use crate::node::LocalRegion;
 
 /// What was found counts for so long.
 const FRESH_FOR: Duration = Duration::from_secs(1);
@@ -29,17 +29,16 @@ pub(crate) struct Asking {
     regions: Mutex<BTreeMap<RegionName, NodeClient>>,
 }
 
-impl Node {
+impl LocalRegion {
     /// All regions as they are now, and what is wrong.
     pub(crate) async fn overview(&self) -> Arc<Overview> {
-        let inner = &self.0;
-        let mut last = inner.asking.last.lock().await;
+        let mut last = self.asking.last.lock().await;
         if let Some((at, overview)) = &*last
             && at.elapsed() < FRESH_FOR
         {
             return Arc::clone(overview);
         }
-        let regions = inner.regions_to_ask();
+        let regions = self.regions_to_ask();
         let asked = regions.iter().map(|region| self.ask(region));
         let mut overview = Overview {
             regions: future::join_all(asked).await,
@@ -53,32 +52,31 @@ impl Node {
 
     /// The next overview shows what has just changed.
     pub(crate) async fn forget_overview(&self) {
-        *self.0.asking.last.lock().await = None;
+        *self.asking.last.lock().await = None;
     }
 
     async fn ask(&self, region: &RegionName) -> RegionOverview {
-        let inner = &self.0;
-        let is_own = *region == inner.identity.region;
+        let is_own = *region == self.identity.region;
         let addresses = if is_own {
-            let standings = inner.group.standings().into_iter();
-            let others = standings.filter(|standing| standing.id != inner.group.me);
+            let standings = self.group.standings().into_iter();
+            let others = standings.filter(|standing| standing.id != self.group.me);
             others
-                .map(|standing| inner.group.address_of(&standing.member))
+                .map(|standing| self.group.address_of(&standing.member))
                 .collect()
         } else {
-            inner.addresses_of(region)
+            self.addresses_of(region)
         };
-        let client = inner.client_to(region);
+        let client = self.client_to(region);
         let mut answers = statuses(&client, &addresses).await;
         if is_own {
-            answers.insert(0, (inner.me.address.clone(), Ok(self.status())));
+            answers.insert(0, (self.me.address.clone(), Ok(self.status())));
         }
         let mut asked = Asked::sorted(region, answers);
         let Some(server) = asked.answering() else {
             return asked.0;
         };
-        if is_own && server == inner.me.address {
-            if let (Some((_, leader)), false) = (inner.group.leader(), inner.group.leads()) {
+        if is_own && server == self.me.address {
+            if let (Some((_, leader)), false) = (self.group.leader(), self.group.leads()) {
                 // It was asked, and is not the one who speaks.
                 let silent = format!("the leader of {region}, {leader}, does not answer");
                 asked.0.error.get_or_insert(silent);
@@ -104,7 +102,7 @@ fn put_nodes(region: &mut RegionOverview, list: NodeList) {
 }
 
 /// What the other regions say of themselves, those that answer soon.
-pub(crate) async fn regions_statuses(inner: &Inner) -> Vec<(RegionName, Status)> {
+pub(crate) async fn regions_statuses(inner: &LocalRegion) -> Vec<(RegionName, Status)> {
     let regions = inner.regions_to_ask();
     let others = regions
         .iter()
@@ -118,7 +116,7 @@ pub(crate) async fn regions_statuses(inner: &Inner) -> Vec<(RegionName, Status)>
     asked.into_iter().flatten().collect()
 }
 
-impl Inner {
+impl LocalRegion {
     /// Those that are declared, in that order; then other members, and those that have not come yet, by name.
     fn regions_to_ask(&self) -> Vec<RegionName> {
         let catalog = self.published.catalog();

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use atoll_core::revisions::CHUNK_BYTES;
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// A chunk is in Raft's log, in the log of entries and in its slot.
 const COPIES: usize = 3;
 /// Chunks are flushed once they take a fifth of the write buffers.
 const SHARE_OF_BUFFERS: usize = 5;
 
-impl Inner {
+impl LocalRegion {
     /// Waits while a flush is due.
     pub(crate) async fn room_for_chunks(&self) {
         self.published
@@ -31,7 +31,7 @@ impl Inner {
 }
 
 /// Runs on every node.
-pub(crate) async fn flush_chunks(inner: Arc<Inner>) {
+pub(crate) async fn flush_chunks(inner: Arc<LocalRegion>) {
     let buffered = &inner.published.chunks;
     loop {
         let chunks = buffered.until(|chunks| chunks >= inner.chunks_max()).await;

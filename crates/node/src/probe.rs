@@ -95,7 +95,7 @@ impl<'a> Probe<'a> {
         listener: TcpListener,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
-        let (node, listener) = (self.0.clone(), Listener::Tcp(listener));
+        let (node, listener) = (Arc::clone(&self.0.0), Listener::Tcp(listener));
         let door = Door::Open {
             takes_region_nodes: true,
         };

@@ -22,13 +22,13 @@ use atoll_replication::recovery::{Cause, Report};
 use atoll_store::{Catalog, Upkeep, query};
 
 use self::message::{Peer, ReportPb, Wants};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// A region that gets nothing of what its peers have for so long asks them why.
 const DOUBTED_EVERY: Duration = Duration::from_secs(1);
 
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     let (mut doubt, mut last) = (Doubt::default(), Ok(()));
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
@@ -53,7 +53,7 @@ struct Doubt {
     theirs: VersionVector,
 }
 
-impl Inner {
+impl LocalRegion {
     pub(crate) fn recovery_status(&self, catalog: &Catalog) -> Option<RecoveryStatus> {
         let recovery =
             Some(self.published.recovery()).filter(|recovery| recovery.restoring.is_none())?;

@@ -13,7 +13,7 @@ use atoll_store::records::applied::Applied;
 use atoll_store::records::arrival;
 use atoll_store::{Upkeep, query};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// Each truncation leaves deleted ranges in the engine, so there are few: ten within `retention.changes`, or one in this time.
@@ -21,7 +21,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Room is given back four times within `retention.changes`, and no more often than this.
 const RECLAIM_PAUSE_MIN: Duration = Duration::from_secs(5);
 
-pub(crate) async fn truncate(inner: Arc<Inner>) {
+pub(crate) async fn truncate(inner: Arc<LocalRegion>) {
     let (mut ages, mut last) = (Ages::default(), Duration::ZERO);
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
@@ -47,7 +47,7 @@ pub(crate) async fn truncate(inner: Arc<Inner>) {
 }
 
 /// Deletes take effect on the disk when they are flushed and compacted, which a quiet store would never do.
-pub(crate) async fn reclaim(inner: Arc<Inner>) {
+pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
     let (mut reclaimed, mut last) = (0, Duration::ZERO);
     loop {
         tokio::time::sleep(RECLAIM_PAUSE_MIN).await;
@@ -70,7 +70,7 @@ pub(crate) async fn reclaim(inner: Arc<Inner>) {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     pub(crate) fn retention(&self) -> RetentionStatus {
         self.group.levels().settings().retention()
     }

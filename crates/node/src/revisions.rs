@@ -6,11 +6,11 @@ use std::time::Duration;
 use atoll_core::{CollectionSpec, DataType};
 use atoll_store::{StoreError, Upkeep, revisions};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
         let began = inner.clock.elapsed();
         let has_worked = inner.needs_upkeep().await
@@ -34,7 +34,7 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     async fn needs_upkeep(&self) -> bool {
         let (catalog, engine) = (self.published.catalog(), Arc::clone(&self.engine));
         if catalog.of_revisions().next().is_none()

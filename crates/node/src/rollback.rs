@@ -23,7 +23,7 @@ use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector};
 use atoll_replication::stamp::{self, Past, Stamp};
 use atoll_store::Command;
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
 
@@ -71,7 +71,7 @@ impl RollbackCheck {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// What was found to be missing of this region's own entries, if something was.
     pub(crate) fn rolled_back(&self) -> Option<RolledBack> {
         let found = *self.rollback.found();
@@ -264,7 +264,7 @@ impl Inner {
 }
 
 /// Looks again while the node runs: a peer that was away may know more than those that were asked.
-pub(crate) async fn watch(inner: std::sync::Arc<Inner>) {
+pub(crate) async fn watch(inner: std::sync::Arc<LocalRegion>) {
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
         let leads = inner.group.leads();

@@ -11,12 +11,12 @@ use atoll_core::{CollectionSpec, Level, MemberState, RegionName};
 use atoll_store::Upkeep;
 
 use crate::functions;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
         let began = inner.clock.elapsed();
         // Building takes half of the time at most, and pauses for longer the busier the log is.
@@ -28,7 +28,7 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// Answers whether there is more to do at once.
     async fn advance_rules(&self) -> Result<bool, WriteError> {
         let catalog = self.published.catalog();

@@ -26,6 +26,7 @@ use crate::ephemeral::{self, Ephemeral};
 use crate::expiry;
 use crate::formation::{self, Entrances};
 use crate::functions::{self, Functions};
+use crate::handle::Node;
 use crate::http;
 use crate::level;
 use crate::link::Peers;
@@ -34,7 +35,7 @@ use crate::link::inbound::Inbound;
 use crate::link::overview::LinkBoard;
 use crate::live::Rooms;
 use crate::members;
-use crate::node::{Inner, Node};
+use crate::node::LocalRegion;
 use crate::nodes;
 use crate::on_leading::lead;
 use crate::overview::Asking;
@@ -282,7 +283,7 @@ impl Node {
         .await
         .map_err(StartError::Raft)?;
         let (proposer, waiting) = Proposer::new(config.limits.pending_writes, Arc::clone(&metrics));
-        let inner = Arc::new(Inner {
+        let inner = Arc::new(LocalRegion {
             board: Arc::new(LinkBoard::new(
                 &config.region,
                 config.objectives.max_lag.as_duration(),
@@ -330,7 +331,7 @@ impl Node {
         if group.leads_alone() && !inner.awaits_restore() {
             let joins = Box::pin(met_at.turn_away_until(inner.joins())).await;
             let found = told.insert(node.catalog());
-            let telling = Box::pin(met_at.turn_away_until(node.tell_the_log(joins, found))).await;
+            let telling = Box::pin(met_at.turn_away_until(inner.tell_the_log(joins, found))).await;
             telling.map_err(StartError::Raft)?;
             // A new store of one node has its level before its first write.
             Box::pin(inner.raise_level_if_due()).await;
@@ -343,7 +344,9 @@ impl Node {
             Arc::clone(&inner.metrics),
             waiting,
         ));
-        inner.tasks.spawn_until_stopped(lead(node.clone(), told));
+        inner
+            .tasks
+            .spawn_until_stopped(lead(Arc::clone(&inner), told));
         if !formed.ask.is_empty() {
             let joining = nodes::join(Arc::clone(&inner), formed.ask);
             inner.tasks.spawn_until_stopped(joining);
@@ -413,7 +416,7 @@ impl Node {
 }
 
 /// Looks at the disks now and then: writes are refused before they are full.
-async fn watch_disk(inner: Arc<Inner>) {
+async fn watch_disk(inner: Arc<LocalRegion>) {
     loop {
         let full = inner.engine.writable().err().map(|error| error.to_string());
         let full = full.or_else(|| inner.group.lacks_room());
@@ -464,9 +467,9 @@ fn serve(
     for_nodes: Option<Listener>,
 ) -> tokio::task::JoinHandle<()> {
     let closing = || node.0.closing.clone().cancelled_owned();
-    let clients = http::serve(node.clone(), listener, doors.clients, closing());
-    let region_nodes =
-        for_nodes.map(|listener| http::serve(node.clone(), listener, doors.nodes, closing()));
+    let clients = http::serve(Arc::clone(&node.0), listener, doors.clients, closing());
+    let region_nodes = for_nodes
+        .map(|listener| http::serve(Arc::clone(&node.0), listener, doors.nodes, closing()));
     tokio::spawn(async move {
         match region_nodes {
             Some(region_nodes) => drop(tokio::join!(clients, region_nodes)),

@@ -16,27 +16,27 @@ use atoll_core::{CollectionSpec, MemberState, Policy, Timestamp, UpdateDelete, V
 
 use atoll_store::{Catalog, StoreError, query};
 
-use crate::node::{Inner, Node};
+use crate::node::LocalRegion;
 use crate::tls::NodeTls;
 
 const COUNTED_EVERY: Duration = Duration::from_secs(2);
 
-impl Node {
+impl LocalRegion {
     /// The node's view of its region and of the others.
     #[must_use]
     pub fn status(&self) -> Status {
-        of(&self.0)
+        of(self)
     }
 
     /// Whether requests are welcome.
     #[must_use]
     pub fn readiness(&self) -> Readiness {
-        readiness(&self.0)
+        readiness(self)
     }
 }
 
 /// The status now.
-pub(crate) fn of(inner: &Inner) -> Status {
+pub(crate) fn of(inner: &LocalRegion) -> Status {
     let catalog = inner.published.catalog();
     let regions = &catalog.regions;
     let mine = inner.published.vector();
@@ -145,13 +145,13 @@ pub(crate) fn of(inner: &Inner) -> Status {
 }
 
 /// Whether this node has all that it, or its region, had when it started: what is absent then is absent.
-pub(crate) fn has_its_state(inner: &Inner) -> bool {
+pub(crate) fn has_its_state(inner: &LocalRegion) -> bool {
     inner.group.is_whole() && is_begun(inner)
 }
 
 /// Whether the region's log has what every region's begins with: its name, and the collections as configured. Once it
 /// has, it does not matter any more whether they are still declared.
-fn is_begun(inner: &Inner) -> bool {
+fn is_begun(inner: &LocalRegion) -> bool {
     if inner.begun.get().is_some() {
         return true;
     }
@@ -170,14 +170,14 @@ fn is_begun(inner: &Inner) -> bool {
 }
 
 /// While this region leaves: who lacks entries of it still.
-fn drain(inner: &Inner, catalog: &Catalog) -> Option<DrainProgress> {
+fn drain(inner: &LocalRegion, catalog: &Catalog) -> Option<DrainProgress> {
     let me = inner.replica();
     let drains = catalog.regions.state(me) == Some(MemberState::Draining);
     drains.then(|| inner.drain_progress(catalog, me))
 }
 
 /// The leader's address, while there is one.
-fn leader(inner: &Inner) -> Option<String> {
+fn leader(inner: &LocalRegion) -> Option<String> {
     if inner.group.leads() {
         return (!inner.has_lost_its_leader()).then(|| inner.me.address.clone());
     }
@@ -186,7 +186,7 @@ fn leader(inner: &Inner) -> Option<String> {
 
 /// Counts the ledger rows that nobody has resolved, now and then, after something arrived or was declared. Only
 /// constraints, Revisions, and policies that keep several versions, leave any. Counting takes a tenth of the time at most.
-pub(crate) async fn count_open_conflicts(inner: Arc<Inner>) {
+pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
     loop {
         let (arrival, catalog, began) = (
             inner.published.arrival(),
@@ -220,7 +220,7 @@ pub(crate) async fn count_open_conflicts(inner: Arc<Inner>) {
     }
 }
 
-fn open_conflicts(inner: &Inner) -> Result<u64, StoreError> {
+fn open_conflicts(inner: &LocalRegion) -> Result<u64, StoreError> {
     let catalog = inner.published.catalog();
     let keeps_several = |spec: &&CollectionSpec| {
         spec.policy == Policy::KeepSiblings || spec.update_delete == UpdateDelete::KeepBoth
@@ -249,7 +249,7 @@ fn open_conflicts(inner: &Inner) -> Result<u64, StoreError> {
 }
 
 /// Whether requests are welcome now.
-pub(crate) fn readiness(inner: &Inner) -> Readiness {
+pub(crate) fn readiness(inner: &LocalRegion) -> Readiness {
     let join = inner.join_progress();
     let progress = if inner.published.failed().is_some() {
         Progress::Failed
@@ -274,7 +274,7 @@ pub(crate) fn readiness(inner: &Inner) -> Readiness {
     }
 }
 
-fn clock(inner: &Inner, regions: &Regions) -> ClockStatus {
+fn clock(inner: &LocalRegion, regions: &Regions) -> ClockStatus {
     let now = inner.clock.now();
     let max = inner.config.objectives.max_clock_skew.as_duration();
     let offsets = inner.peers.offsets(now);

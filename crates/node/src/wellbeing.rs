@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use atoll_api::http::{DiskStatus, LogStatus, Reason, Recent, WritesStopped};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
@@ -88,7 +88,7 @@ impl Wellbeing {
 }
 
 /// Looks, until the node stops.
-pub(crate) async fn watch(inner: Arc<Inner>) {
+pub(crate) async fn watch(inner: Arc<LocalRegion>) {
     loop {
         inner.look_at_itself();
         // With a leader, they take the place of those that they were.
@@ -102,7 +102,7 @@ pub(crate) async fn watch(inner: Arc<Inner>) {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     fn look_at_itself(&self) {
         let now = self.clock.elapsed();
         let refusal = self.may_originate().err();

@@ -9,7 +9,7 @@ use atoll_archive::{BackedUp, Traffic};
 
 use super::jobs::{Failure, Kind};
 use super::writing::{HEARD_WITHIN, Named};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// A store that has just begun needs a moment.
 const BEGUN_WITHIN: Duration = Duration::from_secs(5);
@@ -18,7 +18,7 @@ const ALL_HEARD_WITHIN: Duration = Duration::from_secs(20);
 
 /// Makes a named backup: in the store's archive, or in another one.
 pub(crate) fn create(
-    inner: &Arc<Inner>,
+    inner: &Arc<LocalRegion>,
     request: BackupRequest,
     options: &JobOptions,
 ) -> Result<Job, Failure> {
@@ -41,7 +41,7 @@ pub(crate) fn create(
 }
 
 /// Reads every object.
-pub(crate) fn verify(inner: &Arc<Inner>, request: BackupRequest) -> Result<Job, Failure> {
+pub(crate) fn verify(inner: &Arc<LocalRegion>, request: BackupRequest) -> Result<Job, Failure> {
     let url = inner.archive_url(request.archive)?;
     inner.job(Kind::Verification, request.name, url.to_string(), |job| {
         let inner = Arc::clone(inner);
@@ -56,7 +56,7 @@ pub(crate) fn verify(inner: &Arc<Inner>, request: BackupRequest) -> Result<Job, 
     })
 }
 
-impl Inner {
+impl LocalRegion {
     async fn back_up(
         &self,
         url: &ArchiveUrl,

@@ -10,7 +10,7 @@ use atoll_archive::{Hearing, Round};
 use atoll_core::{Dot, RegionName};
 
 use super::jobs::Failure;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(100);
 /// How old a sign of life may be when it is first seen. It counts where the region's own time is not to be trusted.
@@ -31,7 +31,7 @@ struct Beat {
     seen_at: Option<Duration>,
 }
 
-impl Inner {
+impl LocalRegion {
     /// Takes in the other regions' last signs of life.
     pub(super) fn hear_beats(&self) {
         let (now, members) = (self.clock.now(), &self.published.catalog().regions);

@@ -9,7 +9,7 @@ use atoll_store::StoreError;
 
 use crate::data::DataError;
 use crate::http::Refused;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::write_error::WriteError;
 
 /// The oldest that have ended are forgotten.
@@ -53,7 +53,7 @@ impl Jobs {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// The job of that name. Unless it is known, `run` begins it; it answers with what it has done. A failure is told once, and
     /// the next request tries again.
     pub(super) fn job<F>(

@@ -51,7 +51,7 @@ pub(crate) fn begin(
     request: RestoreRequest,
     options: JobOptions,
 ) -> Result<Job, Failure> {
-    let inner = &data.node().0;
+    let inner = data.node();
     inner.job(
         Kind::Restore,
         request.name.clone(),
@@ -133,7 +133,7 @@ fn in_order(catalog: &Catalog, request: &RestoreRequest) -> Result<Vec<Collectio
 
 impl Restore {
     async fn run(self, url: ArchiveUrl) -> Result<String, Failure> {
-        let inner = &self.data.node().0;
+        let inner = self.data.node();
         let mut archive = inner.open_archive(&url).await?;
         archive.count_in(Arc::clone(&self.job.traffic));
         let once = self.options.once.as_ref().filter(|_| !self.request.plan);
@@ -195,7 +195,7 @@ impl Restore {
             return Err(Failure::new(Reason::BackupUnusable, detail));
         }
         let later = self.written_later(archive).await?;
-        let scratch = Scratch::build(&self.data.node().0, &mut replay, &self.collections).await?;
+        let scratch = Scratch::build(self.data.node(), &mut replay, &self.collections).await?;
         self.check_types(replay.collections())?;
         Ok(Past {
             scratch: Arc::new(scratch),
@@ -206,7 +206,7 @@ impl Restore {
 
     /// The store knows of deletes for `retention.changes`. Its archive has to know of those before.
     async fn written_later(&self, source: &Archive) -> Result<KeysWritten, Failure> {
-        let (inner, Some(after)) = (&self.data.node().0, self.request.keep_after) else {
+        let (inner, Some(after)) = (self.data.node(), self.request.keep_after) else {
             return Ok(KeysWritten::default());
         };
         let changes_ms = inner.retention().changes.as_millis();
@@ -269,7 +269,7 @@ impl Restore {
     }
 
     pub(super) fn check_leads(&self) -> Result<(), Failure> {
-        let inner = &self.data.node().0;
+        let inner = self.data.node();
         if !inner.group.leads() || inner.published.is_recovering() {
             return Err(Failure::new(
                 Reason::NoLeader,
@@ -286,7 +286,7 @@ impl Restore {
         start: Bytes,
         writing: &mut WritingBack,
     ) -> Result<Option<Key>, Failure> {
-        let (inner, catalog) = (&self.data.node().0, self.data.node().catalog());
+        let (inner, catalog) = (self.data.node(), self.data.node().catalog());
         self.check_leads()?;
         let (scratch, now) = (&past.scratch, data::lens(&catalog, collection)?);
         let then = Lens {

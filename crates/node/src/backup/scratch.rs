@@ -13,7 +13,7 @@ use atoll_store::restore::Step;
 use atoll_store::{Command, Identity, Outcome, Region, StoreError, Upkeep};
 
 use super::jobs::Failure;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const FOLDER: &str = "scratch";
 const MEMORY_BYTES: usize = 16 << 20;
@@ -40,7 +40,7 @@ pub(crate) fn clear(data: &Path) {
 impl Scratch {
     /// Reads all of a moment. So nothing is restored from an archive that fails half-way.
     pub(super) async fn build(
-        inner: &Inner,
+        inner: &LocalRegion,
         replay: &mut Replay,
         collections: &[CollectionName],
     ) -> Result<Scratch, Failure> {

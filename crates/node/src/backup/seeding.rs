@@ -18,14 +18,14 @@ use atoll_store::restore::{Finish, Step};
 use super::beginning::{self, Beginning, Found, Obstacle, Others, SETTLES_WITHIN};
 use super::turn;
 use crate::members::removal::{ANSWER_WITHIN, ask_any};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(5);
 /// An attempt that fails late has read much.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-impl Inner {
+impl LocalRegion {
     /// Whether the region may have to begin with an archive, and has not begun yet.
     pub(crate) fn awaits_restore(&self) -> bool {
         let (config, has_begun) = (&self.config, &self.backups.has_begun);

@@ -7,9 +7,9 @@ use atoll_api::http::Reason;
 use atoll_api::manifest::{ArchiveUrl, BackupSettings};
 use atoll_archive::{Archive, ArchiveError};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
-pub(super) async fn tend(inner: &Arc<Inner>, settings: &BackupSettings) {
+pub(super) async fn tend(inner: &Arc<LocalRegion>, settings: &BackupSettings) {
     let mut held = inner.backups.writer.lock().await;
     // A verification would miss what is pruned meanwhile.
     let is_verifying = inner.backups.is_verifying.load(Ordering::Relaxed);
@@ -33,13 +33,13 @@ pub(super) async fn tend(inner: &Arc<Inner>, settings: &BackupSettings) {
     }
 }
 
-async fn verify(inner: Arc<Inner>, url: ArchiveUrl, archive: Archive) {
+async fn verify(inner: Arc<LocalRegion>, url: ArchiveUrl, archive: Archive) {
     let verified = archive.verify_slowly().await;
     inner.note_verified(&url, &verified).await;
     inner.backups.is_verifying.store(false, Ordering::Relaxed);
 }
 
-impl Inner {
+impl LocalRegion {
     /// Where the store's archive is damaged, its writer adds a whole copy, so that later moments are sound.
     pub(super) async fn note_verified(&self, url: &ArchiveUrl, outcome: &Result<(), ArchiveError>) {
         let mut held = self.backups.writer.lock().await;

@@ -7,7 +7,7 @@ use atoll_archive::Progress;
 
 use super::jobs::Failure;
 use super::writing::archived_every;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// Beside three rounds of the writer: for an election, or a restart.
 const GRACE: Duration = Duration::from_secs(10);
@@ -17,7 +17,7 @@ pub(super) fn patience(every: Option<TimeSpan>) -> Duration {
     3 * archived_every(every) + GRACE
 }
 
-impl Inner {
+impl LocalRegion {
     /// Whether this region is to write now. Otherwise it notes how old the archive is.
     pub(super) async fn takes_turn(&self, settings: &BackupSettings) -> bool {
         if self.is_named_in(settings) {

@@ -10,7 +10,7 @@ use atoll_core::{Level, MemberState};
 
 use super::jobs::Failure;
 use super::tending;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// So often entries are archived, unless backups are made more often.
@@ -32,7 +32,7 @@ pub(super) struct Named {
     pub(super) time: Moment,
 }
 
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     let (mut due_at, mut tended_at, mut known) = (Duration::ZERO, Duration::ZERO, None);
     let testing = inner.config.testing.as_ref();
     let tended_every = testing.and_then(|testing| testing.tended_every_ms);
@@ -90,7 +90,7 @@ fn is_due(last: Moment, now: Moment, every: TimeSpan, schedule: Option<&Schedule
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// Archives the last entries before the node stops, if the bucket takes them soon.
     pub(crate) async fn archive_at_stop(&self) {
         let Some(settings) = self.own_archive().filter(|_| self.group.leads()) else {

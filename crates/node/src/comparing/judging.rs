@@ -17,7 +17,7 @@ use atoll_store::records::{slot, slot_key};
 use atoll_store::{StoreError, Upkeep, query};
 
 use super::message::{Answer, Question, Range};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::recovery::message::{Peer, Wants};
 
 /// What stays open is judged again so often.
@@ -46,7 +46,7 @@ struct Witness {
     slots: Excerpt,
 }
 
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
         let Ok(mut range) =
             tokio::time::timeout(AGAIN_EVERY, inner.published.suspects.next()).await
@@ -88,7 +88,7 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// Judges the first slots of a range.
     pub(crate) async fn judge(&self, range: Range) -> Result<Judged, String> {
         if !self.group.leads() || !self.can_compare() || !self.is_sure_of_its_past() {

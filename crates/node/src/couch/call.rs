@@ -150,7 +150,6 @@ impl Call {
         } else {
             self.http
                 .node()
-                .0
                 .surroundings
                 .work
                 .run(parse)

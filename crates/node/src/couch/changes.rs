@@ -212,7 +212,7 @@ impl Feed {
             }
             // A node that has lost its region would keep its clients waiting for ever.
             if !self.has_heartbeat
-                || !(self.http.node().0.group.leads_alone()
+                || !(self.http.node().group.leads_alone()
                     || Box::pin(self.http.data().catch_up()).await.is_ok())
             {
                 return false;

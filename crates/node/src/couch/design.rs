@@ -70,7 +70,6 @@ pub(super) async fn run<T: DeserializeOwned>(
     let results = database
         .data
         .node()
-        .0
         .in_engine(move || design::run(role, &source, &arguments))
         .await?;
     let results = results.map_err(|(is_compiled, why)| {

@@ -80,7 +80,7 @@ pub(super) async fn answer(http: Http, request: Request) -> Result<Response> {
     } else {
         parts.method.as_str()
     };
-    if !http.node().0.group.leads_alone() {
+    if !http.node().group.leads_alone() {
         Box::pin(http.data().catch_up()).await?;
     }
     let collection = collection(&http, segments.first().unwrap_or(&""))?;

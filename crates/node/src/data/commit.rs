@@ -118,7 +118,7 @@ impl Data {
         if concern == WriteConcern::Region {
             return Ok(());
         }
-        let regions = self.node().0.counted().regions();
+        let regions = self.node().counted().regions();
         if concern.regions_needed(regions) > regions {
             return Err(DataError::ImpossibleConcern { concern, regions });
         }

@@ -327,7 +327,7 @@ impl Data {
             && let Some(spec) = catalog.collections.get(&row.conflict.row.at.collection)
             && let Some(source) = &spec.rules.merge
         {
-            row.merged = Some(self.node().0.merge(&spec.name, source, contest).await?);
+            row.merged = Some(self.node().merge(&spec.name, source, contest).await?);
             if let Some(Ok(Some(_))) = row.merged {
                 row.conflict.resolved.get_or_insert(row.conflict.detected);
             }

@@ -16,7 +16,7 @@ use atoll_store::{Arrival, Catalog, StoreError, listing, log, query};
 
 use super::ChangeFilter;
 use super::cursor::{Cursor, Listing};
-use crate::node::Node;
+use crate::node::LocalRegion;
 
 /// Entries read at once.
 const CHUNK_ENTRIES: usize = 1000;
@@ -115,7 +115,7 @@ impl Feed {
     /// Reads the next chunk from a snapshot; `None` when the cursor has expired.
     pub(super) fn read(
         mut self,
-        node: &Node,
+        node: &LocalRegion,
         state: &dyn Read,
         write: fn(&Change<'_>, &mut Vec<u8>),
     ) -> Result<Option<(Feed, Chunk)>, StoreError> {
@@ -146,10 +146,10 @@ impl Feed {
     /// The same from memory, for a reader that keeps up; `None` when there is more to do than that.
     pub(super) fn read_recent(
         &self,
-        node: &Node,
+        node: &LocalRegion,
         write: fn(&Change<'_>, &mut Vec<u8>),
     ) -> Option<Result<(Feed, Chunk), StoreError>> {
-        let arrivals = node.0.published.tail(self.next?, RECENT_BYTES)?;
+        let arrivals = node.published.tail(self.next?, RECENT_BYTES)?;
         if arrivals
             .iter()
             .map(|arrival| arrival.frame.len())
@@ -160,7 +160,7 @@ impl Feed {
         }
         Budgeted::attempt(
             &**node.engine(),
-            node.0.surroundings.work.deadline(),
+            node.surroundings.work.deadline(),
             |state| {
                 let mut feed = self.clone();
                 let changes = feed.take(node, state, arrivals, write)?;
@@ -178,7 +178,7 @@ impl Feed {
     /// Goes on with a listing.
     fn list(
         &mut self,
-        node: &Node,
+        node: &LocalRegion,
         state: &dyn Read,
         Listing { since, from }: Listing,
         write: fn(&Change<'_>, &mut Vec<u8>),
@@ -213,7 +213,7 @@ impl Feed {
     /// Moves past arrivals, and answers with their changes.
     fn take(
         &mut self,
-        node: &Node,
+        node: &LocalRegion,
         state: &dyn Read,
         arrivals: Vec<Arrival>,
         write: fn(&Change<'_>, &mut Vec<u8>),
@@ -265,7 +265,7 @@ impl Feed {
 
 struct Writer<'a> {
     catalog: Arc<Catalog>,
-    node: &'a Node,
+    node: &'a LocalRegion,
     state: &'a dyn Read,
     write: fn(&Change<'_>, &mut Vec<u8>),
 }

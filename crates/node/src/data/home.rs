@@ -59,7 +59,7 @@ impl Data {
                     error
                 });
             }
-            if !other.is_some_and(|home| self.node().0.is_away(&home))
+            if !other.is_some_and(|home| self.node().is_away(&home))
                 && pause_before_retry(until).await
             {
                 continue;
@@ -81,7 +81,7 @@ impl Data {
         keys: &[(CollectionName, Option<Key>)],
         within: Duration,
     ) -> Result<(), DataError> {
-        let (node, catalog, mut homes) = (&self.node().0, self.node().catalog(), BTreeSet::new());
+        let (node, catalog, mut homes) = (self.node(), self.node().catalog(), BTreeSet::new());
         let placement = Placement {
             catalog: &catalog,
             me: node.replica(),
@@ -114,7 +114,7 @@ impl Data {
         request: &Request,
         is_first: bool,
     ) -> Result<Option<RegionName>, DataError> {
-        let node = &self.node().0;
+        let node = self.node();
         let stable = if is_first {
             self.node().vector()
         } else {
@@ -137,7 +137,7 @@ impl Data {
     }
 
     async fn commit_there(&self, home: &RegionName, write: &Write) -> Result<Receipt, DataError> {
-        let node = &self.node().0;
+        let node = self.node();
         node.may_write(&write.request)?;
         // It comes after all that was written here, as a write in this region would.
         let mut sent = Write {
@@ -202,7 +202,7 @@ impl Data {
                 .intents
                 .get(operation.unwrap_or(0))
                 .and_then(|intent| catalog.collections.get(&intent.collection))
-            && let Some(why) = self.node().0.unsettled_homes(&catalog, spec)
+            && let Some(why) = self.node().unsettled_homes(&catalog, spec)
         {
             detail.push_str(&format!(" ({why})"));
         }

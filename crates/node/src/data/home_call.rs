@@ -85,7 +85,7 @@ impl Data {
             replica: None,
             is_paused: call.is_paused,
         };
-        self.node().0.check_visitor(&visitor, OpenTo::Members)
+        self.node().check_visitor(&visitor, OpenTo::Members)
     }
 
     /// Answers a call, at any node of the home; `None` when it cannot be read, or is for another store or region.
@@ -124,7 +124,7 @@ impl Data {
         write: Option<Bytes>,
         within: Duration,
     ) -> Result<Bytes, CallError> {
-        let (node, is_safe) = (&self.node().0, write.is_none());
+        let (node, is_safe) = (self.node(), write.is_none());
         let connect = || (NodeClient::new(node.dialer_to(home), CONNECTS_WITHIN), 0);
         let (client, first) = self
             .home_clients()

@@ -54,7 +54,7 @@ pub(crate) async fn pause_before_retry(until: Instant) -> bool {
 impl Data {
     /// Waits for a leader. `None`: this node leads, and has applied all that earlier leaders acknowledged.
     pub(super) async fn other_leader(&self, until: Instant) -> Result<Option<Leader>, DataError> {
-        let group = &self.node().0.group;
+        let group = &self.node().group;
         let mut changes = group.changes();
         loop {
             if group.has_taken_over() {
@@ -81,7 +81,7 @@ impl Data {
         if self.is_outdated(leader) {
             return Err(CallError::Unsupported);
         }
-        let node = &self.node().0;
+        let node = self.node();
         let (address, envelope) = (
             &leader.node.address,
             network::envelope(&node.identity, leader.id),

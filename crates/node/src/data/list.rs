@@ -23,7 +23,7 @@ impl Data {
         with_values: bool,
         show: impl FnOnce(&Lens<'_>, Keys, Option<Key>) -> T + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
-        bounds.now_ms = self.node().0.expiry_time();
+        bounds.now_ms = self.node().expiry_time();
         self.page(
             collection,
             bounds.limit,
@@ -69,7 +69,7 @@ impl Data {
             ))
             .into());
         };
-        lookup.now_ms = self.node().0.expiry_time();
+        lookup.now_ms = self.node().expiry_time();
         let (limit, with_values) = (lookup.limit, lookup.bytes_max.is_some());
         let read = move |read: &dyn Read, lens: &Lens<'_>| {
             if !lookup::is_whole(read, &index)? {

@@ -33,12 +33,7 @@ impl Data {
             return Ok(None);
         };
         for contest in merge::contests(lens, slots) {
-            match self
-                .node()
-                .0
-                .merge(&lens.spec.name, source, &contest)
-                .await?
-            {
+            match self.node().merge(&lens.spec.name, source, &contest).await? {
                 Ok(Some(merged)) => contest.settle(slots, &merged),
                 Ok(None) => {}
                 Err(why) => failure = failure.or(Some(why)),
@@ -95,7 +90,7 @@ impl Data {
                 start,
                 limit: PREVIEW_KEYS,
                 bytes_max: PREVIEW_BYTES,
-                now_ms: data.node().0.expiry_time(),
+                now_ms: data.node().expiry_time(),
                 ..PageBounds::default()
             };
             let ((mut keys, next), _) = data.snapshot(|read| query::page(read, &lens, &bounds))?;

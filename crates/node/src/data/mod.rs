@@ -61,7 +61,7 @@ pub(crate) use self::new_conflicts::NewConflicts;
 pub(crate) use self::read::{Found, Wanted};
 pub(crate) use self::revisions::Database;
 pub(crate) use self::texts::Text;
-use crate::node::Node;
+use crate::node::LocalRegion;
 use crate::raft::group::Leader;
 use crate::raft::rounds::Rounds;
 
@@ -77,7 +77,7 @@ const FOLLOWERS_MAX: usize = 1024;
 pub(crate) struct Data(Arc<Shared>);
 
 struct Shared {
-    node: Node,
+    node: Arc<LocalRegion>,
     reads: Semaphore,
     followers: Arc<Semaphore>,
     read_index: Rounds<Result<u64, CallError>>,
@@ -87,7 +87,7 @@ struct Shared {
 }
 
 impl Data {
-    pub(crate) fn new(node: Node) -> Data {
+    pub(crate) fn new(node: Arc<LocalRegion>) -> Data {
         Data(Arc::new(Shared {
             node,
             reads: Semaphore::new(READS_MAX),
@@ -98,7 +98,7 @@ impl Data {
         }))
     }
 
-    pub(crate) fn node(&self) -> &Node {
+    pub(crate) fn node(&self) -> &Arc<LocalRegion> {
         &self.0.node
     }
 
@@ -121,7 +121,7 @@ impl Data {
         &self,
         read: impl Fn(&dyn Read) -> Result<T, StoreError>,
     ) -> Result<(T, Arc<VersionVector>), DataError> {
-        let node = &self.node().0;
+        let node = self.node();
         match node
             .published
             .if_unchanged(|| self.check_whole().map(|()| read(&*node.engine)))
@@ -141,7 +141,7 @@ impl Data {
         read: impl Fn(&dyn Read) -> Result<R, StoreError> + Send + 'static,
         show: impl FnOnce(R) -> Result<T, DataError> + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
-        let deadline = self.node().0.surroundings.work.deadline();
+        let deadline = self.node().surroundings.work.deadline();
         if items <= FEW_ITEMS
             && let (Some(found), vector) =
                 self.snapshot(|all| Budgeted::attempt(all, deadline, &read).transpose())?
@@ -157,10 +157,10 @@ impl Data {
 
     /// Refuses while this node's state is being replaced by the leader's, and while its region joins: keys would seem absent.
     fn check_whole(&self) -> Result<(), DataError> {
-        if self.node().0.published.is_replacing() {
+        if self.node().published.is_replacing() {
             return Err(DataError::Lagging);
         }
-        if self.node().0.published.lacks_data() {
+        if self.node().published.lacks_data() {
             return Err(DataError::Recovering);
         }
         Ok(())
@@ -173,7 +173,7 @@ impl Data {
     ) -> Result<T, DataError> {
         let _turn = self.0.reads.acquire().await;
         let data = self.clone();
-        let run = self.node().0.surroundings.work.run(move || read(&data));
+        let run = self.node().surroundings.work.run(move || read(&data));
         run.await.unwrap_or_else(|error| {
             tracing::error!(%error, "a read ended early");
             Err(DataError::EndedEarly)

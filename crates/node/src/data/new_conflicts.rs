@@ -38,7 +38,7 @@ impl Data {
                 ..wanted.clone()
             }),
             wanted,
-            noticed: self.node().0.published.new_conflicts(),
+            noticed: self.node().published.new_conflicts(),
             waiting: Vec::new(),
             _place: self.follower()?,
         })

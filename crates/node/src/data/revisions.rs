@@ -50,7 +50,7 @@ impl Database {
                     .map_or(Err(DataError::NoDatabase), |reader| read(&reader)),
             )
         };
-        let node = &self.data.node().0;
+        let node = self.data.node();
         let at_once = || {
             self.data.check_whole().map(|()| {
                 Budgeted::attempt(&*node.engine, node.surroundings.work.deadline(), &read)
@@ -80,13 +80,12 @@ impl Database {
 
     /// See [`crate::pacing`].
     pub(crate) async fn room_for_chunks(&self) {
-        self.data.node().0.room_for_chunks().await;
+        self.data.node().room_for_chunks().await;
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<()> {
         self.data
             .node()
-            .0
             .published
             .waiters
             .subscribe((self.collection.clone(), self.name.clone()))

@@ -18,7 +18,7 @@ impl Data {
         if self.node().vector().covers_all(seen) {
             return Ok(());
         }
-        if self.node().0.published.is_recovering() {
+        if self.node().published.is_recovering() {
             return Err(DataError::Recovering);
         }
         let seen = still_counts(&self.node().catalog().regions, seen);

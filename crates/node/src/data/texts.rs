@@ -70,6 +70,6 @@ impl Text {
 
     /// Ends when updates may have come without a notice: too many at once, or with a whole state.
     pub(crate) fn subscribe(&self) -> Subscription<(CollectionName, Key), Notice> {
-        self.data.node().0.published.texts.subscribe(self.name())
+        self.data.node().published.texts.subscribe(self.name())
     }
 }

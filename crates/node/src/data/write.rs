@@ -27,7 +27,7 @@ use crate::write_error::WriteError;
 impl Data {
     /// Writes, whichever node leads.
     pub(crate) async fn write(&self, write: Write) -> WriteOutcome {
-        if self.node().0.group.leads_alone() {
+        if self.node().group.leads_alone() {
             return self.commit(write).await.into();
         }
         let sent = Box::pin(self.write_at_leader(&write)).await;
@@ -80,7 +80,7 @@ impl Data {
     /// Writes only if this node leads: for a write that another node sent here.
     pub(crate) async fn write_here(&self, write: Write) -> Result<Receipt, DataError> {
         let until = Instant::now() + LEADER_WITHIN;
-        if !self.node().0.group.leads() || self.other_leader(until).await?.is_some() {
+        if !self.node().group.leads() || self.other_leader(until).await?.is_some() {
             return Err(DataError::NoLeader);
         }
         self.commit(write).await
@@ -101,7 +101,6 @@ impl Data {
             if catalog.level < Level::EXPIRY && intents.iter().any(|intent| intent.expiry.is_some())
             {
                 self.node()
-                    .0
                     .check_level(Level::EXPIRY, "keys that expire")
                     .map_err(DataError::from)?;
             }

@@ -43,9 +43,8 @@ pub(crate) async fn put_collections(State(http): State<Http>, request: Request) 
     })?;
     let specs: Vec<_> = declared.into_iter().map(Into::into).collect();
     http.node().check_types(&specs).await?;
-    http.node().0.check_functions(specs.clone()).await?;
+    http.node().check_functions(specs.clone()).await?;
     http.node()
-        .0
         .check_homes_can_change(&specs)
         .map_err(|why| Refused::new(Reason::WrongState, why))?;
     http.node().configure(specs).await?;

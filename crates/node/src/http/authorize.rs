@@ -21,7 +21,7 @@ pub(crate) async fn check(State(http): State<Http>, request: Request, next: Next
     let matter = matter_of(path, request.method());
     // Whoever came past the door without a name is nobody.
     let caller = request.extensions().get().unwrap_or(&Caller::Nobody);
-    if let (Some(matter), Some(tls)) = (matter, &http.node().0.tls) {
+    if let (Some(matter), Some(tls)) = (matter, &http.node().tls) {
         caller.may(matter, &tls.belonging()).map_err(|denied| {
             denied.note(caller, tls);
             Refused::from(denied)

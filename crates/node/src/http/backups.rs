@@ -12,7 +12,7 @@ use crate::backup::{creating, restoring};
 
 pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
     let BackupQuery { archive } = query::read(request.uri())?;
-    let node = &http.node().0;
+    let node = http.node();
     let archive = Box::pin(node.open_archive(&node.archive_url(archive)?)).await?;
     reply::json(
         StatusCode::OK,
@@ -23,14 +23,14 @@ pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
 pub(super) async fn create(State(http): State<Http>, request: Request) -> Answer {
     let options = query::read(request.uri())?;
     let asked = admin::body_beside_query(&http, request).await?;
-    let job = creating::create(&http.node().0, asked, &options)?;
+    let job = creating::create(http.node(), asked, &options)?;
     reply::json(StatusCode::OK, &job)
 }
 
 pub(super) async fn verify(State(http): State<Http>, request: Request) -> Answer {
     reply::json(
         StatusCode::OK,
-        &creating::verify(&http.node().0, admin::body_of(&http, request).await?)?,
+        &creating::verify(http.node(), admin::body_of(&http, request).await?)?,
     )
 }
 
@@ -39,7 +39,7 @@ pub(super) async fn list_restores(State(http): State<Http>, request: Request) ->
     reply::json(
         StatusCode::OK,
         &JobList {
-            jobs: http.node().0.backups.jobs.all(Kind::Restore),
+            jobs: http.node().backups.jobs.all(Kind::Restore),
         },
     )
 }

@@ -144,9 +144,7 @@ fn expiry_of(http: &Http, operation: &BatchItem) -> Result<Option<Expiry>, Refus
         _ if operation.delete => invalid("a delete takes no expiry"),
         (Some(_), Some(_)) => invalid("give expiresAfter or expiresAt, not both"),
         (Some(after), None) => Ok(Some(after.into())),
-        (None, Some(at))
-            if at.as_millis() > http.node().0.clock.wall_ms() + expiry::AFTER_MS_MAX =>
-        {
+        (None, Some(at)) if at.as_millis() > http.node().clock.wall_ms() + expiry::AFTER_MS_MAX => {
             invalid("expiresAt is more than 100 years ahead")
         }
         (None, Some(at)) => Ok(Some(Expiry::At(at.as_millis()))),

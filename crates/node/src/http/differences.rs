@@ -28,7 +28,6 @@ pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
     query::none(request.uri())?;
     let (repaired, open) = http
         .node()
-        .0
         .differences()
         .await
         .map_err(|why| Refused::new(Reason::StorageFailed, why))?;
@@ -47,7 +46,7 @@ pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
 
 pub(super) async fn compare(State(http): State<Http>, request: Request) -> Answer {
     let ComparisonRequest { collection, start } = admin::body_of(&http, request).await?;
-    let (node, catalog) = (&http.node().0, http.node().catalog());
+    let (node, catalog) = (http.node(), http.node().catalog());
     node.check_level(Level::COMPARING, "comparisons")?;
     let collection = collection
         .map(|name| path::collection_name(&name))

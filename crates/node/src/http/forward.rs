@@ -76,10 +76,10 @@ where
     }
 
     fn call(&mut self, request: Request) -> Self::Future {
-        if self.http.node().0.group.leads_alone() {
+        if self.http.node().group.leads_alone() {
             return Either::Left(self.inner.call(request));
         }
-        let node = &self.http.node().0;
+        let node = self.http.node();
         let need = match need(&request) {
             // What is here is half a state: the leader answers.
             Ok(Need::LocalState) if node.published.is_replacing() => Ok(Need::Leader),
@@ -235,7 +235,7 @@ impl Handling<'_> {
             Reason::NoLeader => Some(Lost::Unsent),
             // An answer was lost, and the leader that came next takes only replays.
             Reason::OutcomeUnknown if self.need == Need::Write => {
-                let leader = self.http.node().0.group.followed()?;
+                let leader = self.http.node().group.followed()?;
                 self.http.data().is_outdated(&leader).then_some(Lost::Sent)
             }
             _ => None,
@@ -244,7 +244,7 @@ impl Handling<'_> {
 
     /// Where a request to a follower is answered.
     async fn place_at_follower(&self, leader: Leader) -> Result<Place, Refused> {
-        let (node, data) = (&self.http.node().0, self.http.data());
+        let (node, data) = (self.http.node(), self.http.data());
         let is_whole = status::has_its_state(node) && !node.published.is_replacing();
         if self.failed_here || !is_whole || data.is_outdated(&leader) {
             return Ok(Place::At(leader.node));
@@ -266,7 +266,7 @@ impl Handling<'_> {
 
     /// Where the request is answered; waits for a leader that has taken over.
     async fn place(&self) -> Result<Place, Refused> {
-        let node = &self.http.node().0;
+        let node = self.http.node();
         let group = &node.group;
         let mut changes = group.changes();
         loop {
@@ -300,7 +300,7 @@ impl Handling<'_> {
     /// How long to wait for a leader. What is here is held back only while a region that starts may elect one.
     fn waits_until(&self) -> Instant {
         match self.need {
-            Need::LocalState => self.http.node().0.group.began() + LEADER_WITHIN,
+            Need::LocalState => self.http.node().group.began() + LEADER_WITHIN,
             _ => self.until,
         }
     }
@@ -308,7 +308,7 @@ impl Handling<'_> {
     /// Whether the answer calls something absent that this node may only not have again yet.
     fn speaks_too_soon(&self, response: &Response) -> bool {
         let reads_state = !matches!(self.need, Need::Nothing | Need::Group);
-        let node = &self.http.node().0;
+        let node = self.http.node();
         reads_state && response.status() == StatusCode::NOT_FOUND && !status::has_its_state(node)
     }
 }

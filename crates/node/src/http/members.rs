@@ -15,41 +15,41 @@ use crate::members::{MembersRefused, topology};
 
 pub(crate) async fn list_regions(State(http): State<Http>, request: Request) -> Answer {
     query::none(request.uri())?;
-    reply::json(StatusCode::OK, &http.node().0.member_list())
+    reply::json(StatusCode::OK, &http.node().member_list())
 }
 
 pub(crate) async fn drain_region(State(http): State<Http>, request: Request) -> Answer {
     query::none(request.uri())?;
     let name = path::region(request.uri().path())?;
-    reply::json(StatusCode::OK, &http.node().0.drain(&name).await?)
+    reply::json(StatusCode::OK, &http.node().drain(&name).await?)
 }
 
 pub(crate) async fn cancel_drain(State(http): State<Http>, request: Request) -> Answer {
     query::none(request.uri())?;
     let name = path::region(request.uri().path())?;
-    reply::json(StatusCode::OK, &http.node().0.cancel_drain(&name).await?)
+    reply::json(StatusCode::OK, &http.node().cancel_drain(&name).await?)
 }
 
 pub(crate) async fn remove_region(State(http): State<Http>, request: Request) -> Answer {
     let RemoveQuery { force, lost } = query::read(request.uri())?;
     let name = path::region(request.uri().path())?;
-    let removed = http.node().0.remove(&name, force, lost).await?;
+    let removed = http.node().remove(&name, force, lost).await?;
     reply::json(StatusCode::OK, &removed)
 }
 
 pub(crate) async fn get_topology(State(http): State<Http>, request: Request) -> Answer {
     query::none(request.uri())?;
-    reply::json(StatusCode::OK, &http.node().0.topology())
+    reply::json(StatusCode::OK, &http.node().topology())
 }
 
 pub(crate) async fn plan_topology(State(http): State<Http>, request: Request) -> Answer {
     let declaration = declaration(&http, request).await?;
-    reply::json(StatusCode::OK, &http.node().0.plan(declaration).await?)
+    reply::json(StatusCode::OK, &http.node().plan(declaration).await?)
 }
 
 pub(crate) async fn put_topology(State(http): State<Http>, request: Request) -> Answer {
     let declaration = declaration(&http, request).await?;
-    reply::json(StatusCode::OK, &http.node().0.declare(declaration).await?)
+    reply::json(StatusCode::OK, &http.node().declare(declaration).await?)
 }
 
 async fn declaration(http: &Http, request: Request) -> Result<TopologyDeclaration, Refused> {

@@ -66,7 +66,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::data::Data;
-use crate::node::Node;
+use crate::node::LocalRegion;
 
 pub(crate) use self::body::UNCOUNTED_BYTES;
 pub(crate) use self::bounds::BODY_TIMEOUT;
@@ -95,7 +95,7 @@ struct Shared {
 }
 
 impl Http {
-    fn new(node: Node, bounds: Bounds, stopping: CancellationToken) -> Http {
+    fn new(node: Arc<LocalRegion>, bounds: Bounds, stopping: CancellationToken) -> Http {
         let bodies = Arc::new(Semaphore::new(bounds.body_memory_bytes / 1024));
         let answers = Arc::new(Semaphore::new(bounds.answer_memory_bytes / 1024));
         Http(Arc::new(Shared {
@@ -108,7 +108,7 @@ impl Http {
         }))
     }
 
-    pub(crate) fn node(&self) -> &Node {
+    pub(crate) fn node(&self) -> &Arc<LocalRegion> {
         self.0.data.node()
     }
 

@@ -87,7 +87,7 @@ where
         let refused = refused.or_else(|| (!is_admitted).then(too_many));
         // Without collections yet, it would say that they are not there.
         let is_early =
-            http.node().0.awaits_restore() && matter_of_request(&request) == Some(Matter::Data);
+            http.node().awaits_restore() && matter_of_request(&request) == Some(Matter::Data);
         let refused = refused.or_else(|| is_early.then(|| DataError::Recovering.into()));
         let answer = self.answer(request, refused);
         let observed = async move {
@@ -107,7 +107,7 @@ where
                 let value = session::going_on(&http, seen.as_ref(), response.extensions().get());
                 response.headers_mut().insert(reply::SESSION, value);
             }
-            if is_http1 && http.node().0.is_leaving() && !response.status().is_informational() {
+            if is_http1 && http.node().is_leaving() && !response.status().is_informational() {
                 // Whoever keeps a connection leaves it now, and not when it is closed under their next request.
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(CONNECTION, close);

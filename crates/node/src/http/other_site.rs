@@ -55,7 +55,7 @@ pub(crate) fn allowed_origin(http: &Http, headers: &HeaderMap) -> Option<HeaderV
     let origin = headers.get(header::ORIGIN)?;
     let (page, allowed) = (
         origin.to_str().ok()?,
-        http.node().0.group.levels().browser_origins(),
+        http.node().group.levels().browser_origins(),
     );
     allowed
         .iter()

@@ -42,11 +42,11 @@ fn message() -> MethodRouter<Http> {
 }
 
 async fn introduce(State(http): State<Http>) -> Json<Introduction> {
-    Json(http.node().0.introduction())
+    Json(http.node().introduction())
 }
 
 async fn raft(State(http): State<Http>, Path(what): Path<String>, request: Request) -> Answer {
-    let inner = Arc::clone(&http.node().0);
+    let inner = Arc::clone(http.node());
     let (parts, body) = request.into_parts();
     check_envelope(&http, &parts.headers)?;
     let answered = if what == "snapshot" {
@@ -70,8 +70,8 @@ async fn appends(State(http): State<Http>, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let (node, stopping) = (http.node().clone(), http.0.stopping.child_token());
     Ok(Response::new(append_stream::answer(
-        node.0.group.clone(),
-        move || node.0.full_disk(),
+        node.group.clone(),
+        move || node.full_disk(),
         request.into_body(),
         stopping,
     )))
@@ -95,7 +95,6 @@ async fn exchange(State(http): State<Http>, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let answer = http
         .node()
-        .0
         .serve_exchange(whole(request.into_body()).await?);
     let unreadable = || Refused::new(Reason::InvalidValue, "the messages cannot be read");
     Ok(Response::new(answer.ok_or_else(unreadable)?.into()))
@@ -103,7 +102,7 @@ async fn exchange(State(http): State<Http>, request: Request) -> Answer {
 
 /// A message for another node, store or life of the region changes nothing here.
 fn check_envelope(http: &Http, headers: &HeaderMap) -> Result<(), Refused> {
-    let node = &http.node().0;
+    let node = http.node();
     let expected = network::envelope(&node.identity, node.group.me);
     let wrong = expected
         .iter()

@@ -52,7 +52,6 @@ pub(super) async fn replay(
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
     let answer = http
         .node()
-        .0
         .region_nodes
         .hand_on(
             parts.method.clone(),

@@ -117,7 +117,7 @@ fn handler(route: &Route) -> Option<MethodRouter<Http>> {
 /// concerns, the stable vector and healing. A target tries the region's nodes in turn, and the leader as soon as
 /// one names it: it may be a node that the target's endpoints do not name yet.
 async fn link(State(http): State<Http>, request: Request) -> Answer {
-    let group = &http.node().0.group;
+    let group = &http.node().group;
     if !group.leads() {
         let detail =
             "this node does not lead its region; ask the others, and name them all as endpoints";
@@ -126,7 +126,7 @@ async fn link(State(http): State<Http>, request: Request) -> Answer {
     }
     let shown = request.extensions().get().and_then(Caller::region);
     let upstream = request.into_body();
-    let node = Arc::clone(&http.node().0);
+    let node = Arc::clone(http.node());
     Ok(Response::new(serve(node, upstream, shown)))
 }
 

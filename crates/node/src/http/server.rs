@@ -32,7 +32,7 @@ use super::bounds::{
 use super::observe::INTERNAL;
 use super::{Http, Upgrade, router, unread};
 use crate::access::{Caller, Door, Guest, Pass};
-use crate::node::Node;
+use crate::node::LocalRegion;
 use crate::surroundings::Listener;
 use crate::tls::{self, NodeTls};
 
@@ -44,7 +44,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Serves those who come by a door until `shutdown` is done, then lets what is under way end, for at most
 /// [`DRAIN_TIMEOUT`].
 pub(crate) async fn serve(
-    node: Node,
+    node: Arc<LocalRegion>,
     listener: Listener,
     door: Door,
     shutdown: impl Future<Output = ()> + Send,
@@ -56,7 +56,7 @@ pub(crate) async fn serve(
 /// The same, within other bounds than the configuration's.
 pub(crate) async fn serve_within(
     bounds: Bounds,
-    node: Node,
+    node: Arc<LocalRegion>,
     listener: Listener,
     door: Door,
     shutdown: impl Future<Output = ()> + Send,

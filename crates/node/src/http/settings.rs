@@ -17,7 +17,7 @@ use crate::write_error::WriteError;
 
 pub(super) async fn get(State(http): State<Http>, request: Request) -> Answer {
     query::none(request.uri())?;
-    reply::json(StatusCode::OK, &http.node().0.group.levels().settings())
+    reply::json(StatusCode::OK, &http.node().group.levels().settings())
 }
 
 pub(super) async fn put(State(http): State<Http>, request: Request) -> Answer {
@@ -33,7 +33,7 @@ pub(super) async fn patch(State(http): State<Http>, request: Request) -> Answer 
     head.media.patch_only()?;
     let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let given = json::shape(&body)?;
-    let mut settings = serde_json::json!(http.node().0.group.levels().settings());
+    let mut settings = serde_json::json!(http.node().group.levels().settings());
     if let Some(name) = unknown_null(&given) {
         return Err(invalid(format!("there is no setting {name:?}")));
     }
@@ -48,7 +48,7 @@ async fn set(http: &Http, given: &Map<String, Value>, settings: &Bytes) -> Answe
         true => Dropping::Meant,
         false => Dropping::Unsaid,
     };
-    let levels = http.node().0.group.levels();
+    let levels = http.node().group.levels();
     (levels.set(&settings, dropping)).map_err(WriteError::Failed)?;
     http.node().forget_overview().await;
     reply::json(StatusCode::OK, &settings)

@@ -14,7 +14,7 @@ use crate::recovery::give::NotGiven;
 pub(super) async fn give(State(http): State<Http>, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
     let request = body::read(&http, request.into_body(), REQUEST_BYTES_MAX).await?;
-    let node = &http.node().0;
+    let node = http.node();
     let answer = node.give(&request, shown).await.map_err(|why| {
         let reason = match why {
             NotGiven::Unreadable => Reason::InvalidValue,

@@ -109,7 +109,7 @@ pub(super) async fn change(
             }
         }
     };
-    let node = &http.node().0;
+    let node = http.node();
     let update = Checked::of(update, node.surroundings.work)
         .await
         .map_err(Rejection::from)?;

@@ -31,7 +31,7 @@ pub(crate) async fn put_key(State(http): State<Http>, request: Request) -> Answe
 
 pub(crate) async fn create_key(State(http): State<Http>, request: Request) -> Answer {
     let uuid = uuid::Builder::from_unix_timestamp_millis(
-        http.node().0.clock.timestamp().millis(),
+        http.node().clock.timestamp().millis(),
         &rand::random(),
     )
     .into_uuid();
@@ -44,7 +44,7 @@ pub(crate) async fn create_key(State(http): State<Http>, request: Request) -> An
     let (mut target, body) = Target::of(&http, request, name).await?;
     target.head.generates_key = true;
     // A leader of an older version would take it for a PUT.
-    http.node().0.check_knows_rules("generated keys")?;
+    http.node().check_knows_rules("generated keys")?;
     put(&http, target, body).await
 }
 

@@ -15,7 +15,7 @@ use atoll_replication::frame::Decoder;
 use atoll_replication::message::Downstream;
 
 use super::overview::{Phase, Trouble};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::tls::{self, NodeTls, Side};
 
 /// For the connection, and again for the answer: several round trips of the slowest link there may be.
@@ -62,7 +62,7 @@ enum Ended {
 
 /// One link's task.
 pub(crate) struct Dial {
-    pub(crate) node: Arc<Inner>,
+    pub(crate) node: Arc<LocalRegion>,
     pub(crate) from: RegionName,
     pub(crate) events: mpsc::Sender<Event>,
     pub(crate) wanted: watch::Receiver<bool>,

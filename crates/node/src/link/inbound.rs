@@ -24,7 +24,7 @@ use super::measuring::{Meter, TICK};
 use super::proposing::{NotApplied, UnderWay, end_of};
 use super::pulls::Pulls;
 use crate::config::AskAfter;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::published::Incarnation;
 use crate::telemetry::EntryResult;
 
@@ -52,7 +52,7 @@ pub(super) struct Link {
 }
 
 pub(crate) struct Inbound {
-    pub(super) node: Arc<Inner>,
+    pub(super) node: Arc<LocalRegion>,
     /// Whose links these are.
     pub(super) incarnation: Incarnation,
     pub(super) inbox: Inbox,
@@ -72,7 +72,7 @@ pub(crate) struct Inbound {
 
 impl Inbound {
     /// Pulls while `leads` says that this node leads its region.
-    pub(crate) fn new(node: Arc<Inner>, leads: watch::Receiver<bool>) -> Self {
+    pub(crate) fn new(node: Arc<LocalRegion>, leads: watch::Receiver<bool>) -> Self {
         let incarnation = node.published.incarnation();
         node.introduce(incarnation);
         let (to_here, events) = mpsc::channel(EVENTS_QUEUED);
@@ -446,7 +446,7 @@ impl Inbound {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// Forgets all that was learned under another replica id.
     fn introduce(&self, incarnation: Incarnation) {
         let vector = self.published.vector_of(incarnation).unwrap_or_default();
@@ -460,7 +460,7 @@ impl Inner {
     }
 }
 
-fn inbox(node: &Inner) -> Inbox {
+fn inbox(node: &LocalRegion) -> Inbox {
     let ask_after = match node.config.ask_after {
         AskAfter::Some(after) => Some(after),
         AskAfter::Never => None,

@@ -17,11 +17,11 @@ use atoll_replication::report::Connection;
 
 use super::declared::Declared;
 use super::dial::{Dial, Event};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// Which regions this one pulls from.
 pub(crate) struct Pulls {
-    node: Arc<Inner>,
+    node: Arc<LocalRegion>,
     events: mpsc::Sender<Event>,
     healer: Option<Healer>,
     running: BTreeMap<RegionName, Running>,
@@ -42,7 +42,7 @@ pub(crate) struct Changes {
 }
 
 impl Pulls {
-    pub(crate) fn new(node: Arc<Inner>, events: mpsc::Sender<Event>) -> Self {
+    pub(crate) fn new(node: Arc<LocalRegion>, events: mpsc::Sender<Event>) -> Self {
         Pulls {
             node,
             events,
@@ -194,13 +194,13 @@ impl Pulls {
 }
 
 /// Whether a region ever announced itself: one that is declared may still be to come.
-fn has_begun(node: &Inner, region: &RegionName) -> bool {
+fn has_begun(node: &LocalRegion, region: &RegionName) -> bool {
     let catalog = node.published.catalog();
     let mut members = catalog.regions.present();
     members.any(|member| member.region == *region)
 }
 
-fn log(node: &Inner, pull: &Pull) {
+fn log(node: &LocalRegion, pull: &Pull) {
     let link = node.board.name(&pull.from);
     match &pull.role {
         Role::Declared => tracing::info!(link, "link declared"),

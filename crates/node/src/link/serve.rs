@@ -18,7 +18,7 @@ use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
 use crate::members::visitors::{OpenTo, Visitor};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::telemetry::EntryResult;
 
 /// Frames under way to the connection.
@@ -26,7 +26,7 @@ const FRAMES_UNDER_WAY: usize = 8;
 
 /// Serves a puller whose upstream frames come in `upstream`; the answer carries the downstream frames. `shown` is the
 /// region of its certificate.
-pub(crate) fn serve(node: Arc<Inner>, upstream: Body, shown: Option<RegionName>) -> Body {
+pub(crate) fn serve(node: Arc<LocalRegion>, upstream: Body, shown: Option<RegionName>) -> Body {
     let (frames, mut outgoing) = mpsc::channel::<Bytes>(FRAMES_UNDER_WAY);
     let stopping = node.closing.clone();
     node.tasks.clone().spawn(async move {
@@ -42,7 +42,7 @@ pub(crate) fn serve(node: Arc<Inner>, upstream: Body, shown: Option<RegionName>)
 }
 
 async fn converse(
-    node: &Inner,
+    node: &LocalRegion,
     mut upstream: BodyDataStream,
     shown: Option<&RegionName>,
     frames: &mpsc::Sender<Bytes>,
@@ -165,7 +165,7 @@ fn check(hello: &Hello, shown: Option<&RegionName>, regions: &Regions) -> Result
 
 /// The last arrival that `target` is sent: for one that was removed by force the entry which says so, whoever has its disk
 /// and its certificate. That entry would end its writes, so one that is expected back gets none: it asks why it stays behind.
-fn last_for(node: &Inner, target: ReplicaId) -> Result<u64, StoreError> {
+fn last_for(node: &LocalRegion, target: ReplicaId) -> Result<u64, StoreError> {
     let catalog = node.published.catalog();
     let member = catalog.regions.member(target);
     let Some(removed_by) = member.and_then(|member| member.removed_by) else {
@@ -180,7 +180,7 @@ fn last_for(node: &Inner, target: ReplicaId) -> Result<u64, StoreError> {
 
 /// A region that joins is sent nothing before all members know that it is to come. Nor is one that the log no longer
 /// reaches: heartbeats show it that it stays behind, and it asks for the state.
-fn hold(node: &Inner, source: &mut Source) {
+fn hold(node: &LocalRegion, source: &mut Source) {
     let (target, name) = (source.target(), source.target_region());
     let reaches = source
         .target_has()
@@ -212,7 +212,7 @@ fn push(
 }
 
 /// Of a region that was removed nothing is noted: it counts for nothing, and another life may have its name.
-fn hear(node: &Inner, source: &mut Source, message: Upstream) -> Result<(), String> {
+fn hear(node: &LocalRegion, source: &mut Source, message: Upstream) -> Result<(), String> {
     let (now, target) = (node.clock.now(), source.target());
     if node.published.catalog().regions.is_removed(target) {
         let heard = source.on_frame(message, now);
@@ -243,14 +243,20 @@ struct Shipped {
 }
 
 impl Shipped {
-    fn to(node: &Inner, target: &RegionName) -> Shipped {
+    fn to(node: &LocalRegion, target: &RegionName) -> Shipped {
         Shipped {
             link: format!("{}:{target}", node.identity.region),
             relayed: 0,
         }
     }
 
-    fn tell(&mut self, node: &Inner, source: &Source, batch: &Batch, began: Option<UnixNanos>) {
+    fn tell(
+        &mut self,
+        node: &LocalRegion,
+        source: &Source,
+        batch: &Batch,
+        began: Option<UnixNanos>,
+    ) {
         let relayed = source.relayed() - self.relayed;
         if relayed > 0 {
             self.relayed += relayed;
@@ -269,7 +275,7 @@ impl Shipped {
 
 /// The region's log as a link reads it: recent entries from memory, older ones from the disk.
 struct RegionLog<'a> {
-    node: &'a Inner,
+    node: &'a LocalRegion,
     /// The last arrival that is told.
     last: u64,
 }

@@ -201,7 +201,7 @@ impl Conversation {
         self.data.catch_up().await?;
         let outbox = self.waiting.outbox();
         let id = outbox.session;
-        let seat = self.data.node().0.rooms.join(&text, outbox).await?;
+        let seat = self.data.node().rooms.join(&text, outbox).await?;
         let speaks_first = name.is_none();
         let read = text.read(move |reader| {
             let vector = if speaks_first {
@@ -261,7 +261,7 @@ impl Conversation {
                 held.get_or_insert(0);
             }
             Heard::Difference(update) | Heard::Update(update) => {
-                let work = self.data.node().0.surroundings.work;
+                let work = self.data.node().surroundings.work;
                 let mut update = Checked::of(message.slice_ref(update), work).await?;
                 if is_difference && !update.inserts && !update.is_empty() {
                     update = Box::pin(unless_known(text, update)).await?;

@@ -24,7 +24,7 @@ pub(crate) async fn fold(text: &Text, wanted: Option<Fold>) -> Option<u64> {
 }
 
 async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
-    let node = &text.data.node().0;
+    let node = text.data.node();
     let _turn = node.rooms.folds.acquire().await;
     text.data.catch_up().await?;
     let (me, key) = (node.replica(), text.key.clone());

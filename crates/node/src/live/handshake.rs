@@ -47,7 +47,7 @@ pub(crate) async fn serve(
         let detail = "this address takes WebSockets of y-websocket and Hocuspocus; a proxy has to pass Upgrade and Connection on";
         return Err(Refused::new(Reason::InvalidHeader, detail));
     };
-    if http.node().0.is_leaving() {
+    if http.node().is_leaving() {
         return Err(DataError::from(WriteError::Draining).into());
     }
     let address = address(&http, &request);
@@ -82,7 +82,7 @@ async fn run(
     let Ok(upgraded) = upgrading.await else {
         return;
     };
-    let connections = &http.node().0.rooms.connections;
+    let connections = &http.node().rooms.connections;
     connections.fetch_add(1, Ordering::Relaxed);
     let mut socket = Socket::new(http.clone(), upgraded).await;
     let conversing = async {

@@ -104,7 +104,7 @@ impl Room {
     }
 
     pub(super) async fn run(mut self, mut events: mpsc::UnboundedReceiver<Event>) {
-        let node = self.text.data.node().0.clone();
+        let node = self.text.data.node().clone();
         let (mut notices, mut messages) =
             (self.text.subscribe(), node.listen(self.channel.clone()));
         // An empty message asks the other nodes who is there.
@@ -350,7 +350,6 @@ impl Room {
             self.text
                 .data
                 .node()
-                .0
                 .announce(self.channel.clone(), cursors::write(&[own]));
         }
         let states = cursors::write(&Vec::from_iter(news.into_iter().map(|(state, _)| state)));

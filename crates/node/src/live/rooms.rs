@@ -54,7 +54,6 @@ impl Rooms {
                 let (sender, events) = mpsc::unbounded_channel();
                 text.data
                     .node()
-                    .0
                     .tasks
                     .spawn_until_stopped(Room::new(text.clone(), sender.clone()).run(events));
                 sender

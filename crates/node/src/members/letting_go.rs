@@ -15,7 +15,7 @@ use atoll_store::{Catalog, Upkeep, query};
 
 use super::two_stores::Ending;
 use crate::link::declared::Declared;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// Each attempt asks all members.
@@ -29,7 +29,7 @@ struct Due {
     may_answer: bool,
 }
 
-pub(crate) async fn drive(inner: Arc<Inner>) {
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     let mut silence = Silence::new(inner.clock.elapsed());
     let mut removal = Box::pin(Fuse::terminated());
     loop {
@@ -64,7 +64,7 @@ pub(crate) async fn drive(inner: Arc<Inner>) {
 }
 
 async fn remove(
-    inner: &Inner,
+    inner: &LocalRegion,
     Due {
         member,
         why,
@@ -80,7 +80,7 @@ async fn remove(
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// The members that were removed in their absence, and are expected back.
     pub(crate) fn let_go<'a>(&'a self, catalog: &'a Catalog) -> impl Iterator<Item = &'a Member> {
         catalog.regions.removed_for_now().filter(|member| {

@@ -17,7 +17,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
 
 use super::{ALIVE_WITHIN, MembersRefused};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// For one member's answer.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(3);
@@ -94,7 +94,7 @@ impl Found {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// Retires a dead region when `lost` is how many of its entries are known to be lost.
     pub(crate) async fn remove(
         &self,

@@ -18,13 +18,13 @@ use futures_util::future;
 use super::removal::ask_any;
 use super::{ALIVE_WITHIN, MembersRefused, changing};
 use crate::link::declared::Declared;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::write_error::WriteError;
 
 /// For one region's answer. One that is to join may not have started: whoever declares waits that long.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
-impl Inner {
+impl LocalRegion {
     /// The topology, and who was not yet heard to know of it.
     pub(crate) fn topology(&self) -> TopologyStatus {
         let catalog = self.published.catalog();

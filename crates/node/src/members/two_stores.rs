@@ -15,7 +15,7 @@ use atoll_core::{Level, RegionName, ReplicaId, Timestamp, VersionVector};
 use atoll_replication::sides::{Side, Weight};
 use atoll_store::{Catalog, query};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::recovery::give::NotGiven;
 use crate::recovery::message::{Peer, Wants};
 
@@ -79,7 +79,7 @@ impl OtherStores {
     }
 }
 
-pub(crate) async fn watch(inner: Arc<Inner>) {
+pub(crate) async fn watch(inner: Arc<LocalRegion>) {
     loop {
         tokio::time::sleep(ASKED_EVERY).await;
         let (catalog, me) = (inner.published.catalog(), inner.replica());
@@ -97,7 +97,7 @@ pub(crate) async fn watch(inner: Arc<Inner>) {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// Whether the regions that were removed here would stay if they had removed this side in turn. It keeps its log then.
     pub(crate) fn is_the_smaller_side(&self, catalog: &Catalog) -> bool {
         Weight::of_store(&catalog.regions) < Weight::of(self.let_go(catalog))

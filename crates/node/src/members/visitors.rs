@@ -2,7 +2,7 @@
 
 use atoll_core::{MemberState, RegionName, ReplicaId};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// A region that asks.
 pub(crate) struct Visitor {
@@ -36,7 +36,7 @@ pub(crate) enum TurnedAway {
     NotLeading,
 }
 
-impl Inner {
+impl LocalRegion {
     pub(crate) fn check_visitor(
         &self,
         visitor: &Visitor,

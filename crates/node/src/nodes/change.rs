@@ -8,7 +8,7 @@ use tokio::sync::{OwnedMutexGuard, oneshot};
 
 use super::choice::Change;
 use super::{LOOK_EVERY, NotChanged};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::raft::changing::NotMade;
 use crate::raft::watching::Changes as _;
 use crate::write_error::WriteError;
@@ -19,7 +19,7 @@ const TURN_WITHIN: Duration = Duration::from_secs(5);
 /// Whoever has it may change the nodes.
 pub(crate) type Turn = OwnedMutexGuard<()>;
 
-impl Inner {
+impl LocalRegion {
     /// Waits for the change that is under way, for a while.
     pub(crate) async fn turn(&self) -> Result<Turn, NotChanged> {
         let turn = Arc::clone(&self.membership).lock_owned();
@@ -49,7 +49,7 @@ impl Inner {
 }
 
 /// Ends the changes that another leader began, which died or was replaced before it could.
-pub(crate) async fn end_what_was_begun(inner: Arc<Inner>) {
+pub(crate) async fn end_what_was_begun(inner: Arc<LocalRegion>) {
     let mut changes = inner.group.changes_of_roles();
     let left = || inner.group.changing().filter(|_| inner.group.leads());
     loop {

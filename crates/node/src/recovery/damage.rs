@@ -17,7 +17,7 @@ use atoll_store::damage::{self, SetAside, Spare};
 use super::message::{Peer, ReportPb, Request, Wants};
 use crate::config::NodeConfig;
 use crate::formation;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
@@ -42,7 +42,7 @@ pub(crate) async fn set_aside_if_damaged(
 }
 
 /// Has the node fail once it is damaged and others can replace its data.
-pub(crate) async fn watch(inner: Arc<Inner>) {
+pub(crate) async fn watch(inner: Arc<LocalRegion>) {
     let mut has_told = false;
     loop {
         tokio::time::sleep(LOOKED_AT_EVERY).await;
@@ -69,7 +69,7 @@ pub(crate) async fn watch(inner: Arc<Inner>) {
 }
 
 /// Deals with the files that were set aside, once the node has its data again.
-pub(crate) async fn clear_up(inner: Arc<Inner>, waiting: Vec<SetAside>) {
+pub(crate) async fn clear_up(inner: Arc<LocalRegion>, waiting: Vec<SetAside>) {
     for aside in waiting {
         while !inner.group.is_whole() {
             tokio::time::sleep(LOOKED_AT_EVERY).await;
@@ -89,7 +89,7 @@ pub(crate) async fn clear_up(inner: Arc<Inner>, waiting: Vec<SetAside>) {
     inner.published.set_salvaging(false);
 }
 
-impl Inner {
+impl LocalRegion {
     pub(crate) fn damaged_file(&self) -> Option<String> {
         self.surroundings
             .engine

@@ -14,7 +14,7 @@ use atoll_store::engine::{Engine, Read};
 use super::message::{ReportPb, Request, Wants};
 use crate::link::declared::Declared;
 use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// A checkpoint is kept for so long after the last question.
 const KEPT_FOR: Duration = Duration::from_secs(300);
@@ -63,7 +63,7 @@ impl Checkpoints {
     }
 }
 
-impl Inner {
+impl LocalRegion {
     /// Answers a request. `shown` is the region of its certificate.
     pub(crate) async fn give(
         &self,

@@ -13,7 +13,7 @@ use atoll_core::wire::pb;
 use atoll_store::copy::{self, Question};
 
 use crate::comparing::message as comparing;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::raft::network::MESSAGE_BYTES_MAX;
 
 pub(crate) const PATH: &str = "/internal/v1/state";
@@ -76,7 +76,7 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    pub(crate) fn new(node: &Inner, region: RegionName) -> Peer {
+    pub(crate) fn new(node: &LocalRegion, region: RegionName) -> Peer {
         let addresses = node.addresses_of(&region);
         Peer::at(node.dialer_to(&region), region, addresses)
     }
@@ -92,7 +92,7 @@ impl Peer {
     /// Asks its nodes in turn, and a leader that one of them names.
     pub(crate) async fn ask<M: Message + Default>(
         &mut self,
-        node: &Inner,
+        node: &LocalRegion,
         wants: Wants,
     ) -> Result<M, String> {
         self.send(&Request {

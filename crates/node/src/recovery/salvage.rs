@@ -11,7 +11,7 @@ use atoll_store::salvage::Salvage;
 use atoll_store::{Upkeep, damage};
 
 use super::LOOKED_AT_EVERY;
-use crate::node::Inner;
+use crate::node::LocalRegion;
 use crate::raft::replay::replay;
 
 type Failure = Box<dyn Error + Send + Sync>;
@@ -22,7 +22,7 @@ struct Opened {
     missing: Option<u64>,
 }
 
-impl Inner {
+impl LocalRegion {
     /// Answers whether the store now has all that the folder had. After a crash it may be done again.
     pub(super) async fn salvage(&self, folder: &Path) -> bool {
         let file = damage::noted(folder).unwrap_or_default();

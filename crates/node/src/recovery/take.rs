@@ -7,13 +7,13 @@ use atoll_store::Upkeep;
 use atoll_store::copy::{self, Head};
 
 use super::message::{Peer, Wants};
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// How often a source is asked for one chunk before another one is tried, which compares all keys again.
 const ATTEMPTS: u32 = 3;
 const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
-impl Inner {
+impl LocalRegion {
     /// Goes on with the copy for as long as its source gives, and then finds another one.
     pub(super) async fn copy_state(&self) -> Result<(), String> {
         let source: Option<RegionName> = self

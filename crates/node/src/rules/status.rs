@@ -10,12 +10,12 @@ use atoll_core::field::Field;
 use atoll_core::{CollectionName, CollectionSpec, MemberState, Path, RegionName};
 use atoll_store::{Catalog, StoreError, query, violations};
 
-use crate::node::Inner;
+use crate::node::LocalRegion;
 
 /// The rows of each constraint, as counted a moment ago.
 pub(crate) type Broken = Mutex<BTreeMap<(CollectionName, Path, Constraint), u64>>;
 
-impl Inner {
+impl LocalRegion {
     /// Counts the rows of broken constraints anew, and answers with their sum.
     pub(crate) fn count_violations(&self) -> Result<u64, StoreError> {
         let (catalog, mut counts) = (self.published.catalog(), BTreeMap::new());

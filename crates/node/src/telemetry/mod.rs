@@ -72,9 +72,9 @@ pub enum EntryResult {
 
 /// All instruments of one node; clones share them.
 #[derive(Clone)]
-pub struct Metrics(Arc<Inner>);
+pub struct Metrics(Arc<LocalRegion>);
 
-struct Inner {
+struct LocalRegion {
     traces: Traces,
     active_requests: Arc<AtomicI64>,
     counts: Counts,
@@ -161,7 +161,7 @@ impl Metrics {
             instruments: Instruments::new(&meter),
             provider,
         };
-        Metrics(Arc::new(Inner {
+        Metrics(Arc::new(LocalRegion {
             traces,
             active_requests,
             counts,
@@ -172,7 +172,7 @@ impl Metrics {
     /// Counts nothing, follows nothing, shows nothing.
     #[must_use]
     pub fn off() -> Metrics {
-        Metrics(Arc::new(Inner {
+        Metrics(Arc::new(LocalRegion {
             traces: Traces::default(),
             active_requests: Arc::default(),
             counts: Counts::default(),
