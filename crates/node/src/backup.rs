@@ -6,23 +6,16 @@
 //! | [`hearing`] | knows up to when the writes of each region have arrived |
 //! | [`creating`] | makes and verifies backups |
 //! | [`seeding`] | has a region without data begin with an archive, as [`beginning`] decides |
-//! | [`restoring`] | writes keys of a moment into the running store; [`scratch`] holds that moment, [`reverting`] decides for one key, [`writing_back`] writes many; [`texts`] and [`databases`] are for those two types |
 //! | [`jobs`] | remembers what was asked for, and how far it is |
 
 mod beginning;
 pub(crate) mod creating;
-mod databases;
 mod hearing;
 pub(crate) mod jobs;
-pub(crate) mod restoring;
-mod reverting;
-pub(crate) mod scratch;
 mod seeding;
 mod tending;
-mod texts;
 mod turn;
 pub(crate) mod writing;
-mod writing_back;
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -158,7 +151,7 @@ impl LocalRegion {
         })
     }
 
-    fn backup_settings(&self) -> Option<BackupSettings> {
+    pub(crate) fn backup_settings(&self) -> Option<BackupSettings> {
         self.group.levels().settings().backup
     }
 

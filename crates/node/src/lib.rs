@@ -36,7 +36,6 @@ mod ephemeral;
 mod expiry;
 mod formation;
 mod founding;
-mod functions;
 mod gauge_values;
 mod handle;
 mod http;

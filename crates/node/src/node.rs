@@ -24,7 +24,6 @@ use crate::clock::Clock;
 use crate::comparing::Comparing;
 use crate::config::{NodeConfig, PeerConfig};
 use crate::ephemeral::Ephemeral;
-use crate::functions::Functions;
 use crate::link::Peers;
 use crate::link::declared::Declared;
 use crate::link::overview::LinkBoard;
@@ -89,7 +88,6 @@ pub struct LocalRegion {
     /// Ledger rows that nobody has resolved, as counted a moment ago.
     pub(crate) open_conflicts: AtomicU64,
     pub(crate) broken: Broken,
-    pub(crate) functions: Functions,
     pub(crate) rooms: Rooms,
     pub(crate) ephemeral: Ephemeral,
     /// What was known while this region joins.

@@ -10,7 +10,6 @@ use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{CollectionSpec, Level, MemberState, RegionName};
 use atoll_store::Upkeep;
 
-use crate::functions;
 use crate::node::LocalRegion;
 use crate::write_error::WriteError;
 
@@ -72,21 +71,6 @@ impl LocalRegion {
             "{what} need level {needed}, and the store stays at level {} until {until}",
             level.now
         )))
-    }
-
-    pub(crate) async fn check_functions(
-        &self,
-        specs: Vec<CollectionSpec>,
-    ) -> Result<(), Rejection> {
-        let setting = self.config.functions;
-        let checked = self
-            .surroundings
-            .work
-            .run(move || functions::check(setting, &specs))
-            .await;
-        checked
-            .unwrap_or_else(|error| Err(error.to_string()))
-            .map_err(Rejection::InvalidValue)
     }
 
     /// Whether no way leads to a region, as the leader sees it.

@@ -22,10 +22,10 @@ use crate::backup::{self, Backups};
 use crate::clock::Clock;
 use crate::comparing::{self, Comparing};
 use crate::config::NodeConfig;
+use crate::data::{functions, restore};
 use crate::ephemeral::{self, Ephemeral};
 use crate::expiry;
 use crate::formation::{self, Entrances};
-use crate::functions::{self, Functions};
 use crate::handle::Node;
 use crate::http;
 use crate::level;
@@ -228,7 +228,7 @@ impl Node {
         let (engine, set_aside) =
             Box::pin(open_engine(&config, &surroundings, tls.as_ref())).await?;
         raft::spool::clear(&config.data);
-        backup::scratch::clear(&config.data);
+        restore::scratch::clear(&config.data);
         let for_nodes = match config.node.as_ref().and_then(|node| node.listen) {
             Some(address) => Some(listen(&surroundings, address).await?),
             None => None,
@@ -317,7 +317,6 @@ impl Node {
             asking: Asking::default(),
             open_conflicts: AtomicU64::new(0),
             broken: Mutex::default(),
-            functions: Functions::default(),
             rooms: Rooms::default(),
             ephemeral: Ephemeral::default(),
             joining: Mutex::default(),

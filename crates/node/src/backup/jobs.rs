@@ -7,8 +7,6 @@ use atoll_api::manifest::BackupName;
 use atoll_archive::{ArchiveError, Traffic};
 use atoll_store::StoreError;
 
-use crate::data::DataError;
-use crate::http::Refused;
 use crate::node::LocalRegion;
 use crate::write_error::WriteError;
 
@@ -33,12 +31,12 @@ pub(crate) struct Failure {
 pub(crate) struct Jobs(Mutex<Vec<Arc<Progress>>>);
 
 /// One job, as its task and those who ask share it.
-pub(super) struct Progress {
+pub(crate) struct Progress {
     kind: Kind,
     name: BackupName,
     /// All that was asked for.
     request: String,
-    pub(super) traffic: Arc<Traffic>,
+    pub(crate) traffic: Arc<Traffic>,
     restored: Mutex<Vec<Restored>>,
     end: Mutex<Option<Result<String, Failure>>>,
 }
@@ -56,7 +54,7 @@ impl Jobs {
 impl LocalRegion {
     /// The job of that name. Unless it is known, `run` begins it; it answers with what it has done. A failure is told once, and
     /// the next request tries again.
-    pub(super) fn job<F>(
+    pub(crate) fn job<F>(
         &self,
         kind: Kind,
         name: BackupName,
@@ -124,7 +122,7 @@ impl LocalRegion {
 
 impl Progress {
     /// Notes how far the restore of a collection is.
-    pub(super) fn note(&self, restored: &Restored) {
+    pub(crate) fn note(&self, restored: &Restored) {
         let mut all = lock(&self.restored);
         all.retain(|other| other.collection != restored.collection);
         all.push(restored.clone());
@@ -152,7 +150,7 @@ impl Progress {
 }
 
 impl Failure {
-    pub(super) fn new(reason: Reason, detail: impl Into<String>) -> Failure {
+    pub(crate) fn new(reason: Reason, detail: impl Into<String>) -> Failure {
         Failure {
             reason,
             detail: detail.into(),
@@ -175,13 +173,6 @@ impl From<StoreError> for Failure {
 impl From<WriteError> for Failure {
     fn from(error: WriteError) -> Failure {
         Failure::new(error.reason(), error.to_string())
-    }
-}
-
-impl From<DataError> for Failure {
-    fn from(error: DataError) -> Failure {
-        let Refused(problem) = error.into();
-        Failure::new(problem.reason().unwrap_or(Reason::Internal), problem.detail)
     }
 }
 

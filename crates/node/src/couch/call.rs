@@ -149,9 +149,8 @@ impl Call {
             parse()
         } else {
             self.http
-                .node()
-                .surroundings
-                .work
+                .data()
+                .work()
                 .run(parse)
                 .await
                 .map_err(|_| DataError::EndedEarly)?

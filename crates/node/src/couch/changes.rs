@@ -105,7 +105,7 @@ pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
         .trim_matches('"')
     {
         "now" => counts.last,
-        text => Sequence::read(call.http.node().identity().store, text).map_err(|why| {
+        text => Sequence::read(call.http.data().identity().store, text).map_err(|why| {
             Error::bad_request(format!("`since` {why}; begin again with since=0"))
         })?,
     };
@@ -212,7 +212,7 @@ impl Feed {
             }
             // A node that has lost its region would keep its clients waiting for ever.
             if !self.has_heartbeat
-                || !(self.http.node().group.leads_alone()
+                || !(self.http.data().is_alone()
                     || Box::pin(self.http.data().catch_up()).await.is_ok())
             {
                 return false;
@@ -324,7 +324,7 @@ impl Feed {
     fn seq(&self) -> String {
         self.reading
             .since
-            .write(self.http.node().identity().store, self.number)
+            .write(self.http.data().identity().store, self.number)
     }
 }
 

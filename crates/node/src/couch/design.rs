@@ -69,7 +69,6 @@ pub(super) async fn run<T: DeserializeOwned>(
     );
     let results = database
         .data
-        .node()
         .in_engine(move || design::run(role, &source, &arguments))
         .await?;
     let results = results.map_err(|(is_compiled, why)| {

@@ -275,7 +275,7 @@ fn sort(terms: &[Json]) -> Result<(Vec<Path>, bool)> {
 }
 
 fn declared(call: &Call) -> Vec<Path> {
-    let catalog = call.http.node().catalog();
+    let catalog = call.http.data().catalog();
     let fields = catalog
         .collections
         .get(&call.database.collection)

@@ -80,7 +80,7 @@ pub(super) async fn answer(http: Http, request: Request) -> Result<Response> {
     } else {
         parts.method.as_str()
     };
-    if !http.node().group.leads_alone() {
+    if !http.data().is_alone() {
         Box::pin(http.data().catch_up()).await?;
     }
     let collection = collection(&http, segments.first().unwrap_or(&""))?;
@@ -115,7 +115,7 @@ fn collection(http: &Http, name: &str) -> Result<CollectionName> {
     let name = name.parse().map_err(|_| {
         Error::not_found("write /couch/COLLECTION/DATABASE, with a collection of type Revisions")
     })?;
-    match lens(&http.node().catalog(), &name)?.spec.data_type {
+    match lens(&http.data().catalog(), &name)?.spec.data_type {
         DataType::Revisions => Ok(name),
         other => Err(Error::not_found(format!(
             "collection {name} is a {}; use /v1/collections/{name}, or declare one of type Revisions",

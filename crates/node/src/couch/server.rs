@@ -31,7 +31,7 @@ pub(super) async fn answer(
             ("GET", []) => {
                 // The same in every region, so that a client that moves finds its checkpoint.
                 let uuid = XxHash3_128::oneshot(
-                    format!("{}/{collection}", http.node().identity().store).as_bytes(),
+                    format!("{}/{collection}", http.data().identity().store).as_bytes(),
                 );
                 json!({"couchdb": "Welcome", "version": COUCHDB_VERSION, "uuid": format!("{uuid:032x}"), "features": [], "vendor": {"name": "Atoll", "version": env!("CARGO_PKG_VERSION")}})
             }
@@ -106,7 +106,7 @@ pub(super) async fn counts(database: &Database) -> Result<Counts> {
 pub(super) fn update_seq(database: &Database, counts: &Counts) -> String {
     counts
         .last
-        .write(database.data.node().identity().store, counts.changes)
+        .write(database.data.identity().store, counts.changes)
 }
 
 pub(super) async fn describe(Call { database, .. }: Call) -> Result<Response> {

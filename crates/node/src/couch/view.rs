@@ -136,7 +136,7 @@ async fn map(database: &Database, view: &Json) -> Result<Vec<Row>> {
             }
         }
     }
-    let sorted = database.data.node().surroundings.work.run(move || {
+    let sorted = database.data.work().run(move || {
         rows.sort_by(|a, b| collate(&a.key, &b.key));
         rows
     });

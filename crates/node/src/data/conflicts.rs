@@ -14,9 +14,9 @@ use atoll_store::revisions::conflicts::{self as branches, Branches};
 use atoll_store::violations::{self, Violation};
 use atoll_store::{Catalog, StoreError};
 
+use super::functions::Merged;
 use super::read::slots_of;
 use super::{Data, DataError, lens};
-use crate::functions::Merged;
 
 /// The kinds of rows.
 pub(crate) const KINDS: [&str; 6] = [
@@ -327,7 +327,7 @@ impl Data {
             && let Some(spec) = catalog.collections.get(&row.conflict.row.at.collection)
             && let Some(source) = &spec.rules.merge
         {
-            row.merged = Some(self.node().merge(&spec.name, source, contest).await?);
+            row.merged = Some(self.merge_slot(&spec.name, source, contest).await?);
             if let Some(Ok(Some(_))) = row.merged {
                 row.conflict.resolved.get_or_insert(row.conflict.detected);
             }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use atoll_api::http::{Vector, WriteConcern};
+use atoll_api::http::{Reason, Vector, WriteConcern};
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{CollectionName, Dot};
 use atoll_store::StoreError;
@@ -92,6 +92,28 @@ impl From<Rejection> for DataError {
 }
 
 impl DataError {
+    /// The reason that clients and jobs are given.
+    pub(crate) fn reason(&self) -> Reason {
+        match self {
+            DataError::Write(refusal) => refusal.reason(),
+            DataError::UnknownCollection(_) => Reason::UnknownCollection,
+            DataError::NoDatabase => Reason::NotFound,
+            DataError::NotReached { .. } => Reason::SessionNotReached,
+            DataError::ImpossibleConcern { .. } => Reason::InvalidHeader,
+            DataError::ConcernNotMet { .. } => Reason::WriteConcernTimeout,
+            DataError::AnswerTooLarge { .. } => Reason::TooLarge,
+            DataError::TooManyFollowers | DataError::FunctionsBusy => Reason::Overloaded,
+            DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
+                Reason::NoLeader
+            }
+            DataError::Recovering => Reason::Joining,
+            DataError::CursorExpired => Reason::CursorExpired,
+            DataError::Unanswered => Reason::OutcomeUnknown,
+            DataError::EndedEarly | DataError::NotMerged => Reason::Internal,
+            DataError::Storage(_) => Reason::StorageFailed,
+        }
+    }
+
     /// The rule that has refused, if one has.
     pub(super) fn refusal(&self) -> Option<Refusal> {
         match self {

@@ -33,7 +33,7 @@ impl Data {
             return Ok(None);
         };
         for contest in merge::contests(lens, slots) {
-            match self.node().merge(&lens.spec.name, source, &contest).await? {
+            match self.merge_slot(&lens.spec.name, source, &contest).await? {
                 Ok(Some(merged)) => contest.settle(slots, &merged),
                 Ok(None) => {}
                 Err(why) => failure = failure.or(Some(why)),

@@ -5,9 +5,11 @@
 //! | [`read`] | one key, or several, as they are at one instant |
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
-//! | [`texts`] | what Yjs shares |
+//! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
+//! | [`restore`] | writes an archive's keys back |
+//! | [`process`] | what a protocol needs of its node beside data |
 //! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
-//! | [`merging`] | merge functions and previews |
+//! | [`merging`] | merge functions and previews; [`functions`] runs them |
 //! | [`home`] | has a write decided in another region |
 //! | [`changes`] | what changes, in order of arrival; [`feed`] reads it from a [`cursor`] on |
 //! | [`mod@write`] | one atomic write, at any node; [`commit`] is the leader's part |
@@ -26,6 +28,7 @@ mod current;
 mod cursor;
 mod error;
 mod feed;
+pub(crate) mod functions;
 mod home;
 pub(crate) mod home_call;
 pub(crate) mod leader;
@@ -33,11 +36,14 @@ mod list;
 mod merging;
 mod message;
 mod new_conflicts;
+mod process;
 mod read;
+pub(crate) mod restore;
 mod revisions;
 mod session;
 mod texts;
 mod write;
+pub(crate) mod yjs;
 
 use std::sync::{Arc, Mutex};
 
@@ -64,6 +70,7 @@ pub(crate) use self::texts::Text;
 use crate::node::LocalRegion;
 use crate::raft::group::Leader;
 use crate::raft::rounds::Rounds;
+pub(crate) use crate::write_error::{WriteError, reason_of_rejection};
 
 /// Reads at once that may be as long as an answer; others wait.
 const READS_MAX: usize = 32;
@@ -71,6 +78,9 @@ const READS_MAX: usize = 32;
 const FEW_ITEMS: usize = 128;
 /// Followers of changes at once.
 const FOLLOWERS_MAX: usize = 1024;
+
+/// Each holds a whole document.
+const FOLDS_AT_ONCE: usize = 2;
 
 /// The data of a node.
 #[derive(Clone)]
@@ -84,6 +94,8 @@ struct Shared {
     /// The last leader that lacked the calls of followers.
     outdated: Mutex<Option<Leader>>,
     home_clients: home_call::Clients,
+    functions: functions::Functions,
+    folds: Semaphore,
 }
 
 impl Data {
@@ -95,6 +107,8 @@ impl Data {
             read_index: Rounds::default(),
             outdated: Mutex::default(),
             home_clients: Mutex::default(),
+            functions: functions::Functions::default(),
+            folds: Semaphore::new(FOLDS_AT_ONCE),
         }))
     }
 

@@ -43,7 +43,7 @@ pub(crate) async fn put_collections(State(http): State<Http>, request: Request) 
     })?;
     let specs: Vec<_> = declared.into_iter().map(Into::into).collect();
     http.node().check_types(&specs).await?;
-    http.node().check_functions(specs.clone()).await?;
+    http.data().check_functions(specs.clone()).await?;
     http.node()
         .check_homes_can_change(&specs)
         .map_err(|why| Refused::new(Reason::WrongState, why))?;

@@ -7,8 +7,9 @@ use atoll_api::http::{BackupQuery, JobList};
 
 use super::problem::Refused;
 use super::{Answer, Http, admin, query, reply};
+use crate::backup::creating;
 use crate::backup::jobs::{Failure, Kind};
-use crate::backup::{creating, restoring};
+use crate::data::restore::restoring;
 
 pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
     let BackupQuery { archive } = query::read(request.uri())?;

@@ -74,20 +74,20 @@ where
         }
         let method = method_name(request.method());
         let uri = request.uri().clone();
-        let active = http.node().metrics().active();
+        let active = http.data().metrics().active();
         let is_v1 = uri.path().starts_with("/v1/");
         let is_http1 = request.version() < Version::HTTP_2;
         let seen = request.headers().get(reply::SESSION).cloned();
         let is_couch = route.starts_with("/couch/");
         let is_admitted = !(is_v1 || is_couch) || active.count() <= http.bounds().requests;
-        let traces = http.node().metrics().traces();
+        let traces = http.data().metrics().traces();
         let (current, followed) = traces.request(request.headers(), method, route);
-        let region = &http.node().identity().region;
+        let region = &http.data().identity().region;
         let span = tracing::debug_span!("request", %region, route, method);
         let refused = refused.or_else(|| (!is_admitted).then(too_many));
         // Without collections yet, it would say that they are not there.
         let is_early =
-            http.node().awaits_restore() && matter_of_request(&request) == Some(Matter::Data);
+            http.data().awaits_restore() && matter_of_request(&request) == Some(Matter::Data);
         let refused = refused.or_else(|| is_early.then(|| DataError::Recovering.into()));
         let answer = self.answer(request, refused);
         let observed = async move {
@@ -107,14 +107,14 @@ where
                 let value = session::going_on(&http, seen.as_ref(), response.extensions().get());
                 response.headers_mut().insert(reply::SESSION, value);
             }
-            if is_http1 && http.node().is_leaving() && !response.status().is_informational() {
+            if is_http1 && http.data().is_leaving() && !response.status().is_informational() {
                 // Whoever keeps a connection leaves it now, and not when it is closed under their next request.
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(CONNECTION, close);
             }
             let (status, took) = (response.status().as_u16(), started.elapsed());
             tracing::debug!(status, ?took, "answered");
-            http.node().metrics().http(route, method, status, took);
+            http.data().metrics().http(route, method, status, took);
             if let Some(followed) = followed {
                 followed.answered(status);
             }

@@ -53,10 +53,7 @@ pub(super) fn check(request: &Request) -> Result<(), Refused> {
 /// The origin of the page that asks, if it is one of `browserOrigins`.
 pub(crate) fn allowed_origin(http: &Http, headers: &HeaderMap) -> Option<HeaderValue> {
     let origin = headers.get(header::ORIGIN)?;
-    let (page, allowed) = (
-        origin.to_str().ok()?,
-        http.node().group.levels().browser_origins(),
-    );
+    let (page, allowed) = (origin.to_str().ok()?, http.data().browser_origins());
     allowed
         .iter()
         .any(|allowed| allowed.allows(page))

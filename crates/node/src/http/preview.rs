@@ -23,7 +23,7 @@ pub(crate) async fn preview(State(http): State<Http>, request: Request) -> Answe
     let body = body::read_json(&http, &head, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let PreviewRequest { conflicts, start } = json::shape(&body)?;
     let spec = with_policy(&http, &path::collection(parts.uri.path())?, conflicts)?;
-    http.node().check_functions(vec![spec.clone()]).await?;
+    http.data().check_functions(vec![spec.clone()]).await?;
     let (differences, next) = http
         .data()
         .preview(&spec, start.unwrap_or_default().into(), shown)

@@ -12,8 +12,7 @@ use atoll_core::Dot;
 use atoll_core::intent::Rejection;
 use atoll_core::token::InvalidToken;
 
-use crate::data::DataError;
-use crate::write_error::{WriteError, reason_of_rejection};
+use crate::data::{DataError, WriteError, reason_of_rejection};
 
 /// A request that is refused. Boxed: most requests are not.
 #[derive(Debug, Clone)]
@@ -167,28 +166,14 @@ impl From<InvalidToken> for Refused {
 
 impl From<DataError> for Refused {
     fn from(error: DataError) -> Refused {
-        let reason = match &error {
+        match &error {
             DataError::Write(refusal) => return refusal.clone().into(),
-            DataError::UnknownCollection(_) => Reason::UnknownCollection,
-            DataError::NoDatabase => Reason::NotFound,
-            DataError::NotReached { .. } => Reason::SessionNotReached,
-            DataError::ImpossibleConcern { .. } => Reason::InvalidHeader,
-            DataError::ConcernNotMet { .. } => Reason::WriteConcernTimeout,
-            DataError::AnswerTooLarge { .. } => Reason::TooLarge,
-            DataError::TooManyFollowers | DataError::FunctionsBusy => Reason::Overloaded,
-            DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
-                Reason::NoLeader
-            }
-            DataError::Recovering => Reason::Joining,
-            DataError::CursorExpired => Reason::CursorExpired,
-            DataError::Unanswered => Reason::OutcomeUnknown,
-            DataError::EndedEarly | DataError::NotMerged => Reason::Internal,
             DataError::Storage(cause) => {
                 tracing::error!(error = %cause, "the state could not be read");
-                Reason::StorageFailed
             }
-        };
-        let refused = Refused::new(reason, error.to_string());
+            _ => {}
+        }
+        let refused = Refused::new(error.reason(), error.to_string());
         match error {
             DataError::NotReached { missing, .. } => refused.missing(missing),
             DataError::AnswerTooLarge { limit } => refused.limit(limit),

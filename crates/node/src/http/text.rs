@@ -20,9 +20,9 @@ use super::head::Head;
 use super::media::Media;
 use super::problem::Refused;
 use super::{Answer, Http, body, condition, json, query, reply, time};
+use crate::data::yjs::updates::{self, Checked};
+use crate::data::yjs::{self, TEXT_BYTES_MAX, folding, shown};
 use crate::data::{self, DataError, Text};
-use crate::live::updates::{self, Checked};
-use crate::live::{self, TEXT_BYTES_MAX, folding, shown};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -118,11 +118,11 @@ pub(super) async fn change(
         .read(move |reader| Ok((reader.text.bytes(), reader.text.due(me))))
         .await?;
     // What was deleted counts until there is a whole.
-    fold = live::check_size(bytes, &update).map_or(Some(text::Fold::Whole), |()| fold);
+    fold = yjs::check_size(bytes, &update).map_or(Some(text::Fold::Whole), |()| fold);
     if fold.is_some() {
         bytes = folding::fold(&text, fold).await.unwrap_or(bytes);
     }
-    live::check_size(bytes, &update)?;
+    yjs::check_size(bytes, &update)?;
     Ok(Change::Update(update.bytes))
 }
 

@@ -5,10 +5,10 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use atoll_api::http::Reason;
 use atoll_core::intent::Rejection;
 
-use super::lib0::Malformed;
 use crate::data::DataError;
+use crate::data::WriteError;
+use crate::data::yjs::lib0::Malformed;
 use crate::http::Refused;
-use crate::write_error::WriteError;
 
 /// What a close frame has room for.
 const REASON_BYTES_MAX: usize = 123;

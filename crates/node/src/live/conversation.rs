@@ -11,13 +11,14 @@ use atoll_core::text;
 use atoll_core::{CollectionName, Key};
 
 use super::close::{Close, Code};
-use super::lib0::Reader;
+use super::cursors;
 use super::message::{Heard, Said};
 use super::outbox::{Told, Waiting};
 use super::room::{Event, Pending};
 use super::rooms::Seat;
-use super::updates::{self, Checked};
-use super::{cursors, shape};
+use crate::data::yjs::lib0::Reader;
+use crate::data::yjs::shape;
+use crate::data::yjs::updates::{self, Checked};
 use crate::data::{Data, Text};
 
 const TEXTS_MAX: usize = 256;
@@ -261,7 +262,7 @@ impl Conversation {
                 held.get_or_insert(0);
             }
             Heard::Difference(update) | Heard::Update(update) => {
-                let work = self.data.node().surroundings.work;
+                let work = self.data.work();
                 let mut update = Checked::of(message.slice_ref(update), work).await?;
                 if is_difference && !update.inserts && !update.is_empty() {
                     update = Box::pin(unless_known(text, update)).await?;

@@ -12,8 +12,8 @@ use tokio::time::Instant;
 use yrs::encoding::write::Write as _;
 
 use super::close::{Close, Code};
-use super::lib0::{Malformed, Reader};
 use super::room::MemberId;
+use crate::data::yjs::lib0::{Malformed, Reader};
 
 /// An awareness update without states.
 pub(super) const NONE: &[u8] = &[0];

@@ -18,8 +18,8 @@ use super::close::{Close, Code};
 use super::conversation::{self, Conversation};
 use super::socket::Socket;
 use crate::data::DataError;
+use crate::data::WriteError;
 use crate::http::{Http, Refused, Upgrade, other_site, path};
-use crate::write_error::WriteError;
 
 /// As the router matches it.
 pub(crate) const PATH: &str = "/live/{*rest}";
@@ -47,7 +47,7 @@ pub(crate) async fn serve(
         let detail = "this address takes WebSockets of y-websocket and Hocuspocus; a proxy has to pass Upgrade and Connection on";
         return Err(Refused::new(Reason::InvalidHeader, detail));
     };
-    if http.node().is_leaving() {
+    if http.data().is_leaving() {
         return Err(DataError::from(WriteError::Draining).into());
     }
     let address = address(&http, &request);

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use yrs::encoding::write::Write as _;
 
-use super::lib0::{Malformed, Reader};
+use crate::data::yjs::lib0::{Malformed, Reader};
 
 const SYNC: u8 = 0;
 const CURSORS: u8 = 1;

@@ -17,9 +17,9 @@ use super::close::{Close, Code};
 use super::cursors::{self, Cursors, State};
 use super::outbox::{Outbox, Told};
 use super::rooms::Seat;
-use super::shape::Typed;
-use super::updates::{self, Checked, SMALL_BYTES};
-use super::{check_size, folding};
+use crate::data::yjs::shape::Typed;
+use crate::data::yjs::updates::{self, Checked, SMALL_BYTES};
+use crate::data::yjs::{check_size, folding};
 use crate::data::{DataError, Text};
 
 /// An empty room waits so long for a client that only reconnects.
@@ -274,11 +274,7 @@ impl Room {
                 .for_each(|failed| self.remove(failed.from, &close));
         }
         for pending in done {
-            self.text
-                .data
-                .node()
-                .metrics()
-                .live_update(pending.came.elapsed());
+            self.text.data.metrics().live_update(pending.came.elapsed());
             if let Some(outbox) = self
                 .members
                 .get(&pending.from)
@@ -349,7 +345,6 @@ impl Room {
         for (own, _) in news.iter().filter(|(_, is_own)| *is_own) {
             self.text
                 .data
-                .node()
                 .announce(self.channel.clone(), cursors::write(&[own]));
         }
         let states = cursors::write(&Vec::from_iter(news.into_iter().map(|(state, _)| state)));

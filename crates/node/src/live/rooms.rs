@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 
 use atoll_core::{CollectionName, Key};
 
@@ -13,14 +13,11 @@ use super::outbox::Outbox;
 use super::room::{Event, MemberId, Room};
 use crate::data::Text;
 
-/// Each holds a whole document.
-const FOLDS_AT_ONCE: usize = 2;
-
 type Open = HashMap<(CollectionName, Key), mpsc::UnboundedSender<Event>>;
 
+#[derive(Default)]
 pub(crate) struct Rooms {
     open: Mutex<Open>,
-    pub(super) folds: Semaphore,
     pub(super) connections: AtomicU64,
 }
 
@@ -28,16 +25,6 @@ pub(crate) struct Rooms {
 pub(super) struct Seat {
     pub(super) id: MemberId,
     room: mpsc::UnboundedSender<Event>,
-}
-
-impl Default for Rooms {
-    fn default() -> Rooms {
-        Rooms {
-            open: Mutex::default(),
-            folds: Semaphore::new(FOLDS_AT_ONCE),
-            connections: AtomicU64::new(0),
-        }
-    }
 }
 
 impl Rooms {
@@ -53,9 +40,7 @@ impl Rooms {
             let room = open.entry(text.name()).or_insert_with(|| {
                 let (sender, events) = mpsc::unbounded_channel();
                 text.data
-                    .node()
-                    .tasks
-                    .spawn_until_stopped(Room::new(text.clone(), sender.clone()).run(events));
+                    .spawn(Room::new(text.clone(), sender.clone()).run(events));
                 sender
             });
             let _ = room.send(Event::Join(outbox, joined));

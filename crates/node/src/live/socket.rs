@@ -18,9 +18,9 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
-use super::TEXT_BYTES_MAX;
 use super::close::{Close, Code};
 use super::conversation::Conversation;
+use crate::data::yjs::TEXT_BYTES_MAX;
 use crate::http::{Http, UNCOUNTED_BYTES};
 
 /// With the name of its text.

@@ -12,8 +12,7 @@ use atoll_core::merge::Contest;
 use atoll_core::{CollectionName, CollectionSpec, Value};
 use atoll_functions::Failure;
 
-use crate::data::DataError;
-use crate::node::LocalRegion;
+use super::{Data, DataError};
 
 const ENGINES: usize = 2;
 /// For a free engine and its result.
@@ -98,20 +97,37 @@ pub(crate) fn check(setting: Setting, specs: &[CollectionSpec]) -> Result<(), St
     Ok(())
 }
 
-impl LocalRegion {
+impl Data {
+    /// The same, away from the threads that serve requests.
+    pub(crate) async fn check_functions(
+        &self,
+        specs: Vec<CollectionSpec>,
+    ) -> Result<(), Rejection> {
+        let setting = self.node().config.functions;
+        let checked = self
+            .node()
+            .surroundings
+            .work
+            .run(move || check(setting, &specs))
+            .await;
+        checked
+            .unwrap_or_else(|error| Err(error.to_string()))
+            .map_err(Rejection::InvalidValue)
+    }
+
     /// What a function makes of one slot.
-    pub(crate) async fn merge(
+    pub(crate) async fn merge_slot(
         &self,
         collection: &CollectionName,
         source: &Arc<str>,
         contest: &Contest,
     ) -> Result<Merged, DataError> {
-        let merged = match (&contest.arguments, self.config.functions) {
+        let merged = match (&contest.arguments, self.node().config.functions) {
             (_, Setting::Off) => Err("this node's file says `functions: Off`".into()),
             (None, _) => Err("a version is not JSON".into()),
             (Some(arguments), _) => {
                 let call = (digest(source), digest(arguments));
-                let known = self.functions.cache().get(call);
+                let known = self.0.functions.cache().get(call);
                 match known {
                     Some(merged) => merged,
                     None => {
@@ -126,14 +142,15 @@ impl LocalRegion {
         };
         // A preview is no failure of the store.
         let is_declared = || {
-            self.published
+            self.node()
+                .published
                 .catalog()
                 .collections
                 .get(collection)
                 .is_some_and(|spec| spec.rules.merge.as_ref() == Some(source))
         };
         if merged.is_err() && is_declared() {
-            self.metrics.merge_failed(collection.as_str());
+            self.node().metrics.merge_failed(collection.as_str());
         }
         Ok(merged)
     }
@@ -143,16 +160,17 @@ impl LocalRegion {
         &self,
         run: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, DataError> {
-        if self.config.functions == Setting::Off {
+        if self.node().config.functions == Setting::Off {
             return Err(Rejection::InvalidValue("a design document's function is needed, and this node's file says `functions: Off`".into()).into());
         }
         let run = async {
-            let engine = Arc::clone(&self.functions.engines)
+            let engine = Arc::clone(&self.0.functions.engines)
                 .acquire_owned()
                 .await
                 .ok()?;
             Some(
-                self.surroundings
+                self.node()
+                    .surroundings
                     .work
                     .run(move || (run(), engine))
                     .await
@@ -173,22 +191,22 @@ impl LocalRegion {
         source: Arc<str>,
         arguments: String,
     ) -> Option<Merged> {
-        let engine = Arc::clone(&self.functions.engines)
+        let engine = Arc::clone(&self.0.functions.engines)
             .acquire_owned()
             .await
             .ok()?;
-        if let Some(merged) = self.functions.cache().get(call) {
+        if let Some(merged) = self.0.functions.cache().get(call) {
             return Some(merged);
         }
         // The engine stays taken if the reader goes away.
         let run = move || (atoll_functions::merge(&source, &arguments), engine);
-        let (result, _engine) = self.surroundings.work.run(run).await.ok()?;
+        let (result, _engine) = self.node().surroundings.work.run(run).await.ok()?;
         let is_final = result != Err(Failure::Time);
         let merged = result
             .map(|json| json.map(Value::json))
             .map_err(|why| why.to_string());
         if is_final {
-            self.functions.cache().insert(call, merged.clone());
+            self.0.functions.cache().insert(call, merged.clone());
         }
         Some(merged)
     }

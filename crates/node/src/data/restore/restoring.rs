@@ -14,10 +14,10 @@ use atoll_store::engine::Read;
 use atoll_store::query::{self, PageBounds, Slots};
 use atoll_store::{Catalog, StoreError, restore};
 
-use super::jobs::{Failure, Kind, Progress};
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
 use super::writing_back::{KeyWrite, WritingBack};
+use crate::backup::jobs::{Failure, Kind, Progress};
 use crate::data::{self, Data};
 
 /// Keys of each side that are compared at once. What differs among them is one write.

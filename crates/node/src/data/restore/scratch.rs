@@ -12,7 +12,7 @@ use atoll_store::engine::{Engine, Memory, RocksEngine, Settings};
 use atoll_store::restore::Step;
 use atoll_store::{Command, Identity, Outcome, Region, StoreError, Upkeep};
 
-use super::jobs::Failure;
+use crate::backup::jobs::Failure;
 use crate::node::LocalRegion;
 
 const FOLDER: &str = "scratch";

@@ -15,10 +15,10 @@ use atoll_store::engine::Read;
 use atoll_store::revisions::{Reader, first_key};
 use atoll_store::{StoreError, query};
 
-use super::jobs::Failure;
 use super::restoring::{PAGE_BYTES, PAGE_KEYS, Past, Restore};
 use super::reverting::{Change, Newer};
 use super::writing_back::WritingBack;
+use crate::backup::jobs::Failure;
 use crate::data::{Batch, Database};
 
 /// Documents of one database that are not as they were.

@@ -16,7 +16,7 @@ use crate::surroundings::Work;
 /// An update that has nothing.
 const EMPTY: &[u8] = &[0, 0];
 /// Updates up to this size are checked and merged on the threads that serve requests.
-pub(super) const SMALL_BYTES: usize = 16 << 10;
+pub(crate) const SMALL_BYTES: usize = 16 << 10;
 /// `yrs` recurses into nested types, and a stack that overflows ends the process. Only what is used of it takes memory.
 const STACK_BYTES: usize = 2 << 20;
 const STACK_BYTES_A_TYPE: usize = 4 << 10;
@@ -25,8 +25,8 @@ const STACK_BYTES_A_TYPE: usize = 4 << 10;
 #[derive(Debug, Clone)]
 pub(crate) struct Checked {
     pub(crate) bytes: Bytes,
-    pub(super) inserts: bool,
-    pub(super) first: Option<Typed>,
+    pub(crate) inserts: bool,
+    pub(crate) first: Option<Typed>,
 }
 
 impl Checked {
@@ -49,7 +49,7 @@ impl Checked {
         })
     }
 
-    pub(super) fn empty() -> Checked {
+    pub(crate) fn empty() -> Checked {
         Checked {
             bytes: Bytes::from_static(EMPTY),
             inserts: false,
@@ -57,7 +57,7 @@ impl Checked {
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.bytes == EMPTY
     }
 }
@@ -78,7 +78,7 @@ pub(crate) fn merge(updates: &[Bytes]) -> Result<Bytes, DataError> {
 }
 
 /// The same for updates that it is to replace: it is seen to have each of their clocks.
-pub(super) fn bundle(updates: &[Bytes]) -> Result<Bytes, DataError> {
+pub(crate) fn bundle(updates: &[Bytes]) -> Result<Bytes, DataError> {
     let merged = merge(updates)?;
     covers(std::slice::from_ref(&merged), updates)
         .then_some(merged)
@@ -86,7 +86,7 @@ pub(super) fn bundle(updates: &[Bytes]) -> Result<Bytes, DataError> {
 }
 
 /// A bundle without what was deleted in it. Updates that rest on missing ones may stay a bundle.
-pub(super) fn whole(updates: &[Bytes]) -> Result<Bytes, DataError> {
+pub(crate) fn whole(updates: &[Bytes]) -> Result<Bytes, DataError> {
     let merged = bundle(updates)?;
     let written = with_document(&merged, |doc| {
         Bytes::from(
@@ -101,18 +101,18 @@ pub(super) fn whole(updates: &[Bytes]) -> Result<Bytes, DataError> {
 }
 
 /// Whether `all` have each insert and delete of `some`.
-pub(super) fn covers(all: &[Bytes], some: &[Bytes]) -> bool {
+pub(crate) fn covers(all: &[Bytes], some: &[Bytes]) -> bool {
     matches!((Shape::of_all(all), Shape::of_all(some)), (Ok(all), Ok(some)) if all.covers(&some))
 }
 
-pub(super) fn state_vector(updates: &[Bytes]) -> Result<Vec<u8>, DataError> {
+pub(crate) fn state_vector(updates: &[Bytes]) -> Result<Vec<u8>, DataError> {
     Shape::of_all(updates)
         .map(|shape| shape.state_vector())
         .map_err(|_| DataError::NotMerged)
 }
 
 /// What a client lacks that has a [checked](super::shape::check_state_vector) state vector.
-pub(super) fn difference(updates: &[Bytes], state_vector: &[u8]) -> Result<Bytes, DataError> {
+pub(crate) fn difference(updates: &[Bytes], state_vector: &[u8]) -> Result<Bytes, DataError> {
     let merged = merge(updates)?;
     if state_vector == [0] {
         return Ok(merged);
@@ -122,7 +122,7 @@ pub(super) fn difference(updates: &[Bytes], state_vector: &[u8]) -> Result<Bytes
 }
 
 /// Loads an update into a document, on a thread whose stack is deep enough for it.
-pub(super) fn with_document<T: Send>(
+pub(crate) fn with_document<T: Send>(
     update: &[u8],
     look: impl FnOnce(&Doc) -> T + Send,
 ) -> Result<T, DataError> {
@@ -130,7 +130,7 @@ pub(super) fn with_document<T: Send>(
 }
 
 /// The same for one that is to get a `later` update, too.
-pub(super) fn with_room_for<T: Send>(
+pub(crate) fn with_room_for<T: Send>(
     update: &[u8],
     later: &[u8],
     look: impl FnOnce(&Doc) -> T + Send,

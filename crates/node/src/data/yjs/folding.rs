@@ -25,7 +25,7 @@ pub(crate) async fn fold(text: &Text, wanted: Option<Fold>) -> Option<u64> {
 
 async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
     let node = text.data.node();
-    let _turn = node.rooms.folds.acquire().await;
+    let _turn = text.data.0.folds.acquire().await;
     text.data.catch_up().await?;
     let (me, key) = (node.replica(), text.key.clone());
     let kept_from = Timestamp::from_millis(

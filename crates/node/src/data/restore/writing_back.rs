@@ -10,8 +10,8 @@ use atoll_core::idempotency::{IdempotencyKey, request_hash};
 use atoll_core::intent::{Action, Intent, PARTS_MAX, Refusal, Rejection};
 use atoll_core::{CollectionName, Key};
 
-use super::jobs::Failure;
 use super::reverting::Change;
+use crate::backup::jobs::Failure;
 use crate::data::{Data, DataError, Write};
 use crate::write_error::WriteError;
 

@@ -5,7 +5,7 @@ use atoll_core::intent::Rejection;
 /// What is wrong with a message or an update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Malformed(pub(super) &'static str);
+pub(crate) struct Malformed(pub(crate) &'static str);
 
 impl From<Malformed> for Rejection {
     fn from(Malformed(why): Malformed) -> Rejection {
@@ -16,21 +16,21 @@ impl From<Malformed> for Rejection {
 }
 
 /// What is left to read.
-pub(super) struct Reader<'a>(pub(super) &'a [u8]);
+pub(crate) struct Reader<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Reader<'a> {
-    pub(super) fn take(&mut self, count: u64) -> Result<&'a [u8], Malformed> {
+    pub(crate) fn take(&mut self, count: u64) -> Result<&'a [u8], Malformed> {
         let taken = usize::try_from(count)
             .ok()
             .and_then(|count| self.0.split_off(..count));
         taken.ok_or(Malformed("it is cut off"))
     }
 
-    pub(super) fn byte(&mut self) -> Result<u8, Malformed> {
+    pub(crate) fn byte(&mut self) -> Result<u8, Malformed> {
         Ok(self.take(1)?[0])
     }
 
-    pub(super) fn number(&mut self) -> Result<u64, Malformed> {
+    pub(crate) fn number(&mut self) -> Result<u64, Malformed> {
         let mut number = 0;
         for shift in (0..56).step_by(7) {
             let byte = self.byte()?;
@@ -42,16 +42,16 @@ impl<'a> Reader<'a> {
         Err(Malformed("a number has more than 53 bits"))
     }
 
-    pub(super) fn bytes(&mut self) -> Result<&'a [u8], Malformed> {
+    pub(crate) fn bytes(&mut self) -> Result<&'a [u8], Malformed> {
         let count = self.number()?;
         self.take(count)
     }
 
-    pub(super) fn text(&mut self) -> Result<&'a str, Malformed> {
+    pub(crate) fn text(&mut self) -> Result<&'a str, Malformed> {
         std::str::from_utf8(self.bytes()?).map_err(|_| Malformed("a string is not UTF-8"))
     }
 
-    pub(super) fn end(&self) -> Result<(), Malformed> {
+    pub(crate) fn end(&self) -> Result<(), Malformed> {
         self.0
             .is_empty()
             .then_some(())

@@ -22,32 +22,32 @@ const HAS_RIGHT_ORIGIN: u8 = 0x40;
 const HAS_KEY: u8 = 0x20;
 
 #[derive(Debug, Default)]
-pub(super) struct Shape {
-    pub(super) inserted: Clocks,
-    pub(super) deleted: Clocks,
+pub(crate) struct Shape {
+    pub(crate) inserted: Clocks,
+    pub(crate) deleted: Clocks,
     /// Its maps, arrays and elements; none lies deeper than this.
-    pub(super) types: usize,
-    pub(super) first: Option<Typed>,
+    pub(crate) types: usize,
+    pub(crate) first: Option<Typed>,
 }
 
 /// The first character that an update inserts. Two different ones at one place show that two clients have one id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Typed {
+pub(crate) struct Typed {
     /// The client and its clock.
-    pub(super) place: (u64, u64),
+    pub(crate) place: (u64, u64),
     character: char,
 }
 
 /// Ranges as client, first clock and end; in order, and apart from each other.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Clocks(Vec<(u64, u64, u64)>);
+pub(crate) struct Clocks(Vec<(u64, u64, u64)>);
 
 impl Shape {
-    pub(super) fn of(update: &[u8]) -> Result<Shape, Malformed> {
+    pub(crate) fn of(update: &[u8]) -> Result<Shape, Malformed> {
         Shape::of_all([update])
     }
 
-    pub(super) fn of_all<T: AsRef<[u8]>>(
+    pub(crate) fn of_all<T: AsRef<[u8]>>(
         updates: impl IntoIterator<Item = T>,
     ) -> Result<Shape, Malformed> {
         let mut shape = Shape::default();
@@ -63,12 +63,12 @@ impl Shape {
     }
 
     /// Whether it has all that the other one has.
-    pub(super) fn covers(&self, other: &Shape) -> bool {
+    pub(crate) fn covers(&self, other: &Shape) -> bool {
         self.inserted.covers(&other.inserted) && self.deleted.covers(&other.deleted)
     }
 
     /// How far it has each client's clocks without a gap, as Yjs writes that.
-    pub(super) fn state_vector(&self) -> Vec<u8> {
+    pub(crate) fn state_vector(&self) -> Vec<u8> {
         let (mut vector, whole) = (
             Vec::new(),
             self.inserted.0.iter().filter(|(_, from, _)| *from == 0),
@@ -197,7 +197,7 @@ impl Shape {
 }
 
 /// Refuses a state vector that `yrs` must not see.
-pub(super) fn check_state_vector(vector: &[u8]) -> Result<(), Malformed> {
+pub(crate) fn check_state_vector(vector: &[u8]) -> Result<(), Malformed> {
     let mut reader = Reader(vector);
     for _ in 0..reader.number()? {
         reader.number()?;
@@ -262,7 +262,7 @@ fn read_value(reader: &mut Reader<'_>, depth: usize) -> Result<(), Malformed> {
 }
 
 impl Clocks {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 

@@ -9,12 +9,12 @@ use atoll_core::text::Change as TextChange;
 use atoll_core::{CollectionName, Key, view};
 use atoll_store::texts::Reader;
 
-use super::jobs::Failure;
 use super::restoring::{Past, Restore};
 use super::reverting::Change;
 use super::writing_back::{KeyWrite, WritingBack};
+use crate::backup::jobs::Failure;
+use crate::data::yjs::{self, undo, updates};
 use crate::data::{DataError, Text};
-use crate::live::{self, undo, updates};
 
 /// How a text differs from what it was.
 struct Difference {
@@ -94,7 +94,7 @@ fn difference(then: &Reader<'_>, now: &Reader<'_>) -> Result<Option<Difference>,
             false => undo::back_to(&merged(then)?, &merged(now)?)?,
         };
         let bytes = update.as_ref().map_or(0, Bytes::len);
-        live::check_room(now.text.bytes(), bytes)?;
+        yjs::check_room(now.text.bytes(), bytes)?;
         actions.extend(
             now.text
                 .is_deleted()
