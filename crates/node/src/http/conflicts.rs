@@ -19,7 +19,7 @@ use super::head::Head;
 use super::ledger_row::shown;
 use super::problem::Refused;
 use super::query::invalid;
-use super::{Answer, Http, path, reply, session, time};
+use super::{Answer, Http, path, reply, session};
 use crate::data::{ConflictFilter, KINDS, NewConflicts};
 
 /// [`atoll_api::http::ConflictQuery`], and whether to follow.
@@ -142,7 +142,7 @@ fn cursor(detected: Timestamp, id: ConflictId) -> String {
 
 /// A page's end, or a time.
 fn since(text: &str) -> Result<(Timestamp, Option<ConflictId>), Refused> {
-    if let Some(ms) = time::parse_millis(text) {
+    if let Some(ms) = super::query::time_ms(text) {
         return Ok((Timestamp::from_millis(ms + 1), None));
     }
     let cursor = text.split_once('-').and_then(|(detected, row)| {

@@ -54,7 +54,6 @@ mod shown;
 mod state;
 mod status;
 mod text;
-mod time;
 mod unread;
 mod upgrade;
 mod write;

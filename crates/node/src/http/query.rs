@@ -5,6 +5,7 @@ use http::Uri;
 use serde::de::DeserializeOwned;
 
 use atoll_api::http::{LIMIT_DEFAULT, LIMIT_MAX, Reason};
+use atoll_api::manifest::Moment;
 
 use super::path;
 use super::problem::Refused;
@@ -56,6 +57,15 @@ pub(crate) fn limit(given: Option<usize>) -> Result<usize, Refused> {
 
 pub(crate) fn invalid(detail: impl Into<String>) -> Refused {
     Refused::new(Reason::InvalidValue, detail)
+}
+
+/// A time as [`Moment`] reads it. The `+` of an offset that was not percent-encoded arrives as a space.
+pub(crate) fn time_ms(text: &str) -> Option<u64> {
+    let offset = text
+        .rsplit_once(' ')
+        .map(|(time, offset)| format!("{time}+{offset}"));
+    let moment = text.parse().ok().or_else(|| offset?.parse().ok());
+    moment.map(Moment::as_millis)
 }
 
 #[cfg(test)]

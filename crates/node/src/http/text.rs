@@ -19,7 +19,7 @@ use super::bounds::JSON_DEPTH_MAX;
 use super::head::Head;
 use super::media::Media;
 use super::problem::Refused;
-use super::{Answer, Http, body, condition, json, query, reply, time};
+use super::{Answer, Http, body, condition, json, query, reply};
 use crate::data::yjs::updates::{self, Checked};
 use crate::data::yjs::{self, TEXT_BYTES_MAX, folding, shown};
 use crate::data::{self, DataError, Text};
@@ -169,8 +169,9 @@ fn versions(reader: &Reader<'_>) -> Result<TextVersions, DataError> {
 }
 
 fn end_of_millisecond(text: &str) -> Result<Timestamp, Refused> {
-    let ms = time::parse_millis(text)
-        .ok_or_else(|| query::invalid("at is a time in UTC, such as 2026-01-02T03:04:05Z"))?;
+    let ms = query::time_ms(text).ok_or_else(|| {
+        query::invalid("at is a time with its zone, such as 2026-01-02T03:04:05Z")
+    })?;
     Ok(Timestamp(
         Timestamp::from_millis(ms).0 | u64::from(u16::MAX),
     ))
