@@ -16,8 +16,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-
 use atoll_client::{Dialer, NodeClient};
 use atoll_core::ReplicaId;
 use atoll_store::engine::Engine;
@@ -25,33 +23,14 @@ use atoll_store::raft_log::RaftLog;
 use atoll_store::{Identity, Region, StoreError, transfer};
 
 use crate::config::NodeConfig;
+use crate::introduction::{ASK_TIMEOUT, Introduction, introduce};
 use crate::raft::member::{NodeRecord, RegionNode, RegionNodes};
 
 pub(crate) use self::entrances::Entrances;
 
-/// Where nodes ask each other who they are.
-pub(crate) const PATH: &str = "/internal/v1/formation";
-const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(200);
 /// How often a person reading the log is told what is waited for, in rounds.
 const TELL_EVERY: u32 = 25;
-
-/// What a node says of itself.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Introduction {
-    /// As text, in hexadecimal digits.
-    pub(crate) store: String,
-    pub(crate) region: String,
-    /// Absent while it has no data.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) replica: Option<String>,
-    pub(crate) id: u64,
-    pub(crate) member: RegionNode,
-    /// It has a damaged file, or has not caught up since it started.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) lacks_data: bool,
-}
 
 /// A data directory that belongs to a region.
 pub(crate) struct Formed {
@@ -241,12 +220,4 @@ fn check_relation(me: &Introduction, other: &Introduction, address: &str) -> Res
         ));
     }
     Ok(())
-}
-
-/// Asks a node who it is.
-pub(crate) async fn introduce(peers: &NodeClient, address: &str) -> Result<Introduction, String> {
-    let answer = peers.fetch(address, PATH, ASK_TIMEOUT).await;
-    let answer = answer.map_err(|e| e.to_string())?;
-    serde_json::from_slice(&answer)
-        .map_err(|e| format!("{address} is not a node of this version: {e}"))
 }

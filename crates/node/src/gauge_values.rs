@@ -60,8 +60,6 @@ impl LocalRegion {
                 .map(|spec| (spec.name.to_string(), self.is_indexing(spec)))
                 .collect(),
             couch_feeds: self.published.waiters.count(),
-            live_connections: self.rooms.connections(),
-            live_texts: self.rooms.texts(),
             compared: self.compared_status(),
             backup: self
                 .backup_status()
@@ -90,6 +88,7 @@ impl LocalRegion {
                 }),
                 storage,
             },
+            ..Gauges::default()
         }
     }
 

@@ -27,7 +27,6 @@ use crate::ephemeral::Ephemeral;
 use crate::link::Peers;
 use crate::link::declared::Declared;
 use crate::link::overview::LinkBoard;
-use crate::live::Rooms;
 use crate::members::two_stores::OtherStores;
 use crate::overview::Asking;
 use crate::proposer::Proposer;
@@ -88,7 +87,6 @@ pub struct LocalRegion {
     /// Ledger rows that nobody has resolved, as counted a moment ago.
     pub(crate) open_conflicts: AtomicU64,
     pub(crate) broken: Broken,
-    pub(crate) rooms: Rooms,
     pub(crate) ephemeral: Ephemeral,
     /// What was known while this region joins.
     pub(crate) joining: Mutex<Joining>,

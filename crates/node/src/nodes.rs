@@ -23,7 +23,7 @@ use atoll_api::http::{NodeList, NodeRole, NodeStatus, NodesChanging, Reason};
 use atoll_client::ClientError;
 
 use self::choice::{Change, Next, voting};
-use crate::formation::{self, Introduction};
+use crate::introduction::{self, Introduction};
 use crate::node::LocalRegion;
 use crate::raft::group::{Part, Standing};
 use crate::raft::member::RegionNode;
@@ -95,7 +95,7 @@ impl LocalRegion {
             id,
             member,
             ..
-        } = formation::introduce(&self.region_nodes, address)
+        } = introduction::introduce(&self.region_nodes, address)
             .await
             .map_err(NotChanged::Invalid)?;
         let identity = &self.identity;
@@ -246,7 +246,7 @@ impl LocalRegion {
     /// The node that answers where this one was.
     async fn id_at(&self, node: &Standing) -> Option<u64> {
         let address = self.group.address_of(&node.member);
-        let who = formation::introduce(&self.region_nodes, &address).await;
+        let who = introduction::introduce(&self.region_nodes, &address).await;
         Some(who.ok()?.id)
     }
 

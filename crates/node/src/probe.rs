@@ -19,6 +19,7 @@ use crate::access::Door;
 pub use crate::http::Bounds;
 use crate::raft::changing::Change;
 use crate::raft::member::RegionNode;
+use crate::serving::Protocols;
 use crate::surroundings::Listener;
 
 /// An error is only told.
@@ -95,14 +96,12 @@ impl<'a> Probe<'a> {
         listener: TcpListener,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
-        let (node, listener) = (Arc::clone(&self.0.0), Listener::Tcp(listener));
+        let protocols = Protocols::new(&self.0.0, bounds);
         let door = Door::Open {
             takes_region_nodes: true,
         };
-        let stopped = stop.cancelled_owned();
-        Box::pin(crate::http::serve_within(
-            bounds, node, listener, door, stopped,
-        ))
+        let entrance = protocols.at(Listener::Tcp(listener), door, false);
+        Box::pin(crate::http::serve(protocols.http, entrance, stop))
     }
 }
 

@@ -27,13 +27,12 @@ use crate::ephemeral::{self, Ephemeral};
 use crate::expiry;
 use crate::formation::{self, Entrances};
 use crate::handle::Node;
-use crate::http;
+use crate::http::{self, Bounds};
 use crate::level;
 use crate::link::Peers;
 use crate::link::declared::Declared;
 use crate::link::inbound::Inbound;
 use crate::link::overview::LinkBoard;
-use crate::live::Rooms;
 use crate::members;
 use crate::node::LocalRegion;
 use crate::nodes;
@@ -47,6 +46,7 @@ use crate::recovery::{self, give::Checkpoints};
 use crate::retention;
 use crate::rollback::{self, RollbackCheck};
 use crate::rules;
+use crate::serving::Protocols;
 use crate::status;
 use crate::surroundings::{Listener, Surroundings};
 use crate::tasks::Tasks;
@@ -317,7 +317,6 @@ impl Node {
             asking: Asking::default(),
             open_conflicts: AtomicU64::new(0),
             broken: Mutex::default(),
-            rooms: Rooms::default(),
             ephemeral: Ephemeral::default(),
             joining: Mutex::default(),
             closing: CancellationToken::new(),
@@ -406,10 +405,10 @@ impl Node {
 
     fn observe(&self) {
         let weak = Arc::downgrade(&self.0);
-        self.0.metrics.set_observer(Arc::new(move || {
-            weak.upgrade()
-                .map(|inner| inner.gauges())
-                .unwrap_or_default()
+        self.0.metrics.add_observer(Arc::new(move |gauges| {
+            if let Some(inner) = weak.upgrade() {
+                *gauges = inner.gauges();
+            }
         }));
     }
 }
@@ -465,10 +464,10 @@ fn serve(
     listener: Listener,
     for_nodes: Option<Listener>,
 ) -> tokio::task::JoinHandle<()> {
-    let closing = || node.0.closing.clone().cancelled_owned();
-    let clients = http::serve(Arc::clone(&node.0), listener, doors.clients, closing());
-    let region_nodes = for_nodes
-        .map(|listener| http::serve(Arc::clone(&node.0), listener, doors.nodes, closing()));
+    let protocols = Protocols::new(&node.0, Bounds::of(node.config()));
+    let serve = |entrance| http::serve(protocols.http.clone(), entrance, node.0.closing.clone());
+    let clients = serve(protocols.at(listener, doors.clients, false));
+    let region_nodes = for_nodes.map(|listener| serve(protocols.at(listener, doors.nodes, true)));
     tokio::spawn(async move {
         match region_nodes {
             Some(region_nodes) => drop(tokio::join!(clients, region_nodes)),

@@ -33,17 +33,27 @@ mod write;
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
+use axum::{Router, routing};
 use http::Method;
 
-pub(crate) use self::route::{CHANGES, template};
-use crate::http::{Http, Refused, other_site};
+use atoll_api::openapi::Matter;
 
-/// As the router matches it.
-pub(crate) const PATH: &str = "/couch/{*rest}";
+use crate::access::Door;
+use crate::http::{Http, Mounted, Protocol, Refused, mount, other_site};
 
 type Result<T, E = error::Error> = std::result::Result<T, E>;
 
-pub(crate) async fn serve(State(http): State<Http>, request: Request) -> Response {
+#[derive(Clone)]
+pub(crate) struct Couch(pub(crate) Http);
+
+impl Couch {
+    pub(crate) fn mount(&self, door: &Door) -> Mounted {
+        let routes = Router::new().route("/couch/{*rest}", routing::any(serve));
+        mount(self.clone(), routes, door, ())
+    }
+}
+
+async fn serve(State(Couch(http)): State<Couch>, request: Request) -> Response {
     let origin = other_site::allowed_origin(&http, request.headers());
     let answer = match *request.method() {
         Method::OPTIONS => cors::preflight(origin.is_some(), request.headers()),
@@ -52,7 +62,33 @@ pub(crate) async fn serve(State(http): State<Http>, request: Request) -> Respons
     cors::allow(answer.into_response(), origin)
 }
 
-/// What was refused before it came here, in CouchDB's words.
-pub(crate) fn refusal(refused: Refused) -> Response {
-    error::Error::from(refused).into_response()
+impl Protocol for Couch {
+    fn http(&self) -> &Http {
+        &self.0
+    }
+
+    fn route(_: &str, path: &str) -> Option<&'static str> {
+        Some(route::template(path))
+    }
+
+    /// Browsers show no certificate when they ask whether a page may call.
+    fn matter(_: &str, method: &Method) -> Option<Matter> {
+        Some(if method == Method::OPTIONS {
+            Matter::Probe
+        } else {
+            Matter::Data
+        })
+    }
+
+    fn is_bounded(_: &str) -> bool {
+        true
+    }
+
+    fn waits(route: &str) -> bool {
+        route == route::CHANGES
+    }
+
+    fn word(response: &mut Response, refused: Refused, _: &str) {
+        *response = error::Error::from(refused).into_response();
+    }
 }

@@ -17,9 +17,9 @@ use tokio::task::JoinSet;
 
 use atoll_api::http::{Health, Problem, Progress, Readiness, Reason};
 
-use super::{Introduction, PATH};
 use crate::access::{Caller, Door};
 use crate::http::{Refused, answer_while_starting};
+use crate::introduction::{Introduction, PATH};
 use crate::surroundings::Listener;
 use crate::tls::NodeTls;
 use atoll_api::openapi::Matter;

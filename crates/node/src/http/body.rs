@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use atoll_api::http::{Reason, media_type};
 
-use super::head::Head;
+use super::media::Media;
 use super::problem::Refused;
 use super::{Http, json, media};
 
@@ -47,20 +47,20 @@ pub(crate) async fn read(http: &Http, body: Body, bytes_max: usize) -> Result<He
 /// Reads a body that has to be JSON. What it means is the caller's to find out.
 pub(crate) async fn read_json(
     http: &Http,
-    head: &Head,
+    media: &Media,
     body: Body,
     bytes_max: usize,
     depth_max: usize,
 ) -> Result<Held, Refused> {
     let mut held = read(http, body, bytes_max).await?;
-    held.bytes = as_json(head, held.bytes, depth_max)?;
+    held.bytes = as_json(media, held.bytes, depth_max)?;
     Ok(held)
 }
 
 /// The text of a body that was read, and has to be JSON.
-pub(crate) fn as_json(head: &Head, body: Bytes, depth_max: usize) -> Result<Bytes, Refused> {
+pub(crate) fn as_json(media: &Media, body: Bytes, depth_max: usize) -> Result<Bytes, Refused> {
     let text = json::text(body, depth_max)?;
-    if head.media.is_form() && !json::is_whole(&text) {
+    if media.is_form() && !json::is_whole(&text) {
         return Err(media::unsupported(media_type::JSON));
     }
     Ok(text)

@@ -1,4 +1,4 @@
-//! What happens around every request: admission, the session header, problems' bodies, metrics, a span.
+//! What happens around every request: admission, problems' bodies, metrics, a span.
 //!
 //! One layer, written by hand and set behind the router, so that the route's name is known here.
 
@@ -15,33 +15,33 @@ use tower::{Layer, Service};
 use tracing::Instrument;
 
 use atoll_api::http::Reason;
-use atoll_api::openapi::{Matter, ROUTES};
+use atoll_api::openapi::Matter;
 use atoll_client::otlp::Within;
 
 use super::activity::UnderWay;
 use super::authorize::matter_of;
 use super::problem::{Refused, write_problem};
-use super::{Http, other_site, reply, sending, session};
+use super::server::Spare;
+use super::{Protocol, other_site, sending};
 use crate::data::DataError;
-use crate::{couch, live};
 
 #[derive(Clone)]
-pub(crate) struct Observe(pub(crate) Http);
+pub(super) struct Observe<P>(pub(super) P);
 
-impl<S> Layer<S> for Observe {
-    type Service = Observed<S>;
-    fn layer(&self, inner: S) -> Observed<S> {
+impl<S, P: Protocol> Layer<S> for Observe<P> {
+    type Service = Observed<S, P>;
+    fn layer(&self, inner: S) -> Observed<S, P> {
         Observed {
             inner,
-            http: self.0.clone(),
+            protocol: self.0.clone(),
         }
     }
 }
 
 #[derive(Clone)]
-pub(crate) struct Observed<S> {
+pub(super) struct Observed<S, P> {
     inner: S,
-    http: Http,
+    protocol: P,
 }
 
 /// Where requests go that have no route.
@@ -49,7 +49,7 @@ const NO_ROUTE: &str = "none";
 /// Where nodes speak among themselves, over streams as long as both live.
 pub(super) const INTERNAL: &str = "/internal/";
 
-impl<S> Service<Request> for Observed<S>
+impl<S, P: Protocol> Service<Request> for Observed<S, P>
 where
     S: Service<Request, Response = Response, Error = Infallible>,
     S::Future: Send + 'static,
@@ -64,10 +64,13 @@ where
 
     fn call(&mut self, mut request: Request) -> Self::Future {
         let started = Instant::now();
-        let http = self.http.clone();
+        let protocol = self.protocol.clone();
+        let http = protocol.http();
         let under_way = request.extensions_mut().remove::<UnderWay>();
-        let route = route_of(&request);
-        let refused = other_site::check(&request).err();
+        let matched = request.extensions().get::<MatchedPath>();
+        let route = matched.and_then(|matched| P::route(matched.as_str(), request.uri().path()));
+        let route = route.unwrap_or(NO_ROUTE);
+        let refused = other_site::check::<P>(&request).err();
         if request.uri().path().starts_with(INTERNAL) {
             let answer = among_nodes(self.answer(request, refused), under_way);
             return Within::new(None, Box::pin(answer));
@@ -75,11 +78,11 @@ where
         let method = method_name(request.method());
         let uri = request.uri().clone();
         let active = http.data().metrics().active();
-        let is_v1 = uri.path().starts_with("/v1/");
         let is_http1 = request.version() < Version::HTTP_2;
-        let seen = request.headers().get(reply::SESSION).cloned();
-        let is_couch = route.starts_with("/couch/");
-        let is_admitted = !(is_v1 || is_couch) || active.count() <= http.bounds().requests;
+        let kept = P::keep(&request);
+        let is_spare = request.extensions().get::<Spare>().is_some();
+        let is_admitted = (active.count() <= http.bounds().requests || !P::is_bounded(uri.path()))
+            && !(is_spare && matter_of::<P>(&request) == Some(Matter::Data));
         let traces = http.data().metrics().traces();
         let (current, followed) = traces.request(request.headers(), method, route);
         let region = &http.data().identity().region;
@@ -87,26 +90,19 @@ where
         let refused = refused.or_else(|| (!is_admitted).then(too_many));
         // Without collections yet, it would say that they are not there.
         let is_early =
-            http.data().awaits_restore() && matter_of_request(&request) == Some(Matter::Data);
+            http.data().awaits_restore() && matter_of::<P>(&request) == Some(Matter::Data);
         let refused = refused.or_else(|| is_early.then(|| DataError::Recovering.into()));
         let answer = self.answer(request, refused);
         let observed = async move {
-            let mut response = answer.await?;
-            let share = sending::share(&http, &response).unwrap_or_else(|refused| {
+            let (http, mut response) = (protocol.http(), answer.await?);
+            let share = sending::share(http, &response).unwrap_or_else(|refused| {
                 response = refused.into_response();
                 None
             });
             if let Some(refused) = response.extensions_mut().remove::<Refused>() {
-                if is_couch {
-                    response = couch::refusal(refused);
-                } else {
-                    write_problem(&mut response, refused, uri.path());
-                }
+                P::word(&mut response, refused, uri.path());
             }
-            if is_v1 && !response.headers().contains_key(reply::SESSION) {
-                let value = session::going_on(&http, seen.as_ref(), response.extensions().get());
-                response.headers_mut().insert(reply::SESSION, value);
-            }
+            protocol.finish(uri.path(), kept.as_ref(), &mut response);
             if is_http1 && http.data().is_leaving() && !response.status().is_informational() {
                 // Whoever keeps a connection leaves it now, and not when it is closed under their next request.
                 let close = HeaderValue::from_static("close");
@@ -118,15 +114,14 @@ where
             if let Some(followed) = followed {
                 followed.answered(status);
             }
-            // Those who wait for a database are bounded by connections, and keep no request out.
-            let active = (route != couch::CHANGES).then_some(active);
+            let active = (!P::waits(route)).then_some(active);
             Ok(sending::send(response, under_way, (active, share)))
         };
         Within::new(current, Box::pin(observed.instrument(span)))
     }
 }
 
-impl<S> Observed<S>
+impl<S, P> Observed<S, P>
 where
     S: Service<Request, Response = Response, Error = Infallible>,
 {
@@ -155,29 +150,9 @@ async fn among_nodes(
     Ok(sending::send(response, under_way, ()))
 }
 
-fn matter_of_request(request: &Request) -> Option<Matter> {
-    let path = request.extensions().get::<MatchedPath>();
-    matter_of(path.map(MatchedPath::as_str), request.method())
-}
-
 fn too_many() -> Refused {
     let detail = "the node has as many requests under way as it takes on; try again later";
     Refused::new(Reason::Overloaded, detail)
-}
-
-/// The route's name as the table of routes has it.
-fn route_of(request: &Request) -> &'static str {
-    let Some(matched) = request.extensions().get::<MatchedPath>() else {
-        return NO_ROUTE;
-    };
-    if matched.as_str() == couch::PATH {
-        return couch::template(request.uri().path());
-    }
-    if matched.as_str() == live::PATH {
-        return live::template(request.uri().path());
-    }
-    let declared = ROUTES.iter().find(|route| route.path == matched.as_str());
-    declared.map_or(NO_ROUTE, |route| route.path)
 }
 
 /// The method's name; those that are not known share one, so that clients cannot make up series.

@@ -11,16 +11,16 @@
 //! | data written otherwise | refused |
 //! | administration, and what nodes ask of each other | refused |
 
-use axum::extract::{MatchedPath, Request};
+use axum::extract::Request;
 use http::{HeaderMap, HeaderValue, Method, header};
 
 use atoll_api::http::Reason;
 use atoll_api::openapi::Matter;
 
-use super::Http;
 use super::authorize::matter_of;
 use super::media::Media;
 use super::problem::Refused;
+use super::{Http, Protocol};
 
 /// `cross-site`, `same-site`, `same-origin` or `none`; browsers send it to trustworthy addresses.
 const SEC_FETCH_SITE: &str = "sec-fetch-site";
@@ -29,13 +29,11 @@ pub(crate) const NOT_ALLOWED: &str =
     "this page's origin is not among the store's browserOrigins; add it there";
 
 /// Refuses what a page of another site may not ask for.
-pub(super) fn check(request: &Request) -> Result<(), Refused> {
+pub(super) fn check<P: Protocol>(request: &Request) -> Result<(), Refused> {
     if request.method().is_safe() || !is_of_other_site(request) {
         return Ok(());
     }
-    let path = request.extensions().get::<MatchedPath>();
-    let matter = matter_of(path.map(MatchedPath::as_str), request.method());
-    let detail = match matter {
+    let detail = match matter_of::<P>(request) {
         None | Some(Matter::Probe | Matter::State) => return Ok(()),
         Some(Matter::Data) if was_leave_asked_for(request) => return Ok(()),
         Some(Matter::Data) => {

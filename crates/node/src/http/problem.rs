@@ -66,7 +66,7 @@ impl Refused {
 }
 
 /// The body of a refusal, which names the request's path.
-pub(super) fn write_problem(response: &mut Response, refused: Refused, path: &str) {
+pub(crate) fn write_problem(response: &mut Response, refused: Refused, path: &str) {
     let Refused(mut problem) = refused;
     problem.instance = Some(path.to_owned());
     match serde_json::to_vec(&problem) {

@@ -24,7 +24,7 @@ const PIECE_BYTES: usize = 64 << 10;
 
 /// The share that an answer has of the memory for all of them; `None` for a small one, and for one that is made while it
 /// is sent.
-pub(super) fn share(
+pub(crate) fn share(
     http: &Http,
     answer: &Response,
 ) -> Result<Option<OwnedSemaphorePermit>, Refused> {
@@ -44,7 +44,7 @@ pub(super) fn share(
 }
 
 /// The answer, whose body keeps the request under way, and `held` with it, until it is sent or its client is gone.
-pub(super) fn send<T: Send + Unpin + 'static>(
+pub(crate) fn send<T: Send + Unpin + 'static>(
     mut answer: Response,
     under_way: Option<UnderWay>,
     held: T,

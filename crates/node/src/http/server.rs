@@ -4,7 +4,6 @@
 //! ([`super::activity`]), or when the node stops: then it may finish what is under way, for a while.
 
 use std::convert::Infallible;
-use std::future::Future;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,45 +29,46 @@ use super::bounds::{
     STREAMS_MAX,
 };
 use super::observe::INTERNAL;
-use super::{Http, Upgrade, router, unread};
+use super::{Http, Mounted, Upgrade, unread};
 use crate::access::{Caller, Door, Guest, Pass};
-use crate::node::LocalRegion;
 use crate::surroundings::Listener;
 use crate::tls::{self, NodeTls};
 
 /// How many clients at once are told that there are too many; others are cut off.
 const TURNED_AWAY_MAX: usize = 64;
+const SPARE_MAX: usize = 256;
 /// Pause after the system refused to give a connection, such as for want of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Serves those who come by a door until `shutdown` is done, then lets what is under way end, for at most
-/// [`DRAIN_TIMEOUT`].
-pub(crate) async fn serve(
-    node: Arc<LocalRegion>,
-    listener: Listener,
-    door: Door,
-    shutdown: impl Future<Output = ()> + Send,
-) {
-    let bounds = Bounds::of(node.config());
-    serve_within(bounds, node, listener, door, shutdown).await;
+/// A listener, and what is served there.
+pub(crate) struct Entrance {
+    pub(crate) listener: Listener,
+    pub(crate) door: Door,
+    pub(crate) protocols: Vec<Mounted>,
+    /// Whether only nodes are meant to come here. It has [spare](Spare) connections then.
+    pub(crate) is_for_nodes: bool,
 }
 
-/// The same, within other bounds than the configuration's.
-pub(crate) async fn serve_within(
-    bounds: Bounds,
-    node: Arc<LocalRegion>,
-    listener: Listener,
-    door: Door,
-    shutdown: impl Future<Output = ()> + Send,
-) {
-    let stopping = CancellationToken::new();
-    let http = Http::new(node, bounds.clone(), stopping.clone());
+/// On the requests of a connection beyond the node's limit, which keeps it in its region while clients hold all others. It gets no data.
+#[derive(Clone, Copy)]
+pub(super) struct Spare;
+
+/// Serves those who come until `shutdown` is done, then lets what is under way end, for at most [`DRAIN_TIMEOUT`].
+pub(crate) async fn serve(http: Http, entrance: Entrance, shutdown: CancellationToken) {
+    let Entrance {
+        listener,
+        door,
+        protocols,
+        is_for_nodes,
+    } = entrance;
+    let (stopping, protocols) = (http.stopping(), protocols.into_iter());
     let server = Server {
         builder: builder(),
-        router: router::router(http, &door),
+        router: protocols.fold(Router::new(), |all, Mounted(routes)| all.merge(routes)),
         door,
-        free: Arc::new(Semaphore::new(bounds.connections)),
-        bounds,
+        free: Arc::clone(&http.0.connections),
+        spare: Arc::new(Semaphore::new(if is_for_nodes { SPARE_MAX } else { 0 })),
+        bounds: http.bounds().clone(),
         turned_away: Arc::new(Semaphore::new(TURNED_AWAY_MAX)),
         stopping: stopping.clone(),
         killed: CancellationToken::new(),
@@ -76,7 +76,7 @@ pub(crate) async fn serve_within(
     };
     tokio::select! {
         () = server.accept(listener) => {}
-        () = shutdown => {}
+        () = shutdown.cancelled() => {}
     }
     stopping.cancel();
     server.tasks.close();
@@ -96,6 +96,7 @@ struct Server {
     door: Door,
     bounds: Bounds,
     free: Arc<Semaphore>,
+    spare: Arc<Semaphore>,
     turned_away: Arc<Semaphore>,
     stopping: CancellationToken,
     killed: CancellationToken,
@@ -140,7 +141,9 @@ impl Server {
 
     fn take(&self, stream: Stream) {
         if let Ok(place) = Arc::clone(&self.free).try_acquire_owned() {
-            self.connect(stream, place);
+            self.connect(stream, place, None);
+        } else if let Ok(place) = Arc::clone(&self.spare).try_acquire_owned() {
+            self.connect(stream, place, Some(Spare));
         } else if self.door.is_plain()
             && let Ok(place) = Arc::clone(&self.turned_away).try_acquire_owned()
         {
@@ -151,8 +154,9 @@ impl Server {
         }
     }
 
-    fn connect(&self, stream: Stream, place: OwnedSemaphorePermit) {
+    fn connect(&self, stream: Stream, place: OwnedSemaphorePermit, spare: Option<Spare>) {
         let serving = Serving {
+            spare,
             builder: self.builder.clone(),
             router: self.router.clone(),
             bounds: self.bounds.clone(),
@@ -186,6 +190,7 @@ impl Server {
 
 /// What one connection needs to be served.
 struct Serving {
+    spare: Option<Spare>,
     builder: Builder<TokioExecutor>,
     router: Router,
     bounds: Bounds,
@@ -218,6 +223,7 @@ impl Serving {
         };
         let service = Requests {
             router: self.router,
+            spare: self.spare,
             activity: Arc::clone(&activity),
             caller,
             upgrade,
@@ -284,6 +290,7 @@ async fn changed(renewed: &mut Option<watch::Receiver<Arc<Material>>>) {
 
 /// The requests of one connection, on their way to the router.
 struct Requests {
+    spare: Option<Spare>,
     router: Router,
     activity: Arc<Activity>,
     caller: Option<Caller>,
@@ -307,6 +314,9 @@ impl hyper::service::Service<http::Request<Incoming>> for Requests {
         request.extensions_mut().insert(under_way);
         if request.headers().contains_key(http::header::UPGRADE) {
             request.extensions_mut().insert(self.upgrade.clone());
+        }
+        if let Some(spare) = self.spare {
+            request.extensions_mut().insert(spare);
         }
         if let Some(caller) = &self.caller {
             request.extensions_mut().insert(caller.clone());

@@ -15,7 +15,7 @@ use super::cursors;
 use super::message::{Heard, Said};
 use super::outbox::{Told, Waiting};
 use super::room::{Event, Pending};
-use super::rooms::Seat;
+use super::rooms::{Rooms, Seat};
 use crate::data::yjs::lib0::Reader;
 use crate::data::yjs::shape;
 use crate::data::yjs::updates::{self, Checked};
@@ -30,6 +30,7 @@ const NAME_BYTES_MAX: usize = 1100;
 
 pub(super) struct Conversation {
     data: Data,
+    rooms: Arc<Rooms>,
     collection: CollectionName,
     /// Whether messages name their text.
     is_hocuspocus: bool,
@@ -66,12 +67,14 @@ impl Conversation {
     /// With a key it is one of y-websocket, where the node speaks first.
     pub(super) async fn begin(
         data: Data,
+        rooms: Arc<Rooms>,
         collection: CollectionName,
         key: Option<Key>,
     ) -> Result<Conversation, Close> {
         data.check_has_texts(&collection).await?;
         let mut conversation = Conversation {
             data,
+            rooms,
             collection,
             is_hocuspocus: key.is_none(),
             sessions: BTreeMap::new(),
@@ -202,7 +205,7 @@ impl Conversation {
         self.data.catch_up().await?;
         let outbox = self.waiting.outbox();
         let id = outbox.session;
-        let seat = self.data.node().rooms.join(&text, outbox).await?;
+        let seat = self.rooms.join(&text, outbox).await?;
         let speaks_first = name.is_none();
         let read = text.read(move |reader| {
             let vector = if speaks_first {

@@ -14,15 +14,13 @@ use tokio_util::sync::CancellationToken;
 use atoll_api::http::Reason;
 use atoll_core::{CollectionName, Key};
 
+use super::Live;
 use super::close::{Close, Code};
 use super::conversation::{self, Conversation};
 use super::socket::Socket;
 use crate::data::DataError;
 use crate::data::WriteError;
 use crate::http::{Http, Refused, Upgrade, other_site, path};
-
-/// As the router matches it.
-pub(crate) const PATH: &str = "/live/{*rest}";
 
 /// A text's key is absent for Hocuspocus.
 type Address = (CollectionName, Option<Key>);
@@ -37,7 +35,7 @@ pub(crate) fn template(path: &str) -> &'static str {
 }
 
 pub(crate) async fn serve(
-    State(http): State<Http>,
+    State(live): State<Live>,
     mut request: Request,
 ) -> Result<Response, Refused> {
     let (Ok(response), Some(upgrade)) = (
@@ -47,11 +45,11 @@ pub(crate) async fn serve(
         let detail = "this address takes WebSockets of y-websocket and Hocuspocus; a proxy has to pass Upgrade and Connection on";
         return Err(Refused::new(Reason::InvalidHeader, detail));
     };
-    if http.data().is_leaving() {
+    if live.http.data().is_leaving() {
         return Err(DataError::from(WriteError::Draining).into());
     }
-    let address = address(&http, &request);
-    upgrade.go_on(|ending| Box::pin(run(http, hyper::upgrade::on(request), address, ending)));
+    let address = address(&live.http, &request);
+    upgrade.go_on(|ending| Box::pin(run(live, hyper::upgrade::on(request), address, ending)));
     Ok(response)
 }
 
@@ -74,7 +72,7 @@ fn address(http: &Http, request: &Request) -> Result<Address, Close> {
 }
 
 async fn run(
-    http: Http,
+    Live { http, rooms }: Live,
     upgrading: OnUpgrade,
     address: Result<Address, Close>,
     ending: CancellationToken,
@@ -82,13 +80,18 @@ async fn run(
     let Ok(upgraded) = upgrading.await else {
         return;
     };
-    let connections = &http.node().rooms.connections;
+    let connections = &rooms.connections;
     connections.fetch_add(1, Ordering::Relaxed);
     let mut socket = Socket::new(http.clone(), upgraded).await;
     let conversing = async {
         let (collection, key) = address?;
-        let conversation =
-            Box::pin(Conversation::begin(http.data().clone(), collection, key)).await?;
+        let conversation = Box::pin(Conversation::begin(
+            http.data().clone(),
+            rooms.clone(),
+            collection,
+            key,
+        ))
+        .await?;
         socket.converse(conversation).await
     };
     let end = match ending.run_until_cancelled(conversing).await {

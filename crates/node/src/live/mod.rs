@@ -16,5 +16,55 @@ mod room;
 mod rooms;
 mod socket;
 
-pub(crate) use self::handshake::{PATH, serve, template};
-pub(crate) use self::rooms::Rooms;
+use std::sync::Arc;
+
+use axum::{Router, routing};
+use http::Method;
+
+use atoll_api::openapi::Matter;
+
+use self::rooms::Rooms;
+use crate::access::Door;
+use crate::http::{Http, Mounted, Protocol, mount};
+
+#[derive(Clone)]
+pub(crate) struct Live {
+    http: Http,
+    rooms: Arc<Rooms>,
+}
+
+impl Live {
+    pub(crate) fn new(http: Http) -> Live {
+        let rooms = Arc::<Rooms>::default();
+        let counted = Arc::downgrade(&rooms);
+        http.data().metrics().add_observer(Arc::new(move |gauges| {
+            if let Some(rooms) = counted.upgrade() {
+                (gauges.live_connections, gauges.live_texts) = (rooms.connections(), rooms.texts());
+            }
+        }));
+        Live { http, rooms }
+    }
+
+    pub(crate) fn mount(&self, door: &Door) -> Mounted {
+        let routes = Router::new().route("/live/{*rest}", routing::get(handshake::serve));
+        mount(self.clone(), routes, door, ())
+    }
+}
+
+impl Protocol for Live {
+    fn http(&self) -> &Http {
+        &self.http
+    }
+
+    fn route(_: &str, path: &str) -> Option<&'static str> {
+        Some(handshake::template(path))
+    }
+
+    fn matter(_: &str, _: &Method) -> Option<Matter> {
+        Some(Matter::Data)
+    }
+
+    fn is_bounded(_: &str) -> bool {
+        false
+    }
+}

@@ -4,6 +4,7 @@
 //! runs beside them.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -16,7 +17,7 @@ use atoll_core::text::{self, Change, FOLDED_AT, Fold, Notice};
 use super::close::{Close, Code};
 use super::cursors::{self, Cursors, State};
 use super::outbox::{Outbox, Told};
-use super::rooms::Seat;
+use super::rooms::{Rooms, Seat};
 use crate::data::yjs::shape::Typed;
 use crate::data::yjs::updates::{self, Checked, SMALL_BYTES};
 use crate::data::yjs::{check_size, folding};
@@ -103,8 +104,12 @@ impl Room {
         }
     }
 
-    pub(super) async fn run(mut self, mut events: mpsc::UnboundedReceiver<Event>) {
-        let node = self.text.data.node().clone();
+    pub(super) async fn run(
+        mut self,
+        rooms: Arc<Rooms>,
+        mut events: mpsc::UnboundedReceiver<Event>,
+    ) {
+        let node = self.text.data.clone();
         let (mut notices, mut messages) =
             (self.text.subscribe(), node.listen(self.channel.clone()));
         // An empty message asks the other nodes who is there.
@@ -143,7 +148,7 @@ impl Room {
                         .unfolded_since
                         .is_some_and(|since| now >= since + WHOLE_EVERY),
             );
-            if is_over && self.folding.is_none() && node.rooms.close(&self.text, &events) {
+            if is_over && self.folding.is_none() && rooms.close(&self.text, &events) {
                 return;
             }
         }

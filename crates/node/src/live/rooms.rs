@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{mpsc, oneshot};
 
@@ -33,14 +33,14 @@ impl Rooms {
         clippy::disallowed_methods,
         reason = "each connection is bounded by its permits, and leaving cannot wait"
     )]
-    pub(super) async fn join(&self, text: &Text, outbox: Outbox) -> Result<Seat, Close> {
+    pub(super) async fn join(self: &Arc<Self>, text: &Text, outbox: Outbox) -> Result<Seat, Close> {
         let (joined, seat) = oneshot::channel();
         {
             let mut open = self.open();
             let room = open.entry(text.name()).or_insert_with(|| {
                 let (sender, events) = mpsc::unbounded_channel();
                 text.data
-                    .spawn(Room::new(text.clone(), sender.clone()).run(events));
+                    .spawn(Room::new(text.clone(), sender.clone()).run(Arc::clone(self), events));
                 sender
             });
             let _ = room.send(Event::Join(outbox, joined));

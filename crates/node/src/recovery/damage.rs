@@ -16,7 +16,7 @@ use atoll_store::damage::{self, SetAside, Spare};
 
 use super::message::{Peer, ReportPb, Request, Wants};
 use crate::config::NodeConfig;
-use crate::formation;
+use crate::introduction;
 use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
@@ -108,7 +108,7 @@ async fn find_spare(
         let client = NodeClient::new(dialer_to(&config.region_name().ok()?), ANSWER_WITHIN);
         let others = config.nodes.iter().filter(|node| node.name != name);
         let answers =
-            join_all(others.map(|node| formation::introduce(&client, &node.address))).await;
+            join_all(others.map(|node| introduction::introduce(&client, &node.address))).await;
         let sound = answers.iter().flatten().filter(|other| {
             other.store == store.to_string()
                 && other.region == config.region

@@ -137,8 +137,8 @@ pub struct LogGauge {
     pub blocked_by: Option<String>,
 }
 
-/// Knows the values of all gauges.
-pub type Observer = Arc<dyn Fn() -> Gauges + Send + Sync>;
+/// Fills in the gauges that it knows.
+pub type Observer = Arc<dyn Fn(&mut Gauges) + Send + Sync>;
 
 /// The values last asked for; shared by all instruments, so that one look shows one moment.
 #[derive(Clone, Default)]
@@ -146,38 +146,32 @@ pub(crate) struct Sampled(Arc<RwLock<State>>);
 
 #[derive(Default)]
 struct State {
-    observer: Option<Observer>,
+    observers: Vec<Observer>,
     values: Arc<Gauges>,
     asked: Option<Instant>,
 }
 
 impl Sampled {
-    pub(crate) fn set_observer(&self, observer: Observer) {
+    pub(crate) fn add_observer(&self, observer: Observer) {
         let mut state = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        state.observer = Some(observer);
+        state.observers.push(observer);
     }
 
-    /// Asks the observer.
+    /// Asks the observers, in their order.
     pub(crate) fn refresh(&self) {
-        let observer = self
-            .0
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .observer
-            .clone();
-        if let Some(observer) = observer {
-            let values = Arc::new(observer());
-            let mut state = self.0.write().unwrap_or_else(PoisonError::into_inner);
-            state.values = values;
-            state.asked = Some(Instant::now());
-        }
+        let state = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let (observers, mut values) = (state.observers.clone(), Gauges::default());
+        drop(state);
+        observers.iter().for_each(|observer| observer(&mut values));
+        let mut state = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        (state.values, state.asked) = (Arc::new(values), Some(Instant::now()));
     }
 
     /// As they are, or were a moment ago: a collector's reader does not say when it begins to look.
     pub(super) fn values(&self) -> Arc<Gauges> {
         let state = self.0.read().unwrap_or_else(PoisonError::into_inner);
         let is_fresh = state.asked.is_some_and(|asked| asked.elapsed() < FRESH);
-        if is_fresh || state.observer.is_none() {
+        if is_fresh || state.observers.is_empty() {
             return Arc::clone(&state.values);
         }
         drop(state);

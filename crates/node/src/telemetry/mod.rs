@@ -359,9 +359,9 @@ impl Metrics {
     }
 
     /// Who knows the gauges' values; asked once each time somebody looks.
-    pub fn set_observer(&self, observer: Observer) {
+    pub fn add_observer(&self, observer: Observer) {
         if let Some(shown) = &self.0.shown {
-            shown.sampled.set_observer(observer);
+            shown.sampled.add_observer(observer);
         }
     }
 

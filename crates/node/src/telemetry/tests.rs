@@ -110,9 +110,11 @@ fn used() -> Metrics {
     let metrics = Metrics::new(&whose());
     let asked = Arc::new(AtomicI64::new(0));
     let counted = Arc::clone(&asked);
-    metrics.set_observer(Arc::new(move || {
-        counted.fetch_add(1, Ordering::Relaxed);
-        gauges()
+    metrics.add_observer(Arc::new(move |all| {
+        *all = {
+            counted.fetch_add(1, Ordering::Relaxed);
+            gauges()
+        }
     }));
     metrics.write_sent("us", "written");
     metrics.merge_failed("notes");
@@ -195,7 +197,7 @@ fn nodes_of_two_stores_are_two_services_to_a_collector() {
 #[test]
 fn what_is_switched_off_counts_and_shows_nothing_and_still_knows_how_many_requests_there_are() {
     let metrics = Metrics::off();
-    metrics.set_observer(Arc::new(|| panic!("nobody is asked")));
+    metrics.add_observer(Arc::new(|_| panic!("nobody is asked")));
     metrics.http("/v1/status", "GET", 200, Duration::ZERO);
     metrics.entries("us:eu", EntryResult::Applied, 5);
     assert_eq!(metrics.render(), None);
@@ -284,7 +286,7 @@ fn series_are_bounded() {
         converged_ages: by_peer,
         ..gauges()
     };
-    metrics.set_observer(Arc::new(move || full.clone()));
+    metrics.add_observer(Arc::new(move |gauges| *gauges = full.clone()));
     for other in &others {
         let results = [
             EntryResult::Applied,

@@ -15,21 +15,22 @@ use atoll_core::token::TokenKind;
 use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value, expiry};
 use atoll_store::Catalog;
 
-use super::bounds::JSON_DEPTH_MAX;
 use super::head::Head;
-use super::media::Media;
-use super::problem::Refused;
-use super::{Answer, Http, body, condition, json, path, reply, session, text};
+use super::{Answer, V1, condition, reply, session, text};
 use crate::access::Caller;
 use crate::data::{self, Receipt, Text};
+use crate::http::bounds::JSON_DEPTH_MAX;
+use crate::http::media::Media;
+use crate::http::problem::Refused;
+use crate::http::{body, json, path};
 use crate::raft::network::MESSAGE_BYTES_MAX;
 
-pub(crate) async fn put_key(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn put_key(State(http): State<V1>, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
     put(&http, target, body).await
 }
 
-pub(crate) async fn create_key(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn create_key(State(http): State<V1>, request: Request) -> Answer {
     let uuid = uuid::Builder::from_unix_timestamp_millis(
         http.node().clock.timestamp().millis(),
         &rand::random(),
@@ -49,7 +50,7 @@ pub(crate) async fn create_key(State(http): State<Http>, request: Request) -> An
 }
 
 /// `POST /internal/v1/writes`; no part of what is promised to people.
-pub(super) async fn at_home(State(http): State<Http>, request: Request) -> Answer {
+pub(super) async fn at_home(State(http): State<V1>, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
     let call = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
     // One that cannot be read is for no store.
@@ -66,12 +67,12 @@ pub(super) async fn at_home(State(http): State<Http>, request: Request) -> Answe
     Ok(Response::new(answer.ok_or_else(foreign)??.into()))
 }
 
-async fn put(http: &Http, target: Target, body: Body) -> Answer {
+async fn put(http: &V1, target: Target, body: Body) -> Answer {
     let body = body::read(http, body, VALUE_BYTES_MAX).await?;
     let put = |head: &Head, spec: &CollectionSpec| {
         if spec.data_type.puts_json() {
             head.media.json_only()?;
-            let text = body::as_json(head, body.clone(), JSON_DEPTH_MAX)?;
+            let text = body::as_json(&head.media, body.clone(), JSON_DEPTH_MAX)?;
             return Ok(Action::Put(Value::json(text)));
         }
         value_of(&head.media, body.clone()).map(Action::Put)
@@ -79,24 +80,38 @@ async fn put(http: &Http, target: Target, body: Body) -> Answer {
     commit(http, target, put).await
 }
 
-pub(crate) async fn patch_key(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn patch_key(State(http): State<V1>, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
     target.head.media.patch_only()?;
-    let body = body::read_json(&http, &target.head, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let body = body::read_json(
+        &http,
+        &target.head.media,
+        body,
+        VALUE_BYTES_MAX,
+        JSON_DEPTH_MAX,
+    )
+    .await?;
     commit(&http, target, |_, _| Ok(Action::Patch(body.clone()))).await
 }
 
-pub(crate) async fn operate_on_key(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn operate_on_key(State(http): State<V1>, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key_of_operations).await?;
     if http.node().catalog().has_texts(&target.collection) {
         return Box::pin(operate_on_text(&http, target, body)).await;
     }
     target.head.media.json_only()?;
-    let body = body::read_json(&http, &target.head, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let body = body::read_json(
+        &http,
+        &target.head.media,
+        body,
+        VALUE_BYTES_MAX,
+        JSON_DEPTH_MAX,
+    )
+    .await?;
     commit(&http, target, |_, _| Ok(Action::Ops(body.clone()))).await
 }
 
-async fn operate_on_text(http: &Http, target: Target, body: Body) -> Answer {
+async fn operate_on_text(http: &V1, target: Target, body: Body) -> Answer {
     let text = Text {
         data: http.data().clone(),
         collection: target.collection.clone(),
@@ -114,7 +129,7 @@ async fn operate_on_text(http: &Http, target: Target, body: Body) -> Answer {
     .await)
 }
 
-pub(crate) async fn delete_key(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn delete_key(State(http): State<V1>, request: Request) -> Answer {
     let (target, _) = Target::of(&http, request, path::key).await?;
     commit(&http, target, |_, _| Ok(Action::Delete)).await
 }
@@ -128,7 +143,7 @@ struct Target {
 
 impl Target {
     async fn of(
-        http: &Http,
+        http: &V1,
         request: Request,
         name: impl FnOnce(&str) -> Result<(CollectionName, Key), Refused>,
     ) -> Result<(Target, Body), Refused> {
@@ -199,7 +214,7 @@ fn value_of(media: &Media, body: Bytes) -> Result<Value, Refused> {
 
 /// Writes one key. `action` says what the request means in the collection as it is declared.
 async fn commit(
-    http: &Http,
+    http: &V1,
     target: Target,
     action: impl Fn(&Head, &CollectionSpec) -> Result<Action, Refused>,
 ) -> Answer {
@@ -225,7 +240,7 @@ async fn commit(
 }
 
 /// Generated keys hold nothing that JSON or an address escapes.
-fn created(http: &Http, committed: &Receipt, collection: &CollectionName, key: &Key) -> Response {
+fn created(http: &V1, committed: &Receipt, collection: &CollectionName, key: &Key) -> Response {
     let mut response = receipt(http, committed, &format!(r#","key":"{}""#, key.as_str()));
     *response.status_mut() = StatusCode::CREATED;
     if let Ok(location) = format!("/v1/collections/{collection}/keys/{}", key.as_str()).try_into() {
@@ -238,7 +253,7 @@ fn created(http: &Http, committed: &Receipt, collection: &CollectionName, key: &
 
 /// Makes a request's write. `answer` makes the response to one that was committed.
 pub(crate) async fn submit(
-    http: &Http,
+    http: &V1,
     head: Head,
     intents: Vec<Intent>,
     answer: impl FnOnce(Receipt) -> Answer,
@@ -259,7 +274,7 @@ pub(crate) async fn submit(
 }
 
 /// A write that stands. Written by hand, as it is the most frequent answer; `more` is further fields.
-pub(crate) fn receipt(http: &Http, committed: &Receipt, more: &str) -> Response {
+pub(crate) fn receipt(http: &V1, committed: &Receipt, more: &str) -> Response {
     let Receipt {
         written,
         seen_by,

@@ -15,14 +15,15 @@ use atoll_core::text::{self, Change};
 use atoll_core::{Timestamp, Value};
 use atoll_store::texts::Reader;
 
-use super::bounds::JSON_DEPTH_MAX;
 use super::head::Head;
-use super::media::Media;
-use super::problem::Refused;
-use super::{Answer, Http, body, condition, json, query, reply};
+use super::{Answer, V1, condition, query, reply};
 use crate::data::yjs::updates::{self, Checked};
 use crate::data::yjs::{self, TEXT_BYTES_MAX, folding, shown};
 use crate::data::{self, DataError, Text};
+use crate::http::bounds::JSON_DEPTH_MAX;
+use crate::http::media::Media;
+use crate::http::problem::Refused;
+use crate::http::{body, json};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -32,7 +33,7 @@ struct Operations {
     restore: bool,
 }
 
-pub(super) async fn get(http: &Http, head: Head, uri: &Uri, text: Text) -> Answer {
+pub(super) async fn get(http: &V1, head: Head, uri: &Uri, text: Text) -> Answer {
     let asked: TextQuery = query::read(uri)?;
     let mut roots = asked.roots().map(|(kind, name)| (kind, name.to_owned()));
     let root = roots.next();
@@ -79,7 +80,7 @@ pub(super) async fn get(http: &Http, head: Head, uri: &Uri, text: Text) -> Answe
 
 /// The change that a request to `ops` asks for. Its body is JSON, or the update itself.
 pub(super) async fn change(
-    http: &Http,
+    http: &V1,
     head: &Head,
     body: Body,
     text: Text,
@@ -90,7 +91,7 @@ pub(super) async fn change(
         body.clone()
     } else {
         head.media.json_only()?;
-        match json::shape(&body::as_json(head, body.clone(), JSON_DEPTH_MAX)?)? {
+        match json::shape(&body::as_json(&head.media, body.clone(), JSON_DEPTH_MAX)?)? {
             Operations {
                 update: None,
                 restore: true,

@@ -10,14 +10,14 @@ use http::{HeaderValue, StatusCode};
 use atoll_api::http::{Health, Reason, media_type};
 use atoll_api::openapi;
 
-use super::problem::Refused;
-use super::{Answer, Http, reply};
+use super::{Answer, V1, reply};
+use crate::http::problem::Refused;
 
 pub(crate) async fn health() -> Answer {
     reply::json(StatusCode::OK, &Health { alive: true })
 }
 
-pub(crate) async fn ready(State(http): State<Http>) -> Answer {
+pub(crate) async fn ready(State(http): State<V1>) -> Answer {
     let readiness = http.node().readiness();
     let status = if readiness.ready {
         StatusCode::OK
@@ -27,7 +27,7 @@ pub(crate) async fn ready(State(http): State<Http>) -> Answer {
     reply::json(status, &readiness)
 }
 
-pub(crate) async fn metrics(State(http): State<Http>) -> Answer {
+pub(crate) async fn metrics(State(http): State<V1>) -> Answer {
     let media = HeaderValue::from_static(media_type::METRICS);
     let text = http.node().metrics().render().ok_or_else(|| {
         let detail = "this node counts nothing: it was started with OTEL_SDK_DISABLED=true; start it without";

@@ -7,64 +7,96 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::middleware;
 use axum::response::Response;
 use axum::routing::{self, MethodRouter};
+use http::{HeaderValue, Method};
 
 use atoll_api::http::Reason;
-use atoll_api::openapi::{ROUTES, Route};
+use atoll_api::openapi::{self, Matter, ROUTES, Route};
 
 use super::forward::Forward;
-use super::observe::Observe;
-use super::problem::Refused;
 use super::{
-    Answer, Http, admin, authorize, backups, batch, changes, conflicts, differences, members, page,
-    path, preview, probes, read, read_many, region_nodes, state, status, write,
+    Answer, V1, admin, backups, batch, changes, conflicts, differences, members, page, preview,
+    probes, read, read_many, region_nodes, reply, session, state, status, write,
 };
 use crate::access::{Caller, Door};
-use crate::couch;
 use crate::data::home_call;
+use crate::http::path;
+use crate::http::problem::Refused;
+use crate::http::{Http, Mounted, Protocol, mount};
 use crate::link::serve::serve;
-use crate::live;
 use crate::recovery;
 
 /// Where a region asks another one for its entries; no part of what is promised to people.
 pub(crate) const LINK_PATH: &str = "/internal/v1/link";
 
-/// The router of a node; the routes among nodes are there when they come by this door.
-pub(crate) fn router(http: Http, door: &Door) -> Router {
-    let mut router = Router::new()
-        .route(recovery::message::PATH, routing::post(state::give))
-        .route(home_call::PATH, routing::post(write::at_home))
-        .route(couch::PATH, routing::any(couch::serve))
-        .route(live::PATH, routing::get(live::serve));
-    if door.takes_region_nodes() {
-        router = router.merge(region_nodes::routes());
+impl V1 {
+    /// The routes among nodes are there when they come by this door. It also answers where no protocol has a route.
+    pub(crate) fn mount(&self, door: &Door) -> Mounted {
+        let mut routes = Router::new()
+            .route(recovery::message::PATH, routing::post(state::give))
+            .route(home_call::PATH, routing::post(write::at_home));
+        if door.takes_region_nodes() {
+            routes = routes.merge(region_nodes::routes());
+        }
+        if door.takes_links() {
+            routes = routes.route(LINK_PATH, routing::post(link));
+        }
+        let routes = ROUTES
+            .iter()
+            .filter_map(|route| Some((route.path, handler(route)?)))
+            .fold(routes, |routes, (path, handler)| {
+                routes.route(path, handler)
+            });
+        mount(
+            self.clone(),
+            routes.fallback(nothing_there),
+            door,
+            Forward(self.clone()),
+        )
     }
-    if door.takes_links() {
-        router = router.route(LINK_PATH, routing::post(link));
+}
+
+impl Protocol for V1 {
+    fn http(&self) -> &Http {
+        self
     }
-    let router = ROUTES
-        .iter()
-        .filter_map(|route| Some((route.path, handler(route)?)))
-        .fold(router, |router, (path, handler)| {
-            router.route(path, handler)
-        })
-        .method_not_allowed_fallback(method_not_allowed)
-        .fallback(nothing_there);
-    // As one layer: axum boxes each, and copies all below it for every request.
-    let (observe, forward) = (Observe(http.clone()), Forward(http.clone()));
-    let router = if door.is_open() {
-        router.layer((observe, forward))
-    } else {
-        let authorize = middleware::from_fn_with_state(http.clone(), authorize::check);
-        router.layer((observe, authorize, forward))
-    };
-    router.with_state(http)
+
+    fn route(matched: &str, _: &str) -> Option<&'static str> {
+        ROUTES
+            .iter()
+            .map(|route| route.path)
+            .find(|path| *path == matched)
+    }
+
+    fn matter(matched: &str, method: &Method) -> Option<Matter> {
+        if [LINK_PATH, recovery::message::PATH, home_call::PATH].contains(&matched) {
+            return Some(Matter::Link);
+        }
+        if matched.starts_with("/internal/") {
+            return Some(Matter::Region);
+        }
+        openapi::route(method.as_str(), matched).map(|route| route.matter)
+    }
+
+    fn is_bounded(path: &str) -> bool {
+        path.starts_with("/v1/")
+    }
+
+    fn keep(request: &Request) -> Option<HeaderValue> {
+        request.headers().get(reply::SESSION).cloned()
+    }
+
+    fn finish(&self, path: &str, seen: Option<&HeaderValue>, response: &mut Response) {
+        if path.starts_with("/v1/") && !response.headers().contains_key(reply::SESSION) {
+            let value = session::going_on(self, seen, response.extensions().get());
+            response.headers_mut().insert(reply::SESSION, value);
+        }
+    }
 }
 
 /// What answers a route; `None` for one that was declared and not written.
-fn handler(route: &Route) -> Option<MethodRouter<Http>> {
+fn handler(route: &Route) -> Option<MethodRouter<V1>> {
     Some(match route.id {
         "getKey" => routing::get(read::get_key),
         "putKey" => routing::put(write::put_key),
@@ -116,7 +148,7 @@ fn handler(route: &Route) -> Option<MethodRouter<Http>> {
 /// Only the leader serves links: what targets acknowledge and say is known where it is needed, for write
 /// concerns, the stable vector and healing. A target tries the region's nodes in turn, and the leader as soon as
 /// one names it: it may be a node that the target's endpoints do not name yet.
-async fn link(State(http): State<Http>, request: Request) -> Answer {
+async fn link(State(http): State<V1>, request: Request) -> Answer {
     let group = &http.node().group;
     if !group.leads() {
         let detail =
@@ -134,15 +166,17 @@ async fn nothing_there(request: Request) -> Answer {
     Err(path::nothing_at(request.uri().path()))
 }
 
-async fn method_not_allowed(request: Request) -> Answer {
-    let method = request.method();
-    let detail = format!("{method} is not possible here; see the header Allow");
-    Err(Refused::new(Reason::MethodNotAllowed, detail))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_method_of_a_key_is_about_data() {
+        let key = "/v1/collections/{collection}/keys/{key}";
+        for method in [Method::GET, Method::HEAD, Method::PUT] {
+            assert_eq!(V1::matter(key, &method), Some(Matter::Data), "{method}");
+        }
+    }
 
     #[test]
     fn every_declared_route_has_a_handler() {

@@ -16,23 +16,24 @@ use atoll_core::intent::{Action, Intent};
 use atoll_core::token::{self, TokenKind};
 use atoll_store::Catalog;
 
-use super::bounds::{BATCH_OPERATIONS_MAX, JSON_DEPTH_MAX};
 use super::head::Head;
-use super::media::Media;
-use super::problem::Refused;
-use super::{Answer, Http, body, condition, json, path, write};
+use super::{Answer, V1, condition, write};
 use crate::data::{self, Receipt};
+use crate::http::bounds::{BATCH_OPERATIONS_MAX, JSON_DEPTH_MAX};
+use crate::http::media::Media;
+use crate::http::problem::Refused;
+use crate::http::{body, json, path};
 
 /// A value lies in an object, in a list, in an object.
 const DEPTH_OF_VALUES: usize = 3;
 
-pub(crate) async fn batch(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn batch(State(http): State<V1>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     super::query::none(&parts.uri)?;
     check_head(&head)?;
     let depth_max = JSON_DEPTH_MAX + DEPTH_OF_VALUES;
-    let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, depth_max).await?;
+    let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, depth_max).await?;
     let BatchItems { operations } = json::shape(&body)?;
     check_count(operations.len())?;
     let intents = |catalog: &Catalog| {
@@ -97,7 +98,7 @@ fn check_contexts(intents: &[Intent]) -> Result<(), Refused> {
 }
 
 fn intent(
-    http: &Http,
+    http: &V1,
     head: &Head,
     catalog: &Catalog,
     operation: &BatchItem,
@@ -137,7 +138,7 @@ fn intent(
     })
 }
 
-fn expiry_of(http: &Http, operation: &BatchItem) -> Result<Option<Expiry>, Refused> {
+fn expiry_of(http: &V1, operation: &BatchItem) -> Result<Option<Expiry>, Refused> {
     let invalid = |detail| Err(Refused::new(Reason::InvalidValue, detail));
     match (operation.expires_after, operation.expires_at) {
         (None, None) => Ok(None),

@@ -28,11 +28,12 @@ use tower::{Layer, Service};
 use atoll_api::http::{Consistency, REQUEST_BYTES_MAX, Reason};
 use atoll_api::openapi::{self, AnsweredBy};
 
-use super::problem::Refused;
+use super::V1;
 use super::replay::{FORWARDED, Lost, replay};
-use super::{Http, body};
 use crate::data::DataError;
 use crate::data::leader::{LEADER_WITHIN, pause_before_retry};
+use crate::http::body;
+use crate::http::problem::Refused;
 use crate::nodes::JOIN_PATH;
 use crate::raft::group::Leader;
 use crate::raft::member::RegionNode;
@@ -44,7 +45,7 @@ const IDEMPOTENCY_KEY: HeaderName =
     HeaderName::from_static(atoll_api::http::header::IDEMPOTENCY_KEY);
 
 #[derive(Clone)]
-pub(crate) struct Forward(pub(crate) Http);
+pub(crate) struct Forward(pub(crate) V1);
 
 impl<S> Layer<S> for Forward {
     type Service = Forwarding<S>;
@@ -59,7 +60,7 @@ impl<S> Layer<S> for Forward {
 #[derive(Clone)]
 pub(crate) struct Forwarding<S> {
     inner: S,
-    http: Http,
+    http: V1,
 }
 
 impl<S> Service<Request> for Forwarding<S>
@@ -176,7 +177,7 @@ fn consistency(headers: &HeaderMap) -> Result<Consistency, Refused> {
 
 /// A request that needs the leader, until it has found one that takes it.
 struct Handling<'a> {
-    http: &'a Http,
+    http: &'a V1,
     need: Need,
     was_forwarded: bool,
     /// Whether this node has tried to answer, and could not.

@@ -16,15 +16,16 @@ use atoll_store::Catalog;
 use atoll_store::records::difference::{self, KEPT_MAX, SlotCopy};
 use atoll_store::records::{slot, slot_key};
 
-use super::problem::Refused;
 use super::query::invalid;
-use super::{Answer, Http, admin, path, query, reply, shown};
+use super::{Answer, V1, admin, query, reply, shown};
 use crate::comparing::message::Range;
+use crate::http::path;
+use crate::http::problem::Refused;
 
 /// One request compares for about so long.
 const COMPARED_FOR: Duration = Duration::from_secs(2);
 
-pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
+pub(super) async fn list(State(http): State<V1>, request: Request) -> Answer {
     query::none(request.uri())?;
     let (repaired, open) = http
         .node()
@@ -44,7 +45,7 @@ pub(super) async fn list(State(http): State<Http>, request: Request) -> Answer {
     )
 }
 
-pub(super) async fn compare(State(http): State<Http>, request: Request) -> Answer {
+pub(super) async fn compare(State(http): State<V1>, request: Request) -> Answer {
     let ComparisonRequest { collection, start } = admin::body_of(&http, request).await?;
     let (node, catalog) = (http.node(), http.node().catalog());
     node.check_level(Level::COMPARING, "comparisons")?;

@@ -12,11 +12,12 @@ use atoll_core::{expiry, types};
 use atoll_store::query::Slots;
 
 use super::head::Head;
-use super::problem::Refused;
-use super::{Answer, Http, condition, path, reply, session, shown, text};
+use super::{Answer, V1, condition, reply, session, shown, text};
 use crate::data::{Found, Text, Wanted};
+use crate::http::path;
+use crate::http::problem::Refused;
 
-pub(crate) async fn get_key(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn get_key(State(http): State<V1>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     let (collection, key) = path::key(parts.uri.path())?;
@@ -46,7 +47,7 @@ pub(crate) async fn get_key(State(http): State<Http>, request: Request) -> Answe
     http.data().read(collection, key, wanted, show).await?
 }
 
-fn answer(http: &Http, head: &Head, found: &Found<'_>, siblings_wanted: bool) -> Answer {
+fn answer(http: &V1, head: &Head, found: &Found<'_>, siblings_wanted: bool) -> Answer {
     let Found {
         lens,
         slots,

@@ -12,8 +12,8 @@ use serde::Serialize;
 use atoll_api::http::{Reason, header, media_type};
 use atoll_core::VersionVector;
 
-use super::problem::Refused;
-use super::{Answer, Http, condition, session};
+use super::{Answer, V1, condition, session};
+use crate::http::problem::Refused;
 
 pub(crate) const SESSION: HeaderName = HeaderName::from_static(header::SESSION);
 pub(crate) const CONTEXT: HeaderName = HeaderName::from_static(header::CONTEXT);
@@ -75,7 +75,7 @@ pub(crate) fn value(value: atoll_core::Value) -> Response {
 }
 
 /// Says what a read saw: everything up to `vector`.
-pub(crate) fn saw(http: &Http, response: &mut Response, vector: &VersionVector) {
+pub(crate) fn saw(http: &V1, response: &mut Response, vector: &VersionVector) {
     let [session, context] = session::of_read(http, vector);
     let headers = response.headers_mut();
     headers.insert(SESSION, session);

@@ -12,7 +12,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use atoll_api::http::{Problem, Reason, RequestTimeout};
 use atoll_client::{NodeAnswer, otlp};
 
-use super::{Http, head};
+use super::{V1, head};
 use crate::data::leader::{ANSWER_WITHIN, WAITS};
 use crate::nodes::{JOIN_PATH, JOIN_WITHIN};
 use crate::raft::member::RegionNode;
@@ -35,7 +35,7 @@ pub(super) enum Lost {
 }
 
 pub(super) async fn replay(
-    http: &Http,
+    http: &V1,
     leader: &RegionNode,
     parts: &http::request::Parts,
     body: Bytes,
@@ -169,8 +169,8 @@ mod tests {
     use http::Version;
     use tokio::net::TcpListener;
 
-    use super::super::{activity::Activity, sending};
     use super::*;
+    use crate::http::{activity::Activity, sending};
 
     /// Caught: a write that was to wait for five minutes, given up after 90 seconds.
     #[test]

@@ -11,11 +11,12 @@ use atoll_core::view::Lens;
 use atoll_store::lookup::Lookup;
 use atoll_store::query::Slots;
 
-use super::bounds::ANSWER_BYTES_MAX;
 use super::head::Head;
-use super::problem::Refused;
 use super::query::{self, invalid};
-use super::{Answer, Http, page, path, reply, session};
+use super::{Answer, V1, page, reply, session};
+use crate::http::bounds::ANSWER_BYTES_MAX;
+use crate::http::path;
+use crate::http::problem::Refused;
 
 /// Keys that one request counts.
 const COUNTED_MAX: usize = 100_000;
@@ -25,7 +26,7 @@ pub(super) fn is_asked_for(uri: &Uri) -> bool {
         .is_some_and(|query| query.split('&').any(|pair| pair.starts_with("field=")))
 }
 
-pub(super) async fn find_keys(http: &Http, head: &Head, uri: &Uri) -> Answer {
+pub(super) async fn find_keys(http: &V1, head: &Head, uri: &Uri) -> Answer {
     let query: FindQuery = query::read(uri)?;
     let (collection, lookup) = (path::collection(uri.path())?, lookup(&query)?);
     session::reach(http, head).await?;

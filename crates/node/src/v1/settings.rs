@@ -8,30 +8,31 @@ use serde_json::{Map, Value};
 
 use atoll_api::http::{REQUEST_BYTES_MAX, RegionSettings};
 
-use super::bounds::JSON_DEPTH_MAX;
 use super::head::Head;
 use super::query::invalid;
-use super::{Answer, Http, admin, body, json, query, reply};
+use super::{Answer, V1, admin, query, reply};
+use crate::http::bounds::JSON_DEPTH_MAX;
+use crate::http::{body, json};
 use crate::raft::levels::Dropping;
 use crate::write_error::WriteError;
 
-pub(super) async fn get(State(http): State<Http>, request: Request) -> Answer {
+pub(super) async fn get(State(http): State<V1>, request: Request) -> Answer {
     query::none(request.uri())?;
     reply::json(StatusCode::OK, &http.node().group.levels().settings())
 }
 
-pub(super) async fn put(State(http): State<Http>, request: Request) -> Answer {
+pub(super) async fn put(State(http): State<V1>, request: Request) -> Answer {
     let given: Box<RawValue> = admin::body_of(&http, request).await?;
     let text = Bytes::copy_from_slice(given.get().as_bytes());
     set(&http, &json::shape(&text)?, &text).await
 }
 
-pub(super) async fn patch(State(http): State<Http>, request: Request) -> Answer {
+pub(super) async fn patch(State(http): State<V1>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;
     head.media.patch_only()?;
-    let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let given = json::shape(&body)?;
     let mut settings = serde_json::json!(http.node().group.levels().settings());
     if let Some(name) = unknown_null(&given) {
@@ -41,7 +42,7 @@ pub(super) async fn patch(State(http): State<Http>, request: Request) -> Answer 
     set(&http, &given, &settings.to_string().into()).await
 }
 
-async fn set(http: &Http, given: &Map<String, Value>, settings: &Bytes) -> Answer {
+async fn set(http: &V1, given: &Map<String, Value>, settings: &Bytes) -> Answer {
     let settings: RegionSettings = json::shape(settings)?;
     settings.check().map_err(invalid)?;
     let dropping = match given.contains_key("backup") {

@@ -11,21 +11,22 @@ use atoll_api::manifest::{
     CollectionDefinition, DeclaredCollection, RegionName, declare_collections,
 };
 
-use super::bounds::JSON_DEPTH_MAX;
 use super::head::Head;
-use super::problem::Refused;
 use super::query::invalid;
-use super::{Answer, Http, body, json, path, query, reply};
+use super::{Answer, V1, query, reply};
+use crate::http::bounds::JSON_DEPTH_MAX;
+use crate::http::problem::Refused;
+use crate::http::{body, json, path};
 
-pub(crate) async fn pause_link(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn pause_link(State(http): State<V1>, request: Request) -> Answer {
     set_paused(&http, &request, true)
 }
 
-pub(crate) async fn resume_link(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn resume_link(State(http): State<V1>, request: Request) -> Answer {
     set_paused(&http, &request, false)
 }
 
-fn set_paused(http: &Http, request: &Request, paused: bool) -> Answer {
+fn set_paused(http: &V1, request: &Request, paused: bool) -> Answer {
     query::none(request.uri())?;
     let name = path::link(request.uri().path())?;
     let link = http.node().set_link_paused(&name, paused).ok_or_else(|| {
@@ -35,7 +36,7 @@ fn set_paused(http: &Http, request: &Request, paused: bool) -> Answer {
     reply::json(StatusCode::OK, &link)
 }
 
-pub(crate) async fn put_collections(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn put_collections(State(http): State<V1>, request: Request) -> Answer {
     let DefinitionList { collections } = body_of(&http, request).await?;
     let declared = declare_collections(&collections, &regions(&http)).map_err(|errors| {
         let problems: Vec<String> = errors.iter().map(ToString::to_string).collect();
@@ -57,7 +58,7 @@ pub(crate) async fn put_collections(State(http): State<Http>, request: Request) 
 
 /// What a request of an administrator asks for.
 pub(super) async fn body_of<T: DeserializeOwned>(
-    http: &Http,
+    http: &V1,
     request: Request,
 ) -> Result<T, Refused> {
     query::none(request.uri())?;
@@ -66,19 +67,19 @@ pub(super) async fn body_of<T: DeserializeOwned>(
 
 /// The same where the caller reads the query.
 pub(super) async fn body_beside_query<T: DeserializeOwned>(
-    http: &Http,
+    http: &V1,
     request: Request,
 ) -> Result<T, Refused> {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     head.media.json_only()?;
-    let body = body::read_json(http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let body = body::read_json(http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     json::shape(&body)
 }
 
 /// The regions that a policy may name: members, also those that have left versions behind, and declared ones that
 /// are still to come.
-pub(super) fn regions(http: &Http) -> Vec<RegionName> {
+pub(super) fn regions(http: &V1) -> Vec<RegionName> {
     let (catalog, config) = (http.node().catalog(), http.node().config());
     let peers = config.peers.iter().map(|peer| peer.region.as_str());
     let members = catalog.regions.iter().map(|(_, name)| name.as_str());

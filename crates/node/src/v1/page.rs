@@ -12,13 +12,14 @@ use atoll_core::view::{Answer as View, Lens};
 use atoll_core::{Key, expiry, types};
 use atoll_store::query::{PageBounds, Slots};
 
-use super::bounds::ANSWER_BYTES_MAX;
 use super::head::Head;
-use super::problem::Refused;
 use super::shown::{self, Shown};
-use super::{Answer, Http, find, path, reply, session};
+use super::{Answer, V1, find, reply, session};
+use crate::http::bounds::ANSWER_BYTES_MAX;
+use crate::http::path;
+use crate::http::problem::Refused;
 
-pub(crate) async fn list_keys(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn list_keys(State(http): State<V1>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     if find::is_asked_for(&parts.uri) {

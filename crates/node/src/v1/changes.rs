@@ -13,9 +13,10 @@ use http::{HeaderName, HeaderValue};
 use atoll_api::http::{ChangeLine, ChangesQuery, media_type};
 
 use super::head::Head;
-use super::problem::Refused;
-use super::{Answer, Http, path, session};
+use super::{Answer, V1, session};
 use crate::data::{Change, ChangeFilter, Changes, Cursor, More};
+use crate::http::path;
+use crate::http::problem::Refused;
 
 /// A follower that there is nothing for gets an empty line this often: each side learns that the other one is gone.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(20);
@@ -23,13 +24,13 @@ pub(super) const SILENT_FOR: Duration = Duration::from_secs(20);
 /// Whether proxies collect an answer before they pass it on.
 const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
-pub(crate) async fn changes(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn changes(State(http): State<V1>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     let query: ChangesQuery = super::query::read(&parts.uri)?;
     let filter = filter(&http, &query)?;
     session::reach(&http, &head).await?;
-    let follow = query.follow.then(|| http.0.stopping.clone());
+    let follow = query.follow.then(|| http.stopping().clone());
     let mut changes = http.data().changes(filter, follow, line)?;
     // The first chunk decides whether there is an answer at all.
     let first = match query.follow {
@@ -52,7 +53,7 @@ pub(super) fn lines(body: Body, follows: bool) -> Response {
     response
 }
 
-fn filter(http: &Http, query: &ChangesQuery) -> Result<ChangeFilter, Refused> {
+fn filter(http: &V1, query: &ChangesQuery) -> Result<ChangeFilter, Refused> {
     let cursor = match &query.since {
         Some(cursor) => Cursor::read(http.node().identity().store, cursor)?,
         None => Cursor::default(),

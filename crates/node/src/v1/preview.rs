@@ -9,18 +9,19 @@ use atoll_core::view::Lens;
 use atoll_core::{CollectionName, CollectionSpec, Key, types};
 use atoll_store::query::Slots;
 
-use super::bounds::JSON_DEPTH_MAX;
 use super::head::Head;
-use super::problem::Refused;
-use super::{Answer, Http, admin, body, json, page, path, query, reply};
+use super::{Answer, V1, admin, page, query, reply};
 use crate::data::{self, Difference};
+use crate::http::bounds::JSON_DEPTH_MAX;
+use crate::http::problem::Refused;
+use crate::http::{body, json, path};
 
-pub(crate) async fn preview(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn preview(State(http): State<V1>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;
     head.media.json_only()?;
-    let body = body::read_json(&http, &head, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let body = body::read_json(&http, &head.media, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let PreviewRequest { conflicts, start } = json::shape(&body)?;
     let spec = with_policy(&http, &path::collection(parts.uri.path())?, conflicts)?;
     http.data().check_functions(vec![spec.clone()]).await?;
@@ -49,7 +50,7 @@ pub(crate) async fn preview(State(http): State<Http>, request: Request) -> Answe
 }
 
 fn with_policy(
-    http: &Http,
+    http: &V1,
     collection: &CollectionName,
     conflicts: ResolutionSpec,
 ) -> Result<CollectionSpec, Refused> {

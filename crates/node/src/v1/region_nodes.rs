@@ -13,22 +13,23 @@ use http_body_util::{BodyExt, Limited};
 
 use atoll_api::http::{NodeAddress, REQUEST_BYTES_MAX, Reason};
 
-use super::bounds::JSON_DEPTH_MAX;
 use super::head::Head;
-use super::problem::Refused;
-use super::{Answer, Http, body, json, query, reply};
+use super::{Answer, V1, query, reply};
 use crate::data::leader::{READ_INDEX_PATH, WRITE_PATH};
 use crate::ephemeral;
-use crate::formation::{self, Introduction};
+use crate::http::bounds::JSON_DEPTH_MAX;
+use crate::http::problem::Refused;
+use crate::http::{body, json};
+use crate::introduction::{self, Introduction};
 use crate::nodes::{Applicant, JOIN_PATH, NotChanged};
 use crate::raft::append_stream;
 use crate::raft::network::{self, MESSAGE_BYTES_MAX};
 use crate::raft::serve::{self, Unanswered};
 
 /// The routes among the nodes of a region; no part of what is promised to people.
-pub(crate) fn routes() -> Router<Http> {
+pub(crate) fn routes() -> Router<V1> {
     Router::new()
-        .route(formation::PATH, routing::get(introduce))
+        .route(introduction::PATH, routing::get(introduce))
         .route(JOIN_PATH, routing::post(join))
         .route(append_stream::PATH, routing::post(appends))
         .route(WRITE_PATH, routing::post(write))
@@ -37,15 +38,15 @@ pub(crate) fn routes() -> Router<Http> {
         .route(&format!("{}{{what}}", network::PATH), message())
 }
 
-fn message() -> MethodRouter<Http> {
+fn message() -> MethodRouter<V1> {
     routing::post(raft)
 }
 
-async fn introduce(State(http): State<Http>) -> Json<Introduction> {
+async fn introduce(State(http): State<V1>) -> Json<Introduction> {
     Json(http.node().introduction())
 }
 
-async fn raft(State(http): State<Http>, Path(what): Path<String>, request: Request) -> Answer {
+async fn raft(State(http): State<V1>, Path(what): Path<String>, request: Request) -> Answer {
     let inner = Arc::clone(http.node());
     let (parts, body) = request.into_parts();
     check_envelope(&http, &parts.headers)?;
@@ -66,9 +67,9 @@ async fn raft(State(http): State<Http>, Path(what): Path<String>, request: Reque
     Ok(Response::new(Body::from(bytes)))
 }
 
-async fn appends(State(http): State<Http>, request: Request) -> Answer {
+async fn appends(State(http): State<V1>, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
-    let (node, stopping) = (http.node().clone(), http.0.stopping.child_token());
+    let (node, stopping) = (http.node().clone(), http.stopping().child_token());
     Ok(Response::new(append_stream::answer(
         node.group.clone(),
         move || node.full_disk(),
@@ -78,7 +79,7 @@ async fn appends(State(http): State<Http>, request: Request) -> Answer {
 }
 
 /// A follower's write. A problem means that it was not attempted: the outcome of an attempt comes with status 200.
-async fn write(State(http): State<Http>, request: Request) -> Answer {
+async fn write(State(http): State<V1>, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let message = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
     let outcome = http.data().serve_write(message.clone()).await;
@@ -86,12 +87,12 @@ async fn write(State(http): State<Http>, request: Request) -> Answer {
     Ok(Response::new(outcome.ok_or_else(unreadable)?.into()))
 }
 
-async fn read_index(State(http): State<Http>, request: Request) -> Answer {
+async fn read_index(State(http): State<V1>, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     Ok(Response::new(http.data().serve_read_index().await?.into()))
 }
 
-async fn exchange(State(http): State<Http>, request: Request) -> Answer {
+async fn exchange(State(http): State<V1>, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let answer = http
         .node()
@@ -101,7 +102,7 @@ async fn exchange(State(http): State<Http>, request: Request) -> Answer {
 }
 
 /// A message for another node, store or life of the region changes nothing here.
-fn check_envelope(http: &Http, headers: &HeaderMap) -> Result<(), Refused> {
+fn check_envelope(http: &V1, headers: &HeaderMap) -> Result<(), Refused> {
     let node = http.node();
     let expected = network::envelope(&node.identity, node.group.me);
     let wrong = expected
@@ -124,53 +125,51 @@ async fn whole(body: Body) -> Result<Bytes, Refused> {
     Ok(collected.map_err(unreadable)?.to_bytes())
 }
 
-async fn join(State(http): State<Http>, request: Request) -> Answer {
+async fn join(State(http): State<V1>, request: Request) -> Answer {
     let body = whole(request.into_body()).await?;
     let applicant: Applicant = serde_json::from_slice(&body)
         .map_err(|error| Refused::new(Reason::InvalidValue, error.to_string()))?;
-    http.node().admit(applicant).await?;
+    http.node().admit(applicant).await.map_err(refusal)?;
     Ok(Response::new(Body::empty()))
 }
 
-pub(crate) async fn list_nodes(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn list_nodes(State(http): State<V1>, request: Request) -> Answer {
     query::none(request.uri())?;
     list(&http)
 }
 
-pub(crate) async fn add_node(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn add_node(State(http): State<V1>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;
     head.media.json_only()?;
-    let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let NodeAddress { address } = json::shape(&body)?;
-    http.node().add_node(&address).await?;
+    http.node().add_node(&address).await.map_err(refusal)?;
     list(&http)
 }
 
 pub(crate) async fn remove_node(
-    State(http): State<Http>,
+    State(http): State<V1>,
     Path(name): Path<String>,
     request: Request,
 ) -> Answer {
     query::none(request.uri())?;
-    http.node().remove_node(&name).await?;
+    http.node().remove_node(&name).await.map_err(refusal)?;
     list(&http)
 }
 
-fn list(http: &Http) -> Answer {
+fn list(http: &V1) -> Answer {
     reply::json(StatusCode::OK, &http.node().node_list())
 }
 
-impl From<NotChanged> for Refused {
-    fn from(not_changed: NotChanged) -> Refused {
-        let reason = match not_changed {
-            NotChanged::UnderWay => Reason::ChangeUnderWay,
-            NotChanged::Invalid(_) => Reason::InvalidValue,
-            NotChanged::Unknown(_) => Reason::NotFound,
-            NotChanged::Removed => Reason::WrongState,
-            NotChanged::Refused(refusal) => return refusal.into(),
-        };
-        Refused::new(reason, not_changed.to_string())
-    }
+fn refusal(not_changed: NotChanged) -> Refused {
+    let reason = match not_changed {
+        NotChanged::UnderWay => Reason::ChangeUnderWay,
+        NotChanged::Invalid(_) => Reason::InvalidValue,
+        NotChanged::Unknown(_) => Reason::NotFound,
+        NotChanged::Removed => Reason::WrongState,
+        NotChanged::Refused(refusal) => return refusal.into(),
+    };
+    Refused::new(reason, not_changed.to_string())
 }

@@ -7,12 +7,12 @@ use http::HeaderValue;
 use atoll_core::token::{self, TokenKind};
 use atoll_core::{CollectionName, Key, VersionVector};
 
-use super::Http;
+use super::V1;
 use super::head::Head;
-use super::problem::Refused;
+use crate::http::problem::Refused;
 
 /// Waits until the region has all that the request's session and context have seen.
-pub(crate) async fn reach(http: &Http, head: &Head) -> Result<(), Refused> {
+pub(crate) async fn reach(http: &V1, head: &Head) -> Result<(), Refused> {
     for vector in [&head.session, &head.context].into_iter().flatten() {
         http.data().reach(vector, head.timeout()).await?;
     }
@@ -21,7 +21,7 @@ pub(crate) async fn reach(http: &Http, head: &Head) -> Result<(), Refused> {
 
 /// With `Atoll-Consistency: home`, waits for the homes of these keys, or of whole collections.
 pub(crate) async fn reach_homes(
-    http: &Http,
+    http: &V1,
     head: &Head,
     keys: impl FnOnce() -> Vec<(CollectionName, Option<Key>)>,
 ) -> Result<(), Refused> {
@@ -38,7 +38,7 @@ pub(crate) struct LeaderVector(pub(crate) VersionVector);
 /// The session after an answer that brings none of its own, such as a refusal: all that the region has, and what the
 /// request's session had seen already, which may be more.
 pub(crate) fn going_on(
-    http: &Http,
+    http: &V1,
     seen: Option<&HeaderValue>,
     leader: Option<&LeaderVector>,
 ) -> HeaderValue {
@@ -58,7 +58,7 @@ pub(crate) fn going_on(
 pub(crate) struct LastRead(Mutex<Option<(VersionVector, [HeaderValue; 2])>>);
 
 /// The session and the context of a read that saw `vector`.
-pub(crate) fn of_read(http: &Http, vector: &VersionVector) -> [HeaderValue; 2] {
+pub(crate) fn of_read(http: &V1, vector: &VersionVector) -> [HeaderValue; 2] {
     let LastRead(last) = &http.0.last_read;
     let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
     last.take_if(|(seen, _)| seen != vector);
@@ -73,11 +73,11 @@ pub(crate) fn of_read(http: &Http, vector: &VersionVector) -> [HeaderValue; 2] {
 }
 
 /// A token of this store.
-pub(crate) fn token(http: &Http, kind: TokenKind, vector: &VersionVector) -> String {
+pub(crate) fn token(http: &V1, kind: TokenKind, vector: &VersionVector) -> String {
     token::write(kind, http.node().identity().store, vector)
 }
 
 /// A token as a header's value.
-pub(crate) fn token_header(http: &Http, kind: TokenKind, vector: &VersionVector) -> HeaderValue {
+pub(crate) fn token_header(http: &V1, kind: TokenKind, vector: &VersionVector) -> HeaderValue {
     HeaderValue::try_from(token(http, kind, vector)).expect("base64 is visible ASCII")
 }

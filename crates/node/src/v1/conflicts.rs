@@ -13,14 +13,15 @@ use atoll_api::http::{ConflictList, Reason};
 use atoll_core::Timestamp;
 use atoll_core::state::ConflictId;
 
-use super::bounds::ANSWER_BYTES_MAX;
 use super::changes::{SILENT_FOR, lines};
 use super::head::Head;
 use super::ledger_row::shown;
-use super::problem::Refused;
 use super::query::invalid;
-use super::{Answer, Http, path, reply, session};
+use super::{Answer, V1, reply, session};
 use crate::data::{ConflictFilter, KINDS, NewConflicts};
+use crate::http::bounds::ANSWER_BYTES_MAX;
+use crate::http::path;
+use crate::http::problem::Refused;
 
 /// [`atoll_api::http::ConflictQuery`], and whether to follow.
 #[derive(Default, Deserialize)]
@@ -34,7 +35,7 @@ struct ConflictQuery {
     follow: bool,
 }
 
-pub(crate) async fn list_conflicts(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn list_conflicts(State(http): State<V1>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     let query: ConflictQuery = super::query::read(&parts.uri)?;
@@ -56,7 +57,7 @@ pub(crate) async fn list_conflicts(State(http): State<Http>, request: Request) -
     Ok(response)
 }
 
-pub(crate) async fn get_conflict(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn get_conflict(State(http): State<V1>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     super::query::none(&parts.uri)?;
@@ -73,11 +74,10 @@ pub(crate) async fn get_conflict(State(http): State<Http>, request: Request) -> 
     Ok(response)
 }
 
-fn followed(http: Http, rows: NewConflicts) -> Response {
+fn followed(http: V1, rows: NewConflicts) -> Response {
     let chunks = stream::try_unfold((http, rows), |(http, mut rows)| async move {
         let next = http
-            .0
-            .stopping
+            .stopping()
             .run_until_cancelled(next_lines(&mut rows))
             .await
             .transpose()

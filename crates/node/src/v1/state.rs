@@ -5,13 +5,14 @@ use axum::response::Response;
 
 use atoll_api::http::{REQUEST_BYTES_MAX, Reason};
 
-use super::problem::Refused;
-use super::{Answer, Http, body};
+use super::{Answer, V1};
 use crate::access::Caller;
+use crate::http::body;
+use crate::http::problem::Refused;
 use crate::members::visitors::TurnedAway;
 use crate::recovery::give::NotGiven;
 
-pub(super) async fn give(State(http): State<Http>, request: Request) -> Answer {
+pub(super) async fn give(State(http): State<V1>, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
     let request = body::read(&http, request.into_body(), REQUEST_BYTES_MAX).await?;
     let node = http.node();

@@ -11,17 +11,18 @@ use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, expiry, types};
 use atoll_store::query::Slots;
 
-use super::bounds::{ANSWER_BYTES_MAX, JSON_DEPTH_MAX};
 use super::head::Head;
-use super::problem::Refused;
-use super::{Answer, Http, body, condition, json, page, path, reply, session};
+use super::{Answer, V1, condition, page, reply, session};
+use crate::http::bounds::{ANSWER_BYTES_MAX, JSON_DEPTH_MAX};
+use crate::http::problem::Refused;
+use crate::http::{body, json, path};
 
-pub(crate) async fn read_keys(State(http): State<Http>, request: Request) -> Answer {
+pub(crate) async fn read_keys(State(http): State<V1>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     super::query::none(&parts.uri)?;
     head.media.json_only()?;
-    let body = body::read_json(&http, &head, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let ReadRequest { keys } = json::shape(&body)?;
     if keys.len() > LIMIT_MAX {
         let detail = format!("at most {LIMIT_MAX} keys are read at once");
@@ -42,7 +43,7 @@ pub(crate) async fn read_keys(State(http): State<Http>, request: Request) -> Ans
     Ok(response)
 }
 
-fn named(http: &Http, keys: Vec<KeyRef>) -> Result<Vec<(CollectionName, Key)>, Refused> {
+fn named(http: &V1, keys: Vec<KeyRef>) -> Result<Vec<(CollectionName, Key)>, Refused> {
     let named = keys
         .into_iter()
         .enumerate()

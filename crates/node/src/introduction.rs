@@ -1,0 +1,38 @@
+//! Who a node is, as it tells the others of its region.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use atoll_client::NodeClient;
+
+use crate::raft::member::RegionNode;
+
+/// Where nodes ask each other who they are.
+pub(crate) const PATH: &str = "/internal/v1/formation";
+pub(crate) const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// What a node says of itself.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Introduction {
+    /// As text, in hexadecimal digits.
+    pub(crate) store: String,
+    pub(crate) region: String,
+    /// Absent while it has no data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) replica: Option<String>,
+    pub(crate) id: u64,
+    pub(crate) member: RegionNode,
+    /// It has a damaged file, or has not caught up since it started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_data: bool,
+}
+
+/// Asks a node who it is.
+pub(crate) async fn introduce(peers: &NodeClient, address: &str) -> Result<Introduction, String> {
+    let answer = peers.fetch(address, PATH, ASK_TIMEOUT).await;
+    let answer = answer.map_err(|e| e.to_string())?;
+    serde_json::from_slice(&answer)
+        .map_err(|e| format!("{address} is not a node of this version: {e}"))
+}

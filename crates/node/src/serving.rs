@@ -1,0 +1,45 @@
+//! The protocols that a node speaks, and the listeners that it speaks them on.
+
+use std::sync::Arc;
+
+use crate::access::Door;
+use crate::couch::Couch;
+use crate::data::Data;
+use crate::http::{Bounds, Entrance, Http};
+use crate::live::Live;
+use crate::node::LocalRegion;
+use crate::surroundings::Listener;
+use crate::v1::V1;
+
+/// All share one [`Data`] and one set of bounds.
+pub(crate) struct Protocols {
+    pub(crate) http: Http,
+    v1: V1,
+    couch: Couch,
+    live: Live,
+}
+
+impl Protocols {
+    pub(crate) fn new(region: &Arc<LocalRegion>, bounds: Bounds) -> Protocols {
+        let http = Http::new(Data::new(Arc::clone(region)), region.tls.clone(), bounds);
+        Protocols {
+            v1: V1::new(http.clone(), Arc::clone(region)),
+            couch: Couch(http.clone()),
+            live: Live::new(http.clone()),
+            http,
+        }
+    }
+
+    pub(crate) fn at(&self, listener: Listener, door: Door, is_for_nodes: bool) -> Entrance {
+        Entrance {
+            protocols: vec![
+                self.couch.mount(&door),
+                self.live.mount(&door),
+                self.v1.mount(&door),
+            ],
+            listener,
+            door,
+            is_for_nodes,
+        }
+    }
+}

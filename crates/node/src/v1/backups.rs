@@ -1,0 +1,60 @@
+//! `/v1/admin/backups` and `/v1/admin/restores`.
+
+use axum::extract::{Request, State};
+use http::StatusCode;
+
+use atoll_api::http::{BackupQuery, JobList};
+
+use super::{Answer, V1, admin, query, reply};
+use crate::backup::creating;
+use crate::backup::jobs::{Failure, Kind};
+use crate::data::restore::restoring;
+use crate::http::problem::Refused;
+
+pub(super) async fn list(State(http): State<V1>, request: Request) -> Answer {
+    let BackupQuery { archive } = query::read(request.uri())?;
+    let node = http.node();
+    let url = node.archive_url(archive).map_err(refusal)?;
+    let archive = Box::pin(node.open_archive(&url)).await.map_err(refusal)?;
+    reply::json(
+        StatusCode::OK,
+        &Box::pin(archive.list())
+            .await
+            .map_err(|error| refusal(error.into()))?,
+    )
+}
+
+pub(super) async fn create(State(http): State<V1>, request: Request) -> Answer {
+    let options = query::read(request.uri())?;
+    let asked = admin::body_beside_query(&http, request).await?;
+    let job = creating::create(http.node(), asked, &options).map_err(refusal)?;
+    reply::json(StatusCode::OK, &job)
+}
+
+pub(super) async fn verify(State(http): State<V1>, request: Request) -> Answer {
+    reply::json(
+        StatusCode::OK,
+        &creating::verify(http.node(), admin::body_of(&http, request).await?).map_err(refusal)?,
+    )
+}
+
+pub(super) async fn list_restores(State(http): State<V1>, request: Request) -> Answer {
+    query::none(request.uri())?;
+    reply::json(
+        StatusCode::OK,
+        &JobList {
+            jobs: http.node().backups.jobs.all(Kind::Restore),
+        },
+    )
+}
+
+pub(super) async fn restore(State(http): State<V1>, request: Request) -> Answer {
+    let options = query::read(request.uri())?;
+    let asked = admin::body_beside_query(&http, request).await?;
+    let job = restoring::begin(http.data(), asked, options).map_err(refusal)?;
+    reply::json(StatusCode::OK, &job)
+}
+
+fn refusal(Failure { reason, detail }: Failure) -> Refused {
+    Refused::new(reason, detail)
+}

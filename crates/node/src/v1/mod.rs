@@ -1,0 +1,83 @@
+//! HTTP v1, and the routes among nodes and regions: turns requests into core types, asks [`Data`] or the region, and turns
+//! their answers into responses.
+//!
+//! [`router`] → [`forward`] (here, or at the region's leader) → one file a subject. What they share: [`head`] reads headers,
+//! [`query`] the query, and [`session`] writes tokens.
+//!
+//! Everything is checked here, at the boundary, before it is proposed: nothing that is refused changes anything.
+//!
+//! [`Data`]: crate::data::Data
+
+mod admin;
+mod backups;
+mod batch;
+mod changes;
+mod condition;
+mod conflicts;
+mod differences;
+mod find;
+mod forward;
+mod head;
+mod ledger_row;
+mod members;
+mod page;
+mod preview;
+mod probes;
+mod query;
+mod read;
+mod read_many;
+mod region_nodes;
+mod replay;
+mod reply;
+mod router;
+mod session;
+mod settings;
+mod shown;
+mod state;
+mod status;
+mod text;
+mod write;
+
+use std::ops::Deref;
+use std::sync::Arc;
+
+use axum::response::Response;
+
+use crate::http::{Http, Refused};
+use crate::node::LocalRegion;
+
+/// What a handler ends in.
+type Answer = Result<Response, Refused>;
+
+/// What its handlers share. It alone of the protocols has the region, which it administers.
+#[derive(Clone)]
+pub(crate) struct V1(Arc<Shared>);
+
+struct Shared {
+    http: Http,
+    node: Arc<LocalRegion>,
+    last_read: session::LastRead,
+}
+
+impl V1 {
+    pub(crate) fn new(http: Http, node: Arc<LocalRegion>) -> V1 {
+        let last_read = session::LastRead::default();
+        V1(Arc::new(Shared {
+            http,
+            node,
+            last_read,
+        }))
+    }
+
+    fn node(&self) -> &Arc<LocalRegion> {
+        &self.0.node
+    }
+}
+
+impl Deref for V1 {
+    type Target = Http;
+
+    fn deref(&self) -> &Http {
+        &self.0.http
+    }
+}
