@@ -24,6 +24,7 @@ use atoll_store::records::difference::{self, Difference};
 use atoll_store::{Catalog, StoreError};
 
 use self::message::{Answer, Question, Range};
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::recovery::give::NotGiven;
 use crate::recovery::message::{Peer, Wants};
@@ -59,7 +60,7 @@ pub(crate) async fn walk(inner: Arc<LocalRegion>) {
     let (mut from, mut began, mut peer, mut failures) = (Bytes::new(), Duration::ZERO, None, 0);
     let mut pause = REST;
     loop {
-        tokio::time::sleep(pause).await;
+        chores::rest(pause).await;
         pause = REST;
         if !inner.can_compare() {
             continue;
@@ -84,7 +85,7 @@ pub(crate) async fn walk(inner: Arc<LocalRegion>) {
                 (from, pause, failures) = (Bytes::new(), rest.max(REST), 0);
             }
             Err(why) => {
-                tracing::debug!(why, "slots were not compared");
+                chores::failed(why);
                 failures += 1;
             }
         }

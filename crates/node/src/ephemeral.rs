@@ -12,6 +12,7 @@ use atoll_core::ReplicaId;
 use atoll_replication::ephemeral::{Message, Queue, Recent, Taken};
 use atoll_replication::source::Source;
 
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::raft::network;
 use crate::subscribers::{Subscribers, Subscription};
@@ -185,6 +186,6 @@ pub(crate) async fn exchange(node: Arc<LocalRegion>) {
         } else {
             sent = node.ephemeral.recent().end();
         }
-        tokio::time::sleep(EXCHANGED_EVERY).await;
+        chores::rest(EXCHANGED_EVERY).await;
     }
 }

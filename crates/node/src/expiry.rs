@@ -14,6 +14,7 @@ use atoll_core::{Dot, Level, ReplicaId, sweep};
 use atoll_store::records::expiry;
 use atoll_store::{Upkeep, compare, query};
 
+use crate::chores;
 use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
@@ -36,11 +37,11 @@ struct Sweeper {
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     let mut sweeper = Sweeper::default();
     loop {
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
         if !inner.may_sweep() {
             sweeper = Sweeper::default();
         } else if let Err(why) = Box::pin(sweeper.advance(&inner)).await {
-            tracing::debug!(why, "expired keys were not swept");
+            chores::failed(why);
         }
     }
 }

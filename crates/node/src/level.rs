@@ -9,6 +9,7 @@ use atoll_core::{CollectionSpec, Level};
 use atoll_replication::level::{self, Next};
 use atoll_store::Command;
 
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
@@ -22,7 +23,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     }
     while inner.published.catalog().level < Level::NEWEST {
         inner.raise_level_if_due().await;
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
     }
     tracing::info!(
         store_level = Level::NEWEST.0,
@@ -80,7 +81,7 @@ impl LocalRegion {
             && self.standing(|standing| standing.raises_the_level())
             && let Err(error) = self.propose_level(level).await
         {
-            tracing::debug!(%error, "the level was not raised");
+            chores::failed(error);
         }
     }
 

@@ -23,6 +23,7 @@
 
 mod access;
 mod backup;
+mod chores;
 mod chunks;
 mod clock;
 mod clock_check;
@@ -70,6 +71,7 @@ mod suspects;
 mod tasks;
 pub mod telemetry;
 mod tls;
+mod upkeep;
 mod v1;
 mod waiters;
 mod wellbeing;

@@ -23,6 +23,7 @@ use atoll_replication::membership::{self, Standing};
 use atoll_store::region::NotChanged;
 use atoll_store::{Catalog, Command, Outcome};
 
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
@@ -107,7 +108,7 @@ impl From<ChangeRefused> for MembersRefused {
 /// Takes this region where its state leads: from Joining to Active, from Draining to Retired.
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
         if !inner.group.leads() {
             continue;
         }
@@ -120,7 +121,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         };
         match inner.change_member(me, next, 0).await {
             Ok(_) => tracing::info!(region = %inner.identity.region, state = next.name(), "member"),
-            Err(refused) => tracing::debug!(%refused, "the member's state did not change"),
+            Err(refused) => chores::failed(refused),
         }
     }
 }

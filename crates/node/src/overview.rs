@@ -10,7 +10,9 @@ use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
 use atoll_api::diagnosis;
-use atoll_api::http::{LinkList, NodeList, Overview, RegionOverview, Status, fault};
+use atoll_api::http::{
+    Finding, LinkList, NodeList, Overview, RegionOverview, Status, StatusWithChores, fault,
+};
 use atoll_client::{ClientError, NodeClient};
 use atoll_core::RegionName;
 
@@ -40,8 +42,10 @@ impl LocalRegion {
         }
         let regions = self.regions_to_ask();
         let asked = regions.iter().map(|region| self.ask(region));
+        let (regions, failing): (_, Vec<_>) = future::join_all(asked).await.into_iter().unzip();
         let mut overview = Overview {
-            regions: future::join_all(asked).await,
+            regions,
+            findings: failing.concat(),
             ..Overview::default()
         };
         overview.findings = diagnosis::diagnose(&overview);
@@ -55,7 +59,8 @@ impl LocalRegion {
         *self.asking.last.lock().await = None;
     }
 
-    async fn ask(&self, region: &RegionName) -> RegionOverview {
+    /// With the chores that keep failing there.
+    async fn ask(&self, region: &RegionName) -> (RegionOverview, Vec<Finding>) {
         let is_own = *region == self.identity.region;
         let addresses = if is_own {
             let standings = self.group.standings().into_iter();
@@ -69,11 +74,13 @@ impl LocalRegion {
         let client = self.client_to(region);
         let mut answers = statuses(&client, &addresses).await;
         if is_own {
-            answers.insert(0, (self.me.address.clone(), Ok(self.status())));
+            answers.insert(0, (self.me.address.clone(), Ok(self.status_with_chores())));
         }
+        let said = answers.iter().flat_map(|(_, answer)| answer);
+        let failing = said.flat_map(diagnosis::failing_chores).collect();
         let mut asked = Asked::sorted(region, answers);
         let Some(server) = asked.answering() else {
-            return asked.0;
+            return (asked.0, failing);
         };
         if is_own && server == self.me.address {
             if let (Some((_, leader)), false) = (self.group.leader(), self.group.leads()) {
@@ -83,7 +90,7 @@ impl LocalRegion {
             }
             asked.0.links = self.links();
             put_nodes(&mut asked.0, self.node_list());
-            return asked.0;
+            return (asked.0, failing);
         }
         let (links, nodes) = future::join(
             fetch::<LinkList>(&client, &server, "/v1/links", REST_WITHIN),
@@ -92,7 +99,7 @@ impl LocalRegion {
         .await;
         asked.take(links, |region, list| region.links = list.links);
         asked.take(nodes, put_nodes);
-        asked.0
+        (asked.0, failing)
     }
 }
 
@@ -162,7 +169,10 @@ struct Asked(RegionOverview);
 
 impl Asked {
     /// The one who leads speaks for the region; where nobody does, the first who answers.
-    fn sorted(region: &RegionName, answers: Vec<(String, Result<Status, ClientError>)>) -> Asked {
+    fn sorted(
+        region: &RegionName,
+        answers: Vec<(String, Result<StatusWithChores, ClientError>)>,
+    ) -> Asked {
         let mut asked = Asked(RegionOverview {
             region: region.to_string(),
             server: answers
@@ -173,7 +183,7 @@ impl Asked {
         let mut statuses = Vec::new();
         let mut silence = None;
         for (server, answer) in answers {
-            match answer {
+            match answer.map(|said| said.status) {
                 Ok(status) if status.region == region.as_str() => statuses.push((server, status)),
                 Ok(status) => {
                     asked.0.fault = Some(fault::WRONG_ENDPOINT.to_owned());
@@ -235,9 +245,9 @@ impl Asked {
 async fn statuses(
     client: &NodeClient,
     addresses: &[String],
-) -> Vec<(String, Result<Status, ClientError>)> {
+) -> Vec<(String, Result<StatusWithChores, ClientError>)> {
     let answers = addresses.iter().map(async |address| {
-        let answer = fetch::<Status>(client, address, "/v1/status", STATUS_WITHIN).await;
+        let answer = fetch(client, address, "/v1/status", STATUS_WITHIN).await;
         (address.clone(), answer)
     });
     future::join_all(answers).await

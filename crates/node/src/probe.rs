@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
@@ -16,6 +17,7 @@ use atoll_core::VersionVector;
 
 use crate::Node;
 use crate::access::Door;
+use crate::chores;
 pub use crate::http::Bounds;
 use crate::raft::changing::Change;
 use crate::raft::member::RegionNode;
@@ -72,6 +74,21 @@ impl<'a> Probe<'a> {
             let turn = self.0.0.turn().await.map_err(|error| error.to_string())?;
             told(self.0.0.change(turn, Change::SetNodes(known)).await)
         })
+    }
+
+    /// Gives it one more chore.
+    pub fn add_chore(self, name: &'static str, work: BoxFuture<'static, ()>) {
+        self.0.0.chore(name, work);
+    }
+
+    /// Gives it one whose every round fails.
+    pub fn add_failing_chore(self, name: &'static str, why: &'static str) {
+        self.0.0.chore(name, async move {
+            loop {
+                chores::failed(why);
+                chores::rest(Duration::from_millis(10)).await;
+            }
+        });
     }
 
     /// Whether these entries have left the log.

@@ -22,6 +22,7 @@ use atoll_replication::recovery::{Cause, Report};
 use atoll_store::{Catalog, Upkeep, query};
 
 use self::message::{Peer, ReportPb, Wants};
+use crate::chores;
 use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
@@ -31,7 +32,7 @@ const DOUBTED_EVERY: Duration = Duration::from_secs(1);
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     let (mut doubt, mut last) = (Doubt::default(), Ok(()));
     loop {
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
         if !inner.group.leads() || !inner.group.is_whole() || inner.awaits_restore() {
             continue;
         }
@@ -41,7 +42,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         {
             tracing::info!(why, "the recovery waits");
         }
-        last = done;
+        last = done.inspect_err(|why| chores::failed(why));
     }
 }
 

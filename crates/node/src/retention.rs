@@ -13,6 +13,7 @@ use atoll_store::records::applied::Applied;
 use atoll_store::records::arrival;
 use atoll_store::{Upkeep, query};
 
+use crate::chores;
 use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
@@ -24,7 +25,7 @@ const RECLAIM_PAUSE_MIN: Duration = Duration::from_secs(5);
 pub(crate) async fn truncate(inner: Arc<LocalRegion>) {
     let (mut ages, mut last) = (Ages::default(), Duration::ZERO);
     loop {
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
         let (now, changes) = (
             inner.clock.elapsed(),
             inner.retention().changes.as_duration(),
@@ -50,7 +51,7 @@ pub(crate) async fn truncate(inner: Arc<LocalRegion>) {
 pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
     let (mut reclaimed, mut last) = (0, Duration::ZERO);
     loop {
-        tokio::time::sleep(RECLAIM_PAUSE_MIN).await;
+        chores::rest(RECLAIM_PAUSE_MIN).await;
         let (now, dropped) = (inner.clock.elapsed(), inner.published.retained().dropped);
         let is_due = now >= last + inner.retention().changes.as_duration() / 4
             || inner.full_disk().is_some();
@@ -66,6 +67,7 @@ pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
         };
         if let Ok(Err(error)) = inner.surroundings.work.run(work).await {
             tracing::warn!(%error, "the room of the truncated log was not given back");
+            chores::failed(error);
         }
     }
 }
@@ -109,7 +111,7 @@ impl LocalRegion {
                 bytes_max,
             };
             goes_on = self.propose_upkeep(upkeep).await.unwrap_or_else(|error| {
-                tracing::debug!(%error, "the log was not truncated");
+                chores::failed(error);
                 false
             });
         }

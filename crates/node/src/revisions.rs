@@ -6,6 +6,7 @@ use std::time::Duration;
 use atoll_core::{CollectionSpec, DataType};
 use atoll_store::{StoreError, Upkeep, revisions};
 
+use crate::chores;
 use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
@@ -19,9 +20,10 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
                     now: inner.trusted_time(),
                 })
                 .await
+                .map_err(chores::failed)
                 .is_ok();
         // It takes half of the time at most.
-        tokio::time::sleep(if has_worked {
+        chores::rest(if has_worked {
             inner
                 .clock
                 .elapsed()

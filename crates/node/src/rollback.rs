@@ -23,6 +23,7 @@ use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector};
 use atoll_replication::stamp::{self, Past, Stamp};
 use atoll_store::Command;
 
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
@@ -266,7 +267,7 @@ impl LocalRegion {
 /// Looks again while the node runs: a peer that was away may know more than those that were asked.
 pub(crate) async fn watch(inner: std::sync::Arc<LocalRegion>) {
     loop {
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
         let leads = inner.group.leads();
         inner.rollback.has_led(leads);
         if leads && inner.published.rolled_back().is_none() {

@@ -10,6 +10,7 @@ use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{CollectionSpec, Level, MemberState, RegionName};
 use atoll_store::Upkeep;
 
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::write_error::WriteError;
 
@@ -19,11 +20,15 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
         let began = inner.clock.elapsed();
         // Building takes half of the time at most, and pauses for longer the busier the log is.
-        let pause = match inner.advance_rules().await {
+        let pause = match inner
+            .advance_rules()
+            .await
+            .inspect_err(|why| chores::failed(why))
+        {
             Ok(true) => inner.clock.elapsed().saturating_sub(began),
             Ok(false) | Err(_) => LOOKED_AT_EVERY,
         };
-        tokio::time::sleep(pause).await;
+        chores::rest(pause).await;
     }
 }
 

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -18,40 +18,33 @@ use atoll_store::log::LogReader;
 use atoll_store::{Region, StoreError};
 
 use crate::access::Door;
-use crate::backup::{self, Backups};
+use crate::backup::Backups;
 use crate::clock::Clock;
-use crate::comparing::{self, Comparing};
+use crate::comparing::Comparing;
 use crate::config::NodeConfig;
 use crate::data::{functions, restore};
-use crate::ephemeral::{self, Ephemeral};
-use crate::expiry;
+use crate::ephemeral::Ephemeral;
 use crate::formation::{self, Entrances};
 use crate::handle::Node;
 use crate::http::{self, Bounds};
-use crate::level;
 use crate::link::Peers;
 use crate::link::declared::Declared;
-use crate::link::inbound::Inbound;
 use crate::link::overview::LinkBoard;
 use crate::members;
 use crate::node::LocalRegion;
-use crate::nodes;
-use crate::on_leading::lead;
 use crate::overview::Asking;
-use crate::proposer::{self, Proposer};
+use crate::proposer::Proposer;
 use crate::published::Published;
 use crate::raft::Group;
-use crate::raft::{self, levels::NodeLevels, network::Network, purging};
+use crate::raft::{self, levels::NodeLevels, network::Network};
 use crate::recovery::{self, give::Checkpoints};
-use crate::retention;
-use crate::rollback::{self, RollbackCheck};
-use crate::rules;
+use crate::rollback::RollbackCheck;
 use crate::serving::Protocols;
-use crate::status;
 use crate::surroundings::{Listener, Surroundings};
 use crate::tasks::Tasks;
 use crate::tls::{self, NodeTls};
-use crate::wellbeing::{self, Wellbeing};
+use crate::upkeep::Begun;
+use crate::wellbeing::Wellbeing;
 
 /// How long an orderly stop waits for what the new leader makes of what this node has proposed.
 const SETTLED_WITHIN: Duration = Duration::from_secs(3);
@@ -61,7 +54,6 @@ const STOP_WITHIN: Duration = Duration::from_secs(10);
 const NODE_CONNECTS_WITHIN: Duration = Duration::from_secs(1);
 /// How long a stop waits for a collector to take the last telemetry.
 const TELEMETRY_ENDS_WITHIN: Duration = Duration::from_secs(2);
-const DISK_LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 
 /// Why a node did not start. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
@@ -334,73 +326,18 @@ impl Node {
             // A new store of one node has its level before its first write.
             Box::pin(inner.raise_level_if_due()).await;
         }
-        let purging = purging::run(group.clone(), Arc::clone(&inner.engine));
-        inner.tasks.spawn_until_stopped(purging);
-        inner.tasks.spawn_until_stopped(proposer::run(
-            group,
-            clock,
-            Arc::clone(&inner.metrics),
+        inner.begin_chores(Begun {
             waiting,
-        ));
-        inner
-            .tasks
-            .spawn_until_stopped(lead(Arc::clone(&inner), told));
-        if !formed.ask.is_empty() {
-            let joining = nodes::join(Arc::clone(&inner), formed.ask);
-            inner.tasks.spawn_until_stopped(joining);
-        }
-        let ending = nodes::change::end_what_was_begun(Arc::clone(&inner));
-        inner.tasks.spawn_until_stopped(ending);
-        inner
-            .tasks
-            .spawn_until_stopped(watch_disk(Arc::clone(&inner)));
-        inner
-            .tasks
-            .spawn_until_stopped(members::drive(Arc::clone(&inner)));
-        inner
-            .tasks
-            .spawn_until_stopped(rollback::watch(Arc::clone(&inner)));
-        inner
-            .tasks
-            .spawn_until_stopped(wellbeing::watch(Arc::clone(&inner)));
-        inner
-            .tasks
-            .spawn_until_stopped(status::count_open_conflicts(Arc::clone(&inner)));
-        inner
-            .tasks
-            .spawn_until_stopped(level::drive(Arc::clone(&inner)));
-        let tasks = &inner.tasks;
-        tasks.spawn_until_stopped(retention::truncate(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(retention::reclaim(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(expiry::drive(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(backup::writing::drive(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(comparing::walk(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(comparing::judging::drive(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(rules::drive(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(crate::revisions::drive(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(crate::pacing::flush_chunks(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(recovery::drive(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(recovery::damage::watch(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(recovery::damage::clear_up(Arc::clone(&inner), set_aside));
-        tasks.spawn_until_stopped(members::letting_go::drive(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(members::two_stores::watch(Arc::clone(&inner)));
-        tasks.spawn_until_stopped(ephemeral::exchange(Arc::clone(&inner)));
-        if let Some(tls) = tls {
-            inner.tasks.spawn_until_stopped(tls.watch());
-        }
-        node.open_links();
+            told,
+            others: formed.ask,
+            set_aside,
+        });
         let serving = serve(&node, doors, listener, for_nodes);
         Ok(Running {
             node,
             address,
             serving,
         })
-    }
-
-    fn open_links(&self) {
-        let inner = &self.0;
-        let inbound = Inbound::new(Arc::clone(inner), inner.group.leadership());
-        inner.tasks.spawn_until_stopped(inbound.run());
     }
 
     fn observe(&self) {
@@ -410,17 +347,6 @@ impl Node {
                 *gauges = inner.gauges();
             }
         }));
-    }
-}
-
-/// Looks at the disks now and then: writes are refused before they are full.
-async fn watch_disk(inner: Arc<LocalRegion>) {
-    loop {
-        let full = inner.engine.writable().err().map(|error| error.to_string());
-        let full = full.or_else(|| inner.group.lacks_room());
-        *inner.disk.lock().unwrap_or_else(PoisonError::into_inner) = full;
-        inner.release_checkpoints();
-        tokio::time::sleep(DISK_LOOKED_AT_EVERY).await;
     }
 }
 

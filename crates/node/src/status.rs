@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use atoll_api::http::{
     ClockState, ClockStatus, CollectionStatus, Convergence, DrainProgress, PeerStatus, Progress,
-    Readiness, Status,
+    Readiness, Status, StatusWithChores,
 };
 use atoll_api::manifest::{ConflictsSpec, DeclaredCollection};
 use atoll_core::collection::Regions;
@@ -16,6 +16,7 @@ use atoll_core::{CollectionSpec, MemberState, Policy, Timestamp, UpdateDelete, V
 
 use atoll_store::{Catalog, StoreError, query};
 
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::tls::NodeTls;
 
@@ -26,6 +27,11 @@ impl LocalRegion {
     #[must_use]
     pub fn status(&self) -> Status {
         of(self)
+    }
+
+    /// The same, as `/v1/status` has it.
+    pub(crate) fn status_with_chores(&self) -> StatusWithChores {
+        StatusWithChores::new(self.status(), self.tasks.chores.status())
     }
 
     /// Whether requests are welcome.
@@ -207,11 +213,13 @@ pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
             .await
         {
             Ok(Ok(open)) => inner.open_conflicts.store(open, Ordering::Relaxed),
-            Ok(Err(error)) => tracing::warn!(%error, "open conflicts could not be counted"),
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "open conflicts could not be counted");
+                chores::failed(error);
+            }
             Err(error) => tracing::warn!(%error, "open conflicts were not counted"),
         }
-        tokio::time::sleep(COUNTED_EVERY.max(9 * inner.clock.elapsed().saturating_sub(began)))
-            .await;
+        chores::rest(COUNTED_EVERY.max(9 * inner.clock.elapsed().saturating_sub(began))).await;
         while arrival == inner.published.arrival()
             && Arc::ptr_eq(&catalog, &inner.published.catalog())
         {

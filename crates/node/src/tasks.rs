@@ -5,11 +5,14 @@ use std::future::Future;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::chores::Chores;
+
 /// The node's tasks: each ends when the token is cancelled.
 #[derive(Clone)]
 pub(crate) struct Tasks {
     pub(crate) tracker: TaskTracker,
     pub(crate) token: CancellationToken,
+    pub(crate) chores: Chores,
 }
 
 impl Tasks {
@@ -17,6 +20,7 @@ impl Tasks {
         Tasks {
             tracker: TaskTracker::new(),
             token: CancellationToken::new(),
+            chores: Chores::default(),
         }
     }
 

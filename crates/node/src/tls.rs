@@ -18,6 +18,7 @@ use atoll_client::tls::{Credentials, Expected, Material, TlsError, TlsFault};
 use atoll_client::{Dialer, Network};
 use atoll_core::Timestamp;
 
+use crate::chores;
 use crate::config::{NodeConfig, tls_files};
 use crate::telemetry::{Metrics, TlsGauge};
 
@@ -127,7 +128,7 @@ impl NodeTls {
     /// Looks at the files, for as long as the node lives.
     pub(crate) async fn watch(self) {
         loop {
-            tokio::time::sleep(LOOK_EVERY).await;
+            chores::rest(LOOK_EVERY).await;
             let looking = self.clone();
             let looked = tokio::task::spawn_blocking(move || looking.look()).await;
             if let Err(error) = looked {

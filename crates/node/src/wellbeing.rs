@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use atoll_api::http::{DiskStatus, LogStatus, Reason, Recent, WritesStopped};
 
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::write_error::WriteError;
 
@@ -98,7 +99,7 @@ pub(crate) async fn watch(inner: Arc<LocalRegion>) {
             Vec::new()
         };
         inner.wellbeing.seen().emptied = emptied;
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
     }
 }
 

@@ -10,6 +10,7 @@ use atoll_core::{Level, MemberState};
 
 use super::jobs::Failure;
 use super::tending;
+use crate::chores;
 use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
@@ -38,7 +39,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     let tended_every = testing.and_then(|testing| testing.tended_every_ms);
     let tended_every = tended_every.map_or(TENDED_EVERY, Duration::from_millis);
     loop {
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
         let Some(settings) = inner.backup_settings().filter(|_| inner.group.leads()) else {
             if known.take().is_some() {
                 *inner.backups.writer.lock().await = None;
@@ -66,7 +67,8 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         if !Box::pin(inner.takes_turn(&settings)).await {
             continue;
         }
-        if Box::pin(inner.keep_up(&settings)).await.is_err() {
+        if let Err(failure) = Box::pin(inner.keep_up(&settings)).await {
+            chores::failed(failure.detail);
             due_at = inner.clock.elapsed() + TRIED_AGAIN_AFTER;
         } else if began >= tended_at + tended_every {
             tended_at = began;

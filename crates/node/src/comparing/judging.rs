@@ -17,6 +17,7 @@ use atoll_store::records::{slot, slot_key};
 use atoll_store::{StoreError, Upkeep, query};
 
 use super::message::{Answer, Question, Range};
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::recovery::message::{Peer, Wants};
 
@@ -72,11 +73,11 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
             range.from = match Box::pin(inner.judge(range.clone())).await {
                 Ok(judged) => judged.to,
                 Err(why) => {
-                    tracing::debug!(why, "suspect slots were not judged");
+                    chores::failed(why);
                     range.to.clone()
                 }
             };
-            tokio::time::sleep(
+            chores::rest(
                 inner
                     .clock
                     .elapsed()

@@ -14,6 +14,7 @@ use atoll_replication::retention::Silence;
 use atoll_store::{Catalog, Upkeep, query};
 
 use super::two_stores::Ending;
+use crate::chores;
 use crate::link::declared::Declared;
 use crate::node::LocalRegion;
 
@@ -36,7 +37,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         tokio::select! {
             biased;
             () = &mut removal, if !removal.is_terminated() => {}
-            () = tokio::time::sleep(LOOKED_AT_EVERY) => {}
+            () = chores::rest(LOOKED_AT_EVERY) => {}
         }
         let (now, catalog) = (inner.clock.elapsed(), inner.published.catalog());
         let is_active = catalog.regions.state(inner.replica()) == Some(MemberState::Active);

@@ -15,6 +15,7 @@ use atoll_core::{Level, RegionName, ReplicaId, Timestamp, VersionVector};
 use atoll_replication::sides::{Side, Weight};
 use atoll_store::{Catalog, query};
 
+use crate::chores;
 use crate::node::LocalRegion;
 use crate::recovery::give::NotGiven;
 use crate::recovery::message::{Peer, Wants};
@@ -81,7 +82,7 @@ impl OtherStores {
 
 pub(crate) async fn watch(inner: Arc<LocalRegion>) {
     loop {
-        tokio::time::sleep(ASKED_EVERY).await;
+        chores::rest(ASKED_EVERY).await;
         let (catalog, me) = (inner.published.catalog(), inner.replica());
         let let_go = inner.let_go(&catalog).filter(|_| inner.group.leads());
         let asked = let_go.map(|member| Box::pin(inner.ask_for_its_side(member)));

@@ -17,6 +17,7 @@ use atoll_store::engine::{Engine, Family};
 
 use super::group::Group;
 use super::network::SNAPSHOT_TIMEOUT;
+use crate::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// A node that has not moved for so long is not waited for: no state is on its way for longer.
@@ -75,7 +76,7 @@ struct Log {
 pub(crate) async fn run(group: Group, engine: Arc<dyn Engine>) {
     let (mut purged, mut steps) = (None, Steps::default());
     loop {
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
         let too_much = group.flush_beyond_bytes(&mut steps).await;
         let upto = group.may_purge(&*engine, too_much);
         if upto <= purged {

@@ -15,6 +15,7 @@ use atoll_core::RegionName;
 use atoll_store::damage::{self, SetAside, Spare};
 
 use super::message::{Peer, ReportPb, Request, Wants};
+use crate::chores;
 use crate::config::NodeConfig;
 use crate::introduction;
 use crate::node::LocalRegion;
@@ -45,7 +46,7 @@ pub(crate) async fn set_aside_if_damaged(
 pub(crate) async fn watch(inner: Arc<LocalRegion>) {
     let mut has_told = false;
     loop {
-        tokio::time::sleep(LOOKED_AT_EVERY).await;
+        chores::rest(LOOKED_AT_EVERY).await;
         let Some(file) = inner.damaged_file() else {
             continue;
         };

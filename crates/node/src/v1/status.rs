@@ -9,7 +9,7 @@ use super::{Answer, V1, query, reply};
 
 pub(crate) async fn status(State(http): State<V1>, request: Request) -> Answer {
     query::none(request.uri())?;
-    reply::json(StatusCode::OK, &http.node().status())
+    reply::json(StatusCode::OK, &http.node().status_with_chores())
 }
 
 pub(crate) async fn overview(State(http): State<V1>, request: Request) -> Answer {

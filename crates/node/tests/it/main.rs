@@ -1,10 +1,12 @@
 //! Nodes in this process, over loopback.
 
 mod checkpoints;
+mod chores;
 mod clock_jump;
 mod disk;
 mod followers;
 mod http;
+mod listeners;
 mod nodes;
 mod one_region;
 mod region_of_three;

@@ -1,9 +1,12 @@
 //! What tests of nodes in this process share.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_core::intent::{Action, Intent, Parsed};
+use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use atoll_store::Request;
+use atoll_store::engine::MemoryEngine;
 
 /// Long enough for a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
@@ -31,4 +34,19 @@ pub(crate) fn request(collection: &str, key: &str, action: Action) -> Request {
         generates_key: false,
         is_away: false,
     }
+}
+
+/// The only node of a store, in memory. `more` are lines of its file.
+#[allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
+pub(crate) async fn alone(more: &str) -> Running {
+    let text = format!(
+        "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: 127.0.0.1:0\ndata: /nowhere\n\
+         collections: [{{name: pages, type: Register}}, {{name: pads, type: Text}}]\n{more}"
+    );
+    let surroundings = Surroundings {
+        engine: Some(Arc::new(MemoryEngine::new())),
+        ..Surroundings::default()
+    };
+    let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
+    Node::start_in(config, surroundings).await.unwrap()
 }
