@@ -24,11 +24,11 @@ use atoll_store::records::difference::{self, Difference};
 use atoll_store::{Catalog, StoreError};
 
 use self::message::{Answer, Question, Range};
-use crate::chores;
 use crate::node::LocalRegion;
 use crate::recovery::give::NotGiven;
 use crate::recovery::message::{Peer, Wants};
 use crate::status;
+use atoll_node_host::chores;
 
 /// Between two rounds, and after a question that nobody has answered.
 const REST: Duration = Duration::from_secs(10);

@@ -12,10 +12,10 @@ use atoll_core::ReplicaId;
 use atoll_replication::ephemeral::{Message, Queue, Recent, Taken};
 use atoll_replication::source::Source;
 
-use crate::chores;
 use crate::node::LocalRegion;
 use crate::raft::network;
-use crate::subscribers::{Subscribers, Subscription};
+use atoll_node_host::chores;
+use atoll_node_host::subscribers::{Subscribers, Subscription};
 
 /// Where the leader takes a follower's messages, and answers with all others.
 pub(crate) const PATH: &str = "/internal/v1/raft/ephemeral";

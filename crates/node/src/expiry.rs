@@ -14,8 +14,8 @@ use atoll_core::{Dot, Level, ReplicaId, sweep};
 use atoll_store::records::expiry;
 use atoll_store::{Upkeep, compare, query};
 
-use crate::chores;
 use crate::node::LocalRegion;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// Far above the skew at which a region stops writing.

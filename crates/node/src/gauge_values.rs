@@ -11,10 +11,10 @@ use atoll_store::query;
 
 use crate::link::overview::Measured;
 use crate::node::LocalRegion;
-use crate::telemetry::{
+use atoll_node_host::telemetry::{
     DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, ObjectivesGauge, OriginLag, TopologyGauge,
 };
-use crate::tls::NodeTls;
+use atoll_node_host::tls::NodeTls;
 
 impl LocalRegion {
     pub(crate) fn gauges(&self) -> Gauges {

@@ -9,10 +9,10 @@ use atoll_core::{CollectionSpec, Level};
 use atoll_replication::level::{self, Next};
 use atoll_store::Command;
 
-use crate::chores;
 use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(100);
 

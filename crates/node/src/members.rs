@@ -23,10 +23,10 @@ use atoll_replication::membership::{self, Standing};
 use atoll_store::region::NotChanged;
 use atoll_store::{Catalog, Command, Outcome};
 
-use crate::chores;
 use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// A region heard of within this time counts as alive.
@@ -265,7 +265,7 @@ impl LocalRegion {
                 let peers = self.config.peers.iter();
                 peers
                     .filter(|peer| peer.region == region.as_str())
-                    .flat_map(crate::config::PeerConfig::addresses)
+                    .flat_map(atoll_node_host::config::PeerConfig::addresses)
                     .collect()
             }
         }

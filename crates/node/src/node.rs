@@ -20,9 +20,7 @@ use atoll_store::log::LogReader;
 use atoll_store::{Catalog, Command, Identity, Outcome, Request, Upkeep, Written};
 
 use crate::backup::Backups;
-use crate::clock::Clock;
 use crate::comparing::Comparing;
-use crate::config::{NodeConfig, PeerConfig};
 use crate::ephemeral::Ephemeral;
 use crate::link::Peers;
 use crate::link::declared::Declared;
@@ -36,12 +34,14 @@ use crate::raft::{Group, Proposal};
 use crate::recovery::give::Checkpoints;
 use crate::rollback::RollbackCheck;
 use crate::rules::status::Broken;
-use crate::surroundings::Surroundings;
-use crate::tasks::Tasks;
-use crate::telemetry::Metrics;
-use crate::tls::{self, NodeTls};
 use crate::wellbeing::Wellbeing;
 use crate::write_error::WriteError;
+use atoll_node_host::clock::Clock;
+use atoll_node_host::config::{NodeConfig, PeerConfig};
+use atoll_node_host::surroundings::Surroundings;
+use atoll_node_host::tasks::Tasks;
+use atoll_node_host::telemetry::Metrics;
+use atoll_node_host::tls::{self, NodeTls};
 
 /// This node's part of its region.
 pub struct LocalRegion {

@@ -17,12 +17,12 @@ use atoll_core::VersionVector;
 
 use crate::Node;
 use crate::access::Door;
-use crate::chores;
 pub use crate::http::Bounds;
 use crate::raft::changing::Change;
 use crate::raft::member::RegionNode;
 use crate::serving::Protocols;
-use crate::surroundings::Listener;
+use atoll_node_host::chores;
+use atoll_node_host::surroundings::Listener;
 
 /// An error is only told.
 pub type Outcome = Result<(), String>;

@@ -10,10 +10,10 @@ use tokio_util::task::TaskTracker;
 use atoll_core::intent::Intent;
 use atoll_store::{Command, Outcome, Request, Written};
 
-use crate::clock::Clock;
 use crate::raft::{Group, Proposal};
-use crate::telemetry::{Followed, Metrics};
 use crate::write_error::WriteError;
+use atoll_node_host::clock::Clock;
+use atoll_node_host::telemetry::{Followed, Metrics};
 
 /// Requests in one command.
 const REQUESTS_MAX: usize = 1024;

@@ -21,10 +21,10 @@ use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
 use crate::chunks::{self, BufferedChunks};
 use crate::rates::ConflictRates;
-use crate::subscribers::Subscribers;
 use crate::suspects::{Range, Suspects};
-use crate::telemetry::Metrics;
 use crate::waiters::Waiters;
+use atoll_node_host::subscribers::Subscribers;
+use atoll_node_host::telemetry::Metrics;
 
 /// Bytes of recent entries kept for links, so that a caught-up link reads no disk.
 const TAIL_BYTES: usize = 8 << 20;

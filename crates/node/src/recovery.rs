@@ -22,8 +22,8 @@ use atoll_replication::recovery::{Cause, Report};
 use atoll_store::{Catalog, Upkeep, query};
 
 use self::message::{Peer, ReportPb, Wants};
-use crate::chores;
 use crate::node::LocalRegion;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// A region that gets nothing of what its peers have for so long asks them why.

@@ -13,8 +13,8 @@ use atoll_store::records::applied::Applied;
 use atoll_store::records::arrival;
 use atoll_store::{Upkeep, query};
 
-use crate::chores;
 use crate::node::LocalRegion;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// Each truncation leaves deleted ranges in the engine, so there are few: ten within `retention.changes`, or one in this time.

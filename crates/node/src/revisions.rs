@@ -6,8 +6,8 @@ use std::time::Duration;
 use atoll_core::{CollectionSpec, DataType};
 use atoll_store::{StoreError, Upkeep, revisions};
 
-use crate::chores;
 use crate::node::LocalRegion;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 

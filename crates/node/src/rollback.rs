@@ -23,10 +23,10 @@ use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector};
 use atoll_replication::stamp::{self, Past, Stamp};
 use atoll_store::Command;
 
-use crate::chores;
 use crate::node::LocalRegion;
 use crate::raft::Proposal;
 use crate::write_error::WriteError;
+use atoll_node_host::chores;
 
 /// Longest wait for a peer before the first write, from when this node came to lead: only leaders are linked.
 const HEARS_WITHIN: Duration = Duration::from_secs(1);

@@ -10,9 +10,9 @@ use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{CollectionSpec, Level, MemberState, RegionName};
 use atoll_store::Upkeep;
 
-use crate::chores;
 use crate::node::LocalRegion;
 use crate::write_error::WriteError;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 

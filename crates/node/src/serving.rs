@@ -8,8 +8,8 @@ use crate::data::Data;
 use crate::http::{Bounds, Entrance, Http};
 use crate::live::Live;
 use crate::node::LocalRegion;
-use crate::surroundings::Listener;
 use crate::v1::V1;
+use atoll_node_host::surroundings::Listener;
 
 /// All share one [`Data`] and one set of bounds.
 pub(crate) struct Protocols {

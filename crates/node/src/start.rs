@@ -19,9 +19,7 @@ use atoll_store::{Region, StoreError};
 
 use crate::access::Door;
 use crate::backup::Backups;
-use crate::clock::Clock;
 use crate::comparing::Comparing;
-use crate::config::NodeConfig;
 use crate::data::{functions, restore};
 use crate::ephemeral::Ephemeral;
 use crate::formation::{self, Entrances};
@@ -40,11 +38,13 @@ use crate::raft::{self, levels::NodeLevels, network::Network};
 use crate::recovery::{self, give::Checkpoints};
 use crate::rollback::RollbackCheck;
 use crate::serving::Protocols;
-use crate::surroundings::{Listener, Surroundings};
-use crate::tasks::Tasks;
-use crate::tls::{self, NodeTls};
 use crate::upkeep::Begun;
 use crate::wellbeing::Wellbeing;
+use atoll_node_host::clock::Clock;
+use atoll_node_host::config::NodeConfig;
+use atoll_node_host::surroundings::{Listener, Surroundings};
+use atoll_node_host::tasks::Tasks;
+use atoll_node_host::tls::{self, NodeTls};
 
 /// How long an orderly stop waits for what the new leader makes of what this node has proposed.
 const SETTLED_WITHIN: Duration = Duration::from_secs(3);
@@ -205,8 +205,9 @@ impl Node {
         surroundings: Surroundings,
         listener: Listener,
     ) -> Result<Running, StartError> {
-        let metrics =
-            crate::config::metrics(&config, &surroundings, |name| std::env::var(name).ok());
+        let metrics = atoll_node_host::config::metrics(&config, &surroundings, |name| {
+            std::env::var(name).ok()
+        });
         let metrics = Arc::new(metrics.map_err(|bad| StartError::Config(bad.to_string()))?);
         let declared = config.declared_collections().map_err(StartError::Config)?;
         let specs: Vec<_> = declared.into_iter().flatten().map(Into::into).collect();
@@ -294,7 +295,7 @@ impl Node {
             me: formed.me,
             membership: Arc::default(),
             metrics,
-            tasks: Tasks::new(),
+            tasks: Tasks::default(),
             proposer,
             disk: Mutex::new(None),
             leaving: AtomicBool::new(false),

@@ -16,9 +16,9 @@ use atoll_core::{CollectionSpec, MemberState, Policy, Timestamp, UpdateDelete, V
 
 use atoll_store::{Catalog, StoreError, query};
 
-use crate::chores;
 use crate::node::LocalRegion;
-use crate::tls::NodeTls;
+use atoll_node_host::chores;
+use atoll_node_host::tls::NodeTls;
 
 const COUNTED_EVERY: Duration = Duration::from_secs(2);
 

@@ -1,4 +1,4 @@
-//! The list of a node's [chores](crate::chores).
+//! The list of a node's chores.
 
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -9,12 +9,13 @@ use atoll_store::damage::SetAside;
 use crate::link::inbound::Inbound;
 use crate::node::LocalRegion;
 use crate::on_leading::lead;
+use crate::proposer;
 use crate::raft::purging;
 use crate::{
     backup, comparing, ephemeral, expiry, level, members, nodes, pacing, recovery, retention,
     revisions, rollback, rules, status, wellbeing,
 };
-use crate::{chores, proposer};
+use atoll_node_host::chores;
 
 const DISK_LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 

@@ -23,7 +23,7 @@ use atoll_client::Stream;
 use atoll_client::tls::{ClientCertificates, TlsFault, TlsFaultKind, name_of, not_after};
 
 use super::Caller;
-use crate::tls::{NodeTls, Side, seconds_left};
+use atoll_node_host::tls::{NodeTls, Side, seconds_left};
 
 /// The first byte of TLS: a record that holds a handshake.
 const HANDSHAKE: u8 = 0x16;

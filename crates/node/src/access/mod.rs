@@ -20,7 +20,7 @@ use atoll_api::openapi::Matter;
 use atoll_client::tls::{TlsFault, TlsFaultKind};
 
 pub(crate) use self::door::{Door, Guest, Pass};
-use crate::tls::{Belonging, NodeTls, Side};
+use atoll_node_host::tls::{Belonging, NodeTls, Side};
 
 /// Who asks, by the way they came and the certificate that they showed.
 #[derive(Debug, Clone, PartialEq, Eq)]

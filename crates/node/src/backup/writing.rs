@@ -10,8 +10,8 @@ use atoll_core::{Level, MemberState};
 
 use super::jobs::Failure;
 use super::tending;
-use crate::chores;
 use crate::node::LocalRegion;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// So often entries are archived, unless backups are made more often.

@@ -17,9 +17,9 @@ use atoll_store::records::{slot, slot_key};
 use atoll_store::{StoreError, Upkeep, query};
 
 use super::message::{Answer, Question, Range};
-use crate::chores;
 use crate::node::LocalRegion;
 use crate::recovery::message::{Peer, Wants};
+use atoll_node_host::chores;
 
 /// What stays open is judged again so often.
 const AGAIN_EVERY: Duration = Duration::from_secs(5);

@@ -8,9 +8,9 @@ use atoll_api::manifest::Origin;
 use atoll_store::{Catalog, Identity};
 
 use super::Data;
-use crate::subscribers::Subscription;
-use crate::surroundings::Work;
-use crate::telemetry::Metrics;
+use atoll_node_host::subscribers::Subscription;
+use atoll_node_host::surroundings::Work;
+use atoll_node_host::telemetry::Metrics;
 
 impl Data {
     pub(crate) fn identity(&self) -> &Identity {

@@ -6,7 +6,7 @@ use atoll_core::{CollectionName, DataType, Key, VersionVector};
 use atoll_store::texts::Reader;
 
 use super::{Data, DataError, Write, lens};
-use crate::subscribers::Subscription;
+use atoll_node_host::subscribers::Subscription;
 
 /// A text, which need not exist.
 #[derive(Clone)]

@@ -20,9 +20,9 @@ use atoll_api::http::{Health, Problem, Progress, Readiness, Reason};
 use crate::access::{Caller, Door};
 use crate::http::{Refused, answer_while_starting};
 use crate::introduction::{Introduction, PATH};
-use crate::surroundings::Listener;
-use crate::tls::NodeTls;
 use atoll_api::openapi::Matter;
+use atoll_node_host::surroundings::Listener;
+use atoll_node_host::tls::NodeTls;
 
 const ADMIT_WITHIN: Duration = Duration::from_secs(2);
 /// Pause after the system refused to give a connection.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use crate::config::NodeConfig;
+use atoll_node_host::config::NodeConfig;
 
 /// Most operations of one batch.
 pub(crate) const BATCH_OPERATIONS_MAX: usize = 10_000;

@@ -30,7 +30,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::data::Data;
-use crate::tls::NodeTls;
+use atoll_node_host::tls::NodeTls;
 
 pub(crate) use self::body::UNCOUNTED_BYTES;
 pub(crate) use self::bounds::BODY_TIMEOUT;

@@ -31,8 +31,8 @@ use super::bounds::{
 use super::observe::INTERNAL;
 use super::{Http, Mounted, Upgrade, unread};
 use crate::access::{Caller, Door, Guest, Pass};
-use crate::surroundings::Listener;
-use crate::tls::{self, NodeTls};
+use atoll_node_host::surroundings::Listener;
+use atoll_node_host::tls::{self, NodeTls};
 
 /// How many clients at once are told that there are too many; others are cut off.
 const TURNED_AWAY_MAX: usize = 64;

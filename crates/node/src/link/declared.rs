@@ -4,7 +4,7 @@ use atoll_core::RegionName;
 use atoll_replication::message::Carries;
 use atoll_replication::topology::{CheckedTopology, Topology};
 
-use crate::config::NodeConfig;
+use atoll_node_host::config::NodeConfig;
 
 /// Which regions a region is to pull from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +41,8 @@ impl Declared {
                 CheckedTopology::new(names, Topology::AllToAll).map_err(|e| e.to_string())?;
             return Ok(Declared::Topology(mesh));
         }
-        let link = |link: &crate::config::LinkConfig| Ok((name(&link.from)?, link.carries));
+        let link =
+            |link: &atoll_node_host::config::LinkConfig| Ok((name(&link.from)?, link.carries));
         let links = config.links.iter().map(link);
         links.collect::<Result<_, String>>().map(Declared::Fixed)
     }

@@ -16,7 +16,7 @@ use atoll_replication::message::Downstream;
 
 use super::overview::{Phase, Trouble};
 use crate::node::LocalRegion;
-use crate::tls::{self, NodeTls, Side};
+use atoll_node_host::tls::{self, NodeTls, Side};
 
 /// For the connection, and again for the answer: several round trips of the slowest link there may be.
 const CONNECT_WITHIN: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));

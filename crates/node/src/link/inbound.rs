@@ -23,10 +23,10 @@ use super::dial::Event;
 use super::measuring::{Meter, TICK};
 use super::proposing::{NotApplied, UnderWay, end_of};
 use super::pulls::Pulls;
-use crate::config::AskAfter;
 use crate::node::LocalRegion;
 use crate::published::Incarnation;
-use crate::telemetry::EntryResult;
+use atoll_node_host::config::AskAfter;
+use atoll_node_host::telemetry::EntryResult;
 
 const EVENTS_QUEUED: usize = 256;
 /// When entries are proposed again, to a leader that is not sure of its followers yet, and after a failure.

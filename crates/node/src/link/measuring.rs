@@ -11,7 +11,7 @@ use atoll_store::{Command, query};
 use super::Proved;
 use super::inbound::Inbound;
 use super::overview::{Gauge, Phase};
-use crate::telemetry::OriginLag;
+use atoll_node_host::telemetry::OriginLag;
 
 /// Clock probes, gauges, gossip, and whether links are to come or go.
 pub(super) const TICK: Duration = Duration::from_millis(250);

@@ -10,7 +10,7 @@ use atoll_api::http::{Connectivity, LinkRole, LinkState, LinkStatus, fault};
 use atoll_core::RegionName;
 use atoll_replication::healing::{Pull, Role};
 
-use crate::telemetry::OriginLag;
+use atoll_node_host::telemetry::OriginLag;
 
 /// What a link is doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

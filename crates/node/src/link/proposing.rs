@@ -13,7 +13,7 @@ use atoll_store::{Command, Outcome};
 use super::inbound::Inbound;
 use crate::chunks;
 use crate::raft::Proposal;
-use crate::telemetry::{Application, Arrived, EntryResult};
+use atoll_node_host::telemetry::{Application, Arrived, EntryResult};
 
 /// Bytes of entries proposed at once.
 const PROPOSAL_BYTES: usize = 1 << 20;

@@ -19,7 +19,7 @@ use atoll_store::{Arrival, StoreError};
 
 use crate::members::visitors::{OpenTo, Visitor};
 use crate::node::LocalRegion;
-use crate::telemetry::EntryResult;
+use atoll_node_host::telemetry::EntryResult;
 
 /// Frames under way to the connection.
 const FRAMES_UNDER_WAY: usize = 8;

@@ -14,9 +14,9 @@ use atoll_replication::retention::Silence;
 use atoll_store::{Catalog, Upkeep, query};
 
 use super::two_stores::Ending;
-use crate::chores;
 use crate::link::declared::Declared;
 use crate::node::LocalRegion;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 /// Each attempt asks all members.

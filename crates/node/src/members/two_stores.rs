@@ -15,10 +15,10 @@ use atoll_core::{Level, RegionName, ReplicaId, Timestamp, VersionVector};
 use atoll_replication::sides::{Side, Weight};
 use atoll_store::{Catalog, query};
 
-use crate::chores;
 use crate::node::LocalRegion;
 use crate::recovery::give::NotGiven;
 use crate::recovery::message::{Peer, Wants};
+use atoll_node_host::chores;
 
 const ASKED_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);

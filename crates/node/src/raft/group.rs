@@ -21,8 +21,8 @@ use super::recovery::Recovery;
 use super::rounds::Rounds;
 use super::{Proposal, Raft, StateMachine, TypeConfig, log_store};
 use crate::published::Published;
-use crate::surroundings::Work;
 use crate::write_error::WriteError;
+use atoll_node_host::surroundings::Work;
 
 /// A leader that is silent for one to two of these is replaced: writes go on within 3 s.
 const ELECTION_MS: (u64, u64) = (500, 1000);

@@ -19,8 +19,8 @@ use atoll_store::engine::Engine;
 use atoll_store::raft_log::RaftLog;
 
 use super::group::{Group, Part};
-use crate::clock::Clock;
 use crate::published::Published;
+use atoll_node_host::clock::Clock;
 
 /// A node that starts again later than this after it was formed may have run another version in between.
 const NEW_FOR_MS: u64 = 3_600_000;

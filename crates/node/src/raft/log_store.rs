@@ -23,7 +23,7 @@ use atoll_store::raft_log::{RaftLog, RaftLogError};
 
 use super::{TypeConfig, codec, syncing};
 use crate::chunks;
-use crate::surroundings::Work;
+use atoll_node_host::surroundings::Work;
 
 type Entry = DefaultEntryOf<TypeConfig>;
 

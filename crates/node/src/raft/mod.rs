@@ -42,7 +42,7 @@ use atoll_store::{Command, Outcome, StoreError};
 pub(crate) use group::Group;
 pub(crate) use state_machine::StateMachine;
 
-use crate::telemetry::Application;
+use atoll_node_host::telemetry::Application;
 use member::RegionNode;
 
 openraft::declare_raft_types!(

@@ -35,7 +35,7 @@ use super::message::Head;
 use super::purging::CatchingUp;
 use super::snapshot::{self, SnapshotData};
 use super::{TypeConfig, message, piggyback};
-use crate::tls::{NodeTls, Side};
+use atoll_node_host::tls::{NodeTls, Side};
 
 /// Where the nodes of a region take each other's messages.
 pub(crate) const PATH: &str = "/internal/v1/raft/";

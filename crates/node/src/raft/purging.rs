@@ -17,7 +17,7 @@ use atoll_store::engine::{Engine, Family};
 
 use super::group::Group;
 use super::network::SNAPSHOT_TIMEOUT;
-use crate::chores;
+use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// A node that has not moved for so long is not waited for: no state is on its way for longer.

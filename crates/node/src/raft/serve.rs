@@ -14,7 +14,7 @@ use super::Group;
 use super::message::{self, Head};
 use super::snapshot::{self, SnapshotData};
 use super::spool::{NotReceived, Spool};
-use crate::surroundings::Work;
+use atoll_node_host::surroundings::Work;
 
 /// Why a message was not answered.
 #[derive(Debug, thiserror::Error)]

@@ -18,7 +18,7 @@ use atoll_store::transfer::{CHUNK_BYTES, Installer, Sender};
 
 use super::message::{self, Head};
 use super::spool::{NotReceived, Spool, Spooled};
-use crate::surroundings::Work;
+use atoll_node_host::surroundings::Work;
 
 /// Pieces under way to the connection.
 const PIECES: usize = 4;

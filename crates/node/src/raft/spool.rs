@@ -12,7 +12,7 @@ use tokio::io::AsyncWriteExt;
 
 use atoll_store::engine::{Engine, EngineError};
 
-use crate::surroundings::Work;
+use atoll_node_host::surroundings::Work;
 
 const NAME: &str = "incoming-state";
 /// Little beside what is kept back of a disk: it is looked at before each.

@@ -22,7 +22,7 @@ use super::codec::{self, Place};
 use super::snapshot::{self, SnapshotData};
 use super::{TypeConfig, log_store};
 use crate::published::Published;
-use crate::surroundings::Work;
+use atoll_node_host::surroundings::Work;
 
 /// Commands applied as one group at most.
 const GROUP_COMMANDS: usize = 64;

@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use atoll_store::raft_log::RaftLog;
 
 use super::TypeConfig;
-use crate::surroundings::Work;
+use atoll_node_host::surroundings::Work;
 
 /// Appends waiting for a sync.
 const UNSYNCED_APPENDS: usize = 1024;

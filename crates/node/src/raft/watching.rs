@@ -4,7 +4,7 @@ use openraft::rt::WatchReceiver as _;
 use openraft::type_config::alias::WatchReceiverOf;
 
 use super::{Group, TypeConfig};
-use crate::telemetry::RaftGauge;
+use atoll_node_host::telemetry::RaftGauge;
 
 /// Wakes whoever waits for the group.
 pub(crate) trait Changes: Send {

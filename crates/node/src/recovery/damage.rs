@@ -15,10 +15,10 @@ use atoll_core::RegionName;
 use atoll_store::damage::{self, SetAside, Spare};
 
 use super::message::{Peer, ReportPb, Request, Wants};
-use crate::chores;
-use crate::config::NodeConfig;
 use crate::introduction;
 use crate::node::LocalRegion;
+use atoll_node_host::chores;
+use atoll_node_host::config::NodeConfig;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);

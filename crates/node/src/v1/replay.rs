@@ -16,7 +16,7 @@ use super::{V1, head};
 use crate::data::leader::{ANSWER_WITHIN, WAITS};
 use crate::nodes::{JOIN_PATH, JOIN_WITHIN};
 use crate::raft::member::RegionNode;
-use crate::telemetry::TRACEPARENT;
+use atoll_node_host::telemetry::TRACEPARENT;
 
 /// Marks a request that another node handed on.
 pub(crate) const FORWARDED: HeaderName =

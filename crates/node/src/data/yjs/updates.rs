@@ -11,7 +11,7 @@ use atoll_core::text::FOLDED_AT;
 use super::lib0::Malformed;
 use super::shape::{Shape, Typed};
 use crate::data::DataError;
-use crate::surroundings::Work;
+use atoll_node_host::surroundings::Work;
 
 /// An update that has nothing.
 const EMPTY: &[u8] = &[0, 0];

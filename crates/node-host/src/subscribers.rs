@@ -9,10 +9,10 @@ use tokio::sync::mpsc;
 /// Several batches of a link.
 const WAITING_MAX: usize = 8192;
 
-pub(crate) struct Subscribers<K, T>(Arc<Mutex<HashMap<K, mpsc::Sender<T>>>>);
+pub struct Subscribers<K, T>(Arc<Mutex<HashMap<K, mpsc::Sender<T>>>>);
 
 /// Listens until it is dropped.
-pub(crate) struct Subscription<K: Hash + Eq, T> {
+pub struct Subscription<K: Hash + Eq, T> {
     of: Subscribers<K, T>,
     name: K,
     receiver: mpsc::Receiver<T>,
@@ -26,7 +26,7 @@ impl<K, T> Default for Subscribers<K, T> {
 
 impl<K: Hash + Eq, T> Subscribers<K, T> {
     /// Ends an earlier subscription of that name.
-    pub(crate) fn subscribe(&self, name: K) -> Subscription<K, T>
+    pub fn subscribe(&self, name: K) -> Subscription<K, T>
     where
         K: Clone,
     {
@@ -39,7 +39,7 @@ impl<K: Hash + Eq, T> Subscribers<K, T> {
         }
     }
 
-    pub(crate) fn send(&self, name: &K, item: T) {
+    pub fn send(&self, name: &K, item: T) {
         let mut all = self.all();
         if all
             .get(name)
@@ -49,11 +49,11 @@ impl<K: Hash + Eq, T> Subscribers<K, T> {
         }
     }
 
-    pub(crate) fn end_all(&self) {
+    pub fn end_all(&self) {
         self.all().clear();
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.all().is_empty()
     }
 
@@ -64,7 +64,7 @@ impl<K: Hash + Eq, T> Subscribers<K, T> {
 
 impl<K: Hash + Eq, T> Subscription<K, T> {
     /// `None` once it was ended.
-    pub(crate) async fn next(&mut self) -> Option<T> {
+    pub async fn next(&mut self) -> Option<T> {
         self.receiver.recv().await
     }
 }

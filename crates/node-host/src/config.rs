@@ -8,7 +8,7 @@ use crate::surroundings::Surroundings;
 use crate::telemetry::{Metrics, Whose};
 
 /// Starts metrics, traces and logs as the file and the `OTEL_…` variables say. Call it in a runtime.
-pub(crate) fn metrics(
+pub fn metrics(
     config: &NodeConfig,
     surroundings: &Surroundings,
     variable: impl Fn(&str) -> Option<String>,

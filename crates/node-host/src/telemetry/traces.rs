@@ -29,8 +29,7 @@ use atoll_core::TraceContext;
 
 use super::names::{MadeOnce, made_once};
 
-pub(crate) const TRACEPARENT: HeaderName =
-    HeaderName::from_static(atoll_api::http::header::TRACEPARENT);
+pub const TRACEPARENT: HeaderName = HeaderName::from_static(atoll_api::http::header::TRACEPARENT);
 /// Shorter waits are not shown.
 const WAIT_MIN: Duration = Duration::from_millis(1);
 
@@ -46,23 +45,23 @@ static REPLICATE: MadeOnce<String, Arc<Template>> = RwLock::new(BTreeMap::new())
 
 /// Makes spans; makes none when no collector is to get them.
 #[derive(Clone, Default)]
-pub(crate) struct Traces(Option<Spans>);
+pub struct Traces(Option<Spans>);
 
 /// A write that is followed, and since when it waits to be proposed.
 #[derive(Clone, Copy)]
-pub(crate) struct Followed {
+pub struct Followed {
     request: TraceContext,
     since: UnixNanos,
 }
 
 /// Writes that are followed, and when they were handed to Raft.
-pub(crate) struct Proposed {
+pub struct Proposed {
     followed: Vec<Followed>,
     at: UnixNanos,
 }
 
 /// An entry that is followed: a link brought it, and it is handed to Raft.
-pub(crate) struct Arrived {
+pub struct Arrived {
     request: TraceContext,
     came: UnixNanos,
     waited: Duration,
@@ -71,7 +70,7 @@ pub(crate) struct Arrived {
 }
 
 /// A request under way; ends when it is answered, or when nobody waits for the answer any more.
-pub(crate) struct RequestSpan {
+pub struct RequestSpan {
     spans: Spans,
     context: TraceContext,
     parent: Option<TraceContext>,
@@ -92,27 +91,27 @@ struct Sort {
 /// Who proposed it reads that. The log keeps what waits to be applied as it was proposed; of what had to be read from
 /// the disk meanwhile, nobody learns.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Application(Arc<OnceLock<(UnixNanos, UnixNanos)>>);
+pub struct Application(Arc<OnceLock<(UnixNanos, UnixNanos)>>);
 
 impl Application {
-    pub(crate) fn times(&self) -> Option<(UnixNanos, UnixNanos)> {
+    pub fn times(&self) -> Option<(UnixNanos, UnixNanos)> {
         self.0.get().copied()
     }
 
-    pub(crate) fn was(&self, from: UnixNanos, to: UnixNanos) {
+    pub fn was(&self, from: UnixNanos, to: UnixNanos) {
         // A log that was applied again after the state was replaced: the first time counts.
         let _ = self.0.set((from, to));
     }
 }
 
 impl Traces {
-    pub(crate) fn new(spans: Spans) -> Traces {
+    pub fn new(spans: Spans) -> Traces {
         Traces(Some(spans))
     }
 
     /// A request came: the span that its work belongs to, if its trace is kept. It is the request's own, which is told
     /// when it ends; or the caller's, where no collector gets any.
-    pub(crate) fn request(
+    pub fn request(
         &self,
         headers: &HeaderMap,
         method: &'static str,
@@ -139,14 +138,14 @@ impl Traces {
     }
 
     /// A write of this request waits.
-    pub(crate) fn follow(&self, request: Option<TraceContext>) -> Option<Followed> {
+    pub fn follow(&self, request: Option<TraceContext>) -> Option<Followed> {
         let (_, request) = self.0.as_ref().zip(request)?;
         let since = UnixNanos::now();
         Some(Followed { request, since })
     }
 
     /// Writes are handed to Raft.
-    pub(crate) fn proposed(&self, followed: impl Iterator<Item = Followed>) -> Option<Proposed> {
+    pub fn proposed(&self, followed: impl Iterator<Item = Followed>) -> Option<Proposed> {
         let followed: Vec<Followed> = followed.collect();
         (!followed.is_empty()).then(|| Proposed {
             followed,
@@ -155,7 +154,7 @@ impl Traces {
     }
 
     /// What became of writes is known.
-    pub(crate) fn applied(&self, proposed: &Proposed, application: &Application) {
+    pub fn applied(&self, proposed: &Proposed, application: &Application) {
         let Some(spans) = &self.0 else { return };
         let mut room = spans.room();
         for Followed { request, since } in &proposed.followed {
@@ -168,7 +167,7 @@ impl Traces {
     }
 
     /// An entry that a link brought has waited so long, and is handed to Raft.
-    pub(crate) fn arrived(
+    pub fn arrived(
         &self,
         request: Option<TraceContext>,
         waited: Duration,
@@ -188,7 +187,7 @@ impl Traces {
     }
 
     /// What became of entries that links brought is known.
-    pub(crate) fn replicated(&self, arrived: &[Arrived], application: &Application) {
+    pub fn replicated(&self, arrived: &[Arrived], application: &Application) {
         let (Some(spans), Some((from, to))) = (&self.0, application.times()) else {
             return;
         };
@@ -212,12 +211,12 @@ impl Traces {
     }
 
     /// When something begins that may be followed; none when nothing is.
-    pub(crate) fn begin(&self) -> Option<UnixNanos> {
+    pub fn begin(&self) -> Option<UnixNanos> {
         self.0.as_ref().map(|_| UnixNanos::now())
     }
 
     /// A link took these entries from the log then, and has handed them to the connection.
-    pub(crate) fn shipped(
+    pub fn shipped(
         &self,
         requests: impl Iterator<Item = TraceContext>,
         since: UnixNanos,
@@ -250,7 +249,7 @@ fn of_link(name: &str, kind: SpanKind, link: &str) -> Template {
 
 impl RequestSpan {
     /// The request is answered.
-    pub(crate) fn answered(mut self, status: u16) {
+    pub fn answered(mut self, status: u16) {
         self.sort.status = Some(status);
     }
 }

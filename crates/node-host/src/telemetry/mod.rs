@@ -37,7 +37,7 @@ use self::instruments::Instruments;
 pub use self::machine::{DiskGauge, MachineGauge, RaftGauge};
 use self::names::Names;
 use self::readers::Readers;
-pub(crate) use self::traces::{Application, Arrived, Followed, TRACEPARENT, Traces};
+pub use self::traces::{Application, Arrived, Followed, TRACEPARENT, Traces};
 
 /// Whose telemetry it is. Store and region stand on every series, all of it in `target_info`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -93,7 +93,7 @@ struct Shown {
 }
 
 /// Counts a request as under way until dropped.
-pub(crate) struct Active {
+pub struct Active {
     all: Arc<AtomicI64>,
     count: usize,
 }
@@ -181,19 +181,19 @@ impl Metrics {
     }
 
     /// Spans, lines of the log and collections of metrics that no collector took.
-    pub(crate) fn telemetry_dropped(&self) -> u64 {
+    pub fn telemetry_dropped(&self) -> u64 {
         let counts = &self.0.counts;
         let signals = [counts.spans(), counts.logs(), counts.collections()];
         signals.iter().map(|signal| signal.dropped).sum()
     }
 
     /// Follows single requests.
-    pub(crate) fn traces(&self) -> &Traces {
+    pub fn traces(&self) -> &Traces {
         &self.0.traces
     }
 
     /// A command was committed so long after it was proposed.
-    pub(crate) fn committed(&self, after: Duration) {
+    pub fn committed(&self, after: Duration) {
         if let Some((instruments, _)) = self.shown() {
             instruments.commit.record(after.as_secs_f64(), &[]);
         }
@@ -306,14 +306,14 @@ impl Metrics {
     }
 
     /// An editor's update is durable.
-    pub(crate) fn live_update(&self, took: Duration) {
+    pub fn live_update(&self, took: Duration) {
         if let Some((instruments, _)) = self.shown() {
             instruments.live_update.record(took.as_secs_f64(), &[]);
         }
     }
 
     /// Messages that are never stored were `sent`, `received`, a `duplicate`, or `dropped`.
-    pub(crate) fn ephemeral(&self, result: &'static str, count: u64) {
+    pub fn ephemeral(&self, result: &'static str, count: u64) {
         if let Some((instruments, _)) = self.shown().filter(|_| count > 0) {
             instruments
                 .ephemeral
@@ -322,13 +322,7 @@ impl Metrics {
     }
 
     /// A request was answered.
-    pub(crate) fn http(
-        &self,
-        route: &'static str,
-        method: &'static str,
-        status: u16,
-        took: Duration,
-    ) {
+    pub fn http(&self, route: &'static str, method: &'static str, status: u16, took: Duration) {
         let Some((instruments, _)) = self.shown() else {
             return;
         };
@@ -350,7 +344,7 @@ impl Metrics {
     }
 
     /// A request is under way until the answer is dropped.
-    pub(crate) fn active(&self) -> Active {
+    pub fn active(&self) -> Active {
         let others = self.0.active_requests.fetch_add(1, Ordering::Relaxed);
         Active {
             all: Arc::clone(&self.0.active_requests),
@@ -436,7 +430,7 @@ impl EntryResult {
 
 impl Active {
     /// How many were under way when this one began, itself included.
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.count
     }
 }

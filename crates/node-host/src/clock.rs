@@ -11,7 +11,7 @@ use atoll_replication::clock_jump::JumpWatch;
 
 /// Reads both clocks. The wall clock can be shifted by configuration, for tests of clock skew.
 #[derive(Debug, Clone)]
-pub(crate) struct Clock {
+pub struct Clock {
     started: Instant,
     wall_ms: fn() -> u64,
     shift_ms: i64,
@@ -20,7 +20,7 @@ pub(crate) struct Clock {
 
 impl Clock {
     /// A step of the wall clock beyond `tolerance` is a jump.
-    pub(crate) fn new(wall_ms: fn() -> u64, shift_ms: i64, tolerance: Duration) -> Self {
+    pub fn new(wall_ms: fn() -> u64, shift_ms: i64, tolerance: Duration) -> Self {
         let start = Now {
             elapsed: Duration::ZERO,
             wall_ms: wall_ms().saturating_add_signed(shift_ms),
@@ -33,7 +33,7 @@ impl Clock {
         }
     }
 
-    pub(crate) fn now(&self) -> Now {
+    pub fn now(&self) -> Now {
         Now {
             elapsed: self.elapsed(),
             wall_ms: self.wall_ms(),
@@ -41,24 +41,24 @@ impl Clock {
     }
 
     /// Since the node started.
-    pub(crate) fn elapsed(&self) -> Duration {
+    pub fn elapsed(&self) -> Duration {
         self.started.elapsed()
     }
 
     /// Milliseconds since 1970.
-    pub(crate) fn wall_ms(&self) -> u64 {
+    pub fn wall_ms(&self) -> u64 {
         (self.wall_ms)().saturating_add_signed(self.shift_ms)
     }
 
     /// What the leader proposes as an entry's time: the wall clock, without a jump that is not trusted yet. A write
     /// that was let in just before the jump gets the right time that way.
-    pub(crate) fn timestamp(&self) -> Timestamp {
+    pub fn timestamp(&self) -> Timestamp {
         let now = self.now();
         let jump_ms = self.jumps().observe(now).unwrap_or(0);
         Timestamp::from_millis(now.wall_ms.saturating_add_signed(jump_ms.saturating_neg()))
     }
 
-    pub(crate) fn jumps(&self) -> MutexGuard<'_, JumpWatch> {
+    pub fn jumps(&self) -> MutexGuard<'_, JumpWatch> {
         self.jumps.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

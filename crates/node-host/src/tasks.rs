@@ -8,27 +8,19 @@ use tokio_util::task::TaskTracker;
 use crate::chores::Chores;
 
 /// The node's tasks: each ends when the token is cancelled.
-#[derive(Clone)]
-pub(crate) struct Tasks {
-    pub(crate) tracker: TaskTracker,
-    pub(crate) token: CancellationToken,
-    pub(crate) chores: Chores,
+#[derive(Clone, Default)]
+pub struct Tasks {
+    pub tracker: TaskTracker,
+    pub token: CancellationToken,
+    pub chores: Chores,
 }
 
 impl Tasks {
-    pub(crate) fn new() -> Self {
-        Tasks {
-            tracker: TaskTracker::new(),
-            token: CancellationToken::new(),
-            chores: Chores::default(),
-        }
-    }
-
-    pub(crate) fn token(&self) -> CancellationToken {
+    pub fn token(&self) -> CancellationToken {
         self.token.clone()
     }
 
-    pub(crate) fn spawn<F>(&self, task: F)
+    pub fn spawn<F>(&self, task: F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -36,7 +28,7 @@ impl Tasks {
     }
 
     /// Spawns a task that is dropped when the node stops.
-    pub(crate) fn spawn_until_stopped<F>(&self, task: F)
+    pub fn spawn_until_stopped<F>(&self, task: F)
     where
         F: Future<Output = ()> + Send + 'static,
     {

@@ -67,7 +67,7 @@ pub trait Accept: Send + Sync {
 pub type Answer<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// Where connections come in.
-pub(crate) enum Listener {
+pub enum Listener {
     Tcp(TcpListener),
     Other(Box<dyn Accept>),
 }
@@ -87,7 +87,7 @@ impl Default for Surroundings {
 }
 
 impl Surroundings {
-    pub(crate) async fn bind(&self, address: SocketAddr) -> io::Result<Listener> {
+    pub async fn bind(&self, address: SocketAddr) -> io::Result<Listener> {
         match &self.listen {
             None => atoll_client::listen(address).map(Listener::Tcp),
             Some(listen) => listen.listen(address).await.map(Listener::Other),
@@ -102,7 +102,7 @@ fn system_ms() -> u64 {
 
 impl Listener {
     /// The next connection, without Nagle's delay.
-    pub(crate) async fn accept(&self) -> io::Result<Stream> {
+    pub async fn accept(&self) -> io::Result<Stream> {
         match self {
             Listener::Tcp(listener) => {
                 let (stream, _) = listener.accept().await?;
@@ -116,7 +116,7 @@ impl Listener {
     }
 
     /// Where it listens; another network than the system's listens where it was told to.
-    pub(crate) fn address(&self, asked: SocketAddr) -> io::Result<SocketAddr> {
+    pub fn address(&self, asked: SocketAddr) -> io::Result<SocketAddr> {
         match self {
             Listener::Tcp(listener) => listener.local_addr(),
             Listener::Other(_) => Ok(asked),
@@ -126,14 +126,14 @@ impl Listener {
 
 impl Work {
     /// Until when work that begins now may keep a thread from serving requests.
-    pub(crate) fn deadline(self) -> Option<Instant> {
+    pub fn deadline(self) -> Option<Instant> {
         const SHORT: Duration = Duration::from_millis(10);
         matches!(self, Work::Threads).then(|| Instant::now() + SHORT)
     }
 
     /// Does `work` where it is asked for, and has another thread serve requests meanwhile where there are several. That
     /// takes some microseconds.
-    pub(crate) fn run_here<T>(self, work: impl FnOnce() -> T) -> T {
+    pub fn run_here<T>(self, work: impl FnOnce() -> T) -> T {
         let has_threads = || {
             let runtime = Handle::try_current().map(|runtime| runtime.runtime_flavor());
             matches!(runtime, Ok(RuntimeFlavor::MultiThread))
@@ -148,7 +148,7 @@ impl Work {
     ///
     /// # Errors
     /// When it panicked.
-    pub(crate) async fn run<T, F>(self, work: F) -> io::Result<T>
+    pub async fn run<T, F>(self, work: F) -> io::Result<T>
     where
         T: Send + 'static,
         F: FnOnce() -> T + Send + 'static,

@@ -33,13 +33,13 @@ const ENDS_SOON: Duration = Duration::from_secs(24 * 3600);
 
 /// Which end of a connection this node was.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Side {
+pub enum Side {
     Accepting,
     Dialing,
 }
 
 impl Side {
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Side::Accepting => "accepting",
             Side::Dialing => "dialing",
@@ -48,14 +48,14 @@ impl Side {
 }
 
 /// Whose node it is.
-pub(crate) struct Belonging<'a> {
-    pub(crate) store: StoreId,
-    pub(crate) region: &'a RegionName,
+pub struct Belonging<'a> {
+    pub store: StoreId,
+    pub region: &'a RegionName,
 }
 
 /// The TLS of one node, shared.
 #[derive(Clone)]
-pub(crate) struct NodeTls(Arc<Shared>);
+pub struct NodeTls(Arc<Shared>);
 
 struct Shared {
     credentials: Credentials,
@@ -78,10 +78,7 @@ struct Last {
 
 impl NodeTls {
     /// Reads the certificates of a configuration that has some.
-    pub(crate) fn read(
-        config: &NodeConfig,
-        metrics: &Arc<Metrics>,
-    ) -> Result<Option<NodeTls>, String> {
+    pub fn read(config: &NodeConfig, metrics: &Arc<Metrics>) -> Result<Option<NodeTls>, String> {
         let Some(tls) = &config.tls else {
             return Ok(None);
         };
@@ -101,11 +98,11 @@ impl NodeTls {
         }))))
     }
 
-    pub(crate) fn store(&self) -> StoreId {
+    pub fn store(&self) -> StoreId {
         self.0.me.store
     }
 
-    pub(crate) fn belonging(&self) -> Belonging<'_> {
+    pub fn belonging(&self) -> Belonging<'_> {
         Belonging {
             store: self.0.me.store,
             region: &self.0.region,
@@ -113,20 +110,20 @@ impl NodeTls {
     }
 
     /// Whether clients must show a certificate.
-    pub(crate) fn demands_clients(&self) -> bool {
+    pub fn demands_clients(&self) -> bool {
         self.0.demands_clients
     }
 
-    pub(crate) fn current(&self) -> Arc<Material> {
+    pub fn current(&self) -> Arc<Material> {
         self.0.credentials.current()
     }
 
-    pub(crate) fn changes(&self) -> watch::Receiver<Arc<Material>> {
+    pub fn changes(&self) -> watch::Receiver<Arc<Material>> {
         self.0.credentials.changes()
     }
 
     /// Looks at the files, for as long as the node lives.
-    pub(crate) async fn watch(self) {
+    pub async fn watch(self) {
         loop {
             chores::rest(LOOK_EVERY).await;
             let looking = self.clone();
@@ -162,7 +159,7 @@ impl NodeTls {
     }
 
     /// Somebody was not taken, or did not take this node.
-    pub(crate) fn refused(&self, side: Side, who: &str, fault: &TlsFault) {
+    pub fn refused(&self, side: Side, who: &str, fault: &TlsFault) {
         let (side, reason) = (side.name(), fault.kind.name());
         self.0.refused.fetch_add(1, Ordering::Relaxed);
         self.0.metrics.tls_refused(side, reason);
@@ -179,7 +176,7 @@ impl NodeTls {
         self.0.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn status(&self) -> TlsStatus {
+    pub fn status(&self) -> TlsStatus {
         let material = self.current();
         let last = self.last();
         TlsStatus {
@@ -199,7 +196,7 @@ impl NodeTls {
     }
 
     #[allow(clippy::cast_precision_loss, reason = "times of certificates fit well")]
-    pub(crate) fn gauge(&self) -> TlsGauge {
+    pub fn gauge(&self) -> TlsGauge {
         let material = self.current();
         TlsGauge {
             certificate_lifetime_seconds: material.certificate_lifetime.unwrap_or_default() as f64,
@@ -221,7 +218,7 @@ impl Last {
 }
 
 /// How a node connects to the nodes of a region.
-pub(crate) fn dialer(tls: Option<&NodeTls>, network: &Network, region: &RegionName) -> Dialer {
+pub fn dialer(tls: Option<&NodeTls>, network: &Network, region: &RegionName) -> Dialer {
     match tls {
         None => network.into(),
         Some(tls) => {
@@ -233,10 +230,7 @@ pub(crate) fn dialer(tls: Option<&NodeTls>, network: &Network, region: &RegionNa
 
 /// Ends when a connection has outlived the certificates that it was made with: there are others here, or the
 /// other side's are nearly over. Never without TLS.
-pub(crate) async fn outlived(
-    changes: Option<watch::Receiver<Arc<Material>>>,
-    not_after: Option<i64>,
-) {
+pub async fn outlived(changes: Option<watch::Receiver<Arc<Material>>>, not_after: Option<i64>) {
     let Some(mut changes) = changes else {
         return std::future::pending().await;
     };
@@ -255,7 +249,7 @@ pub(crate) async fn outlived(
 }
 
 /// The same for a connection of a client, which is not asked for a newer certificate before its own has ended.
-pub(crate) async fn ended(changes: Option<watch::Receiver<Arc<Material>>>, not_after: Option<i64>) {
+pub async fn ended(changes: Option<watch::Receiver<Arc<Material>>>, not_after: Option<i64>) {
     let left = seconds_left(not_after)
         .map_or(Duration::MAX, |left| Duration::from_secs_f64(left.max(0.0)));
     let _ = tokio::time::timeout(left, outlived(changes, None)).await;
@@ -269,7 +263,7 @@ fn asked_again_after(seconds_left: f64) -> Duration {
 
 /// Seconds from now; below zero when it is over.
 #[allow(clippy::cast_precision_loss, reason = "times of certificates fit well")]
-pub(crate) fn seconds_left(not_after: Option<i64>) -> Option<f64> {
+pub fn seconds_left(not_after: Option<i64>) -> Option<f64> {
     let now = SystemTime::now()
         .duration_since(UNIX_EPOCH)
         .unwrap_or_default();

@@ -18,7 +18,7 @@ tokio::task_local! {
 
 /// Those that run.
 #[derive(Clone, Default)]
-pub(crate) struct Chores(Arc<Mutex<Vec<Arc<Chore>>>>);
+pub struct Chores(Arc<Mutex<Vec<Arc<Chore>>>>);
 
 struct Chore {
     name: &'static str,
@@ -36,11 +36,7 @@ struct Rounds {
 
 impl Chores {
     /// Lists a chore for as long as it runs. Answers with what is to be said if it has panicked.
-    pub(crate) async fn run(
-        self,
-        name: &'static str,
-        work: BoxFuture<'static, ()>,
-    ) -> Result<(), String> {
+    pub async fn run(self, name: &'static str, work: BoxFuture<'static, ()>) -> Result<(), String> {
         let rounds = Mutex::default();
         let chore = Arc::new(Chore { name, rounds });
         lock(&self.0).push(Arc::clone(&chore));
@@ -50,7 +46,7 @@ impl Chores {
         ended.map_err(|panic| format!("the chore {name} has panicked: {}", words(&*panic)))
     }
 
-    pub(crate) fn status(&self) -> Vec<ChoreStatus> {
+    pub fn status(&self) -> Vec<ChoreStatus> {
         let seconds = |since: Instant| since.elapsed().as_secs_f64();
         let shown = |chore: &Arc<Chore>| {
             let (rounds, mut status) = (lock(&chore.rounds), ChoreStatus::default());
@@ -65,7 +61,7 @@ impl Chores {
 }
 
 /// This round of the chore that calls it has failed.
-pub(crate) fn failed(why: impl Display) {
+pub fn failed(why: impl Display) {
     let _ = CURRENT.try_with(|chore| {
         tracing::debug!(chore = chore.name, %why, "a round has failed");
         let mut rounds = lock(&chore.rounds);
@@ -74,7 +70,7 @@ pub(crate) fn failed(why: impl Display) {
 }
 
 /// Ends a round of the chore that calls it, and waits for the next.
-pub(crate) async fn rest(pause: Duration) {
+pub async fn rest(pause: Duration) {
     let _ = CURRENT.try_with(|chore| {
         let (mut rounds, now) = (lock(&chore.rounds), Instant::now());
         let fails = std::mem::take(&mut rounds.fails);
