@@ -10,7 +10,7 @@ use atoll_core::{CollectionSpec, DataType, Policy, RegionName, UpdateDelete};
 
 use crate::node::LocalRegion;
 use crate::overview::regions_statuses;
-use crate::write_error::WriteError;
+use atoll_node_raft::write_error::WriteError;
 
 /// Collections of other regions: name → its type, and who has it.
 type Elsewhere = BTreeMap<String, (DataType, RegionName)>;

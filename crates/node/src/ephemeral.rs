@@ -13,9 +13,9 @@ use atoll_replication::ephemeral::{Message, Queue, Recent, Taken};
 use atoll_replication::source::Source;
 
 use crate::node::LocalRegion;
-use crate::raft::network;
 use atoll_node_host::chores;
 use atoll_node_host::subscribers::{Subscribers, Subscription};
+use atoll_node_raft::network;
 
 /// Where the leader takes a follower's messages, and answers with all others.
 pub(crate) const PATH: &str = "/internal/v1/raft/ephemeral";

@@ -23,8 +23,8 @@ use atoll_store::raft_log::RaftLog;
 use atoll_store::{Identity, Region, StoreError, transfer};
 
 use crate::introduction::{ASK_TIMEOUT, Introduction, introduce};
-use crate::raft::member::{NodeRecord, RegionNode, RegionNodes};
 use atoll_node_host::config::NodeConfig;
+use atoll_node_raft::member::{NodeRecord, RegionNode, RegionNodes};
 
 pub(crate) use self::entrances::Entrances;
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use atoll_client::NodeClient;
 
-use crate::raft::member::RegionNode;
+use atoll_node_raft::member::RegionNode;
 
 /// Where nodes ask each other who they are.
 pub(crate) const PATH: &str = "/internal/v1/formation";

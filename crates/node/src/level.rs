@@ -10,9 +10,9 @@ use atoll_replication::level::{self, Next};
 use atoll_store::Command;
 
 use crate::node::LocalRegion;
-use crate::raft::Proposal;
-use crate::write_error::WriteError;
 use atoll_node_host::chores;
+use atoll_node_raft::Proposal;
+use atoll_node_raft::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(100);
 
@@ -39,7 +39,7 @@ impl LocalRegion {
     pub fn set_settings(&self, settings: &RegionSettings) -> Result<(), WriteError> {
         self.group
             .levels()
-            .set(settings, crate::raft::levels::Dropping::Meant)
+            .set(settings, atoll_node_raft::levels::Dropping::Meant)
             .map_err(WriteError::Failed)
     }
 }

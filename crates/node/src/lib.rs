@@ -23,7 +23,6 @@
 
 mod access;
 mod backup;
-mod chunks;
 mod clock_check;
 mod collections;
 mod comparing;
@@ -51,10 +50,6 @@ mod overview;
 mod pacing;
 #[doc(hidden)]
 pub mod probe;
-mod proposer;
-mod published;
-mod raft;
-mod rates;
 mod recovery;
 mod retention;
 mod revisions;
@@ -64,16 +59,13 @@ mod serving;
 mod start;
 mod status;
 pub use atoll_node_host::surroundings;
-mod suspects;
 pub use atoll_node_host::telemetry;
 mod upkeep;
 mod v1;
-mod waiters;
 mod wellbeing;
-mod write_error;
 
+pub use atoll_node_raft::write_error::WriteError;
 pub use config::NodeConfig;
 pub use handle::Node;
 pub use start::{Running, StartError};
 pub use surroundings::Surroundings;
-pub use write_error::WriteError;

@@ -24,9 +24,9 @@ use atoll_store::region::NotChanged;
 use atoll_store::{Catalog, Command, Outcome};
 
 use crate::node::LocalRegion;
-use crate::raft::Proposal;
-use crate::write_error::WriteError;
 use atoll_node_host::chores;
+use atoll_node_raft::Proposal;
+use atoll_node_raft::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// A region heard of within this time counts as alive.

@@ -27,21 +27,21 @@ use crate::link::declared::Declared;
 use crate::link::overview::LinkBoard;
 use crate::members::two_stores::OtherStores;
 use crate::overview::Asking;
-use crate::proposer::Proposer;
-use crate::published::Published;
-use crate::raft::member::RegionNode;
-use crate::raft::{Group, Proposal};
 use crate::recovery::give::Checkpoints;
 use crate::rollback::RollbackCheck;
 use crate::rules::status::Broken;
 use crate::wellbeing::Wellbeing;
-use crate::write_error::WriteError;
 use atoll_node_host::clock::Clock;
 use atoll_node_host::config::{NodeConfig, PeerConfig};
 use atoll_node_host::surroundings::Surroundings;
 use atoll_node_host::tasks::Tasks;
 use atoll_node_host::telemetry::Metrics;
 use atoll_node_host::tls::{self, NodeTls};
+use atoll_node_raft::member::RegionNode;
+use atoll_node_raft::proposer::Proposer;
+use atoll_node_raft::published::Published;
+use atoll_node_raft::write_error::WriteError;
+use atoll_node_raft::{Group, Proposal};
 
 /// This node's part of its region.
 pub struct LocalRegion {

@@ -25,9 +25,9 @@ use atoll_client::ClientError;
 use self::choice::{Change, Next, voting};
 use crate::introduction::{self, Introduction};
 use crate::node::LocalRegion;
-use crate::raft::group::{Part, Standing};
-use crate::raft::member::RegionNode;
-use crate::write_error::WriteError;
+use atoll_node_raft::group::{Part, Standing};
+use atoll_node_raft::member::RegionNode;
+use atoll_node_raft::write_error::WriteError;
 
 /// Where a node asks to be one of the region's.
 pub(crate) const JOIN_PATH: &str = "/internal/v1/nodes/join";

@@ -13,7 +13,7 @@ use futures_util::{StreamExt, future};
 
 use crate::members::removal::{ANSWER_WITHIN, ask_any};
 use crate::node::LocalRegion;
-use crate::raft::Proposal;
+use atoll_node_raft::Proposal;
 
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 

@@ -18,11 +18,11 @@ use atoll_core::VersionVector;
 use crate::Node;
 use crate::access::Door;
 pub use crate::http::Bounds;
-use crate::raft::changing::Change;
-use crate::raft::member::RegionNode;
 use crate::serving::Protocols;
 use atoll_node_host::chores;
 use atoll_node_host::surroundings::Listener;
+use atoll_node_raft::changing::Change;
+use atoll_node_raft::member::RegionNode;
 
 /// An error is only told.
 pub type Outcome = Result<(), String>;

@@ -24,9 +24,9 @@ use atoll_replication::stamp::{self, Past, Stamp};
 use atoll_store::Command;
 
 use crate::node::LocalRegion;
-use crate::raft::Proposal;
-use crate::write_error::WriteError;
 use atoll_node_host::chores;
+use atoll_node_raft::Proposal;
+use atoll_node_raft::write_error::WriteError;
 
 /// Longest wait for a peer before the first write, from when this node came to lead: only leaders are linked.
 const HEARS_WITHIN: Duration = Duration::from_secs(1);

@@ -11,8 +11,8 @@ use atoll_core::{CollectionSpec, Level, MemberState, RegionName};
 use atoll_store::Upkeep;
 
 use crate::node::LocalRegion;
-use crate::write_error::WriteError;
 use atoll_node_host::chores;
+use atoll_node_raft::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 

@@ -31,10 +31,6 @@ use crate::link::overview::LinkBoard;
 use crate::members;
 use crate::node::LocalRegion;
 use crate::overview::Asking;
-use crate::proposer::Proposer;
-use crate::published::Published;
-use crate::raft::Group;
-use crate::raft::{self, levels::NodeLevels, network::Network};
 use crate::recovery::{self, give::Checkpoints};
 use crate::rollback::RollbackCheck;
 use crate::serving::Protocols;
@@ -45,6 +41,10 @@ use atoll_node_host::config::NodeConfig;
 use atoll_node_host::surroundings::{Listener, Surroundings};
 use atoll_node_host::tasks::Tasks;
 use atoll_node_host::tls::{self, NodeTls};
+use atoll_node_raft::Group;
+use atoll_node_raft::proposer::Proposer;
+use atoll_node_raft::published::Published;
+use atoll_node_raft::{self as raft, levels::NodeLevels, network::Network};
 
 /// How long an orderly stop waits for what the new leader makes of what this node has proposed.
 const SETTLED_WITHIN: Duration = Duration::from_secs(3);

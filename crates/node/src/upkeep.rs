@@ -9,13 +9,13 @@ use atoll_store::damage::SetAside;
 use crate::link::inbound::Inbound;
 use crate::node::LocalRegion;
 use crate::on_leading::lead;
-use crate::proposer;
-use crate::raft::purging;
 use crate::{
     backup, comparing, ephemeral, expiry, level, members, nodes, pacing, recovery, retention,
     revisions, rollback, rules, status, wellbeing,
 };
 use atoll_node_host::chores;
+use atoll_node_raft::proposer;
+use atoll_node_raft::purging;
 
 const DISK_LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 

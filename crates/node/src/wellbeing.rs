@@ -8,8 +8,8 @@ use std::time::Duration;
 use atoll_api::http::{DiskStatus, LogStatus, Reason, Recent, WritesStopped};
 
 use crate::node::LocalRegion;
-use crate::write_error::WriteError;
 use atoll_node_host::chores;
+use atoll_node_raft::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
 /// For how long dropped telemetry is told.

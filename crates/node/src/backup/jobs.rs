@@ -8,7 +8,7 @@ use atoll_archive::{ArchiveError, Traffic};
 use atoll_store::StoreError;
 
 use crate::node::LocalRegion;
-use crate::write_error::WriteError;
+use atoll_node_raft::write_error::WriteError;
 
 /// The oldest that have ended are forgotten.
 const KEPT_MAX: usize = 100;

@@ -7,7 +7,7 @@ use atoll_core::wire::pb;
 use atoll_replication::stamp::Stamp;
 use atoll_store::compare::Records;
 
-pub(crate) use crate::suspects::Range;
+pub(crate) use atoll_node_raft::suspects::Range;
 
 #[derive(Clone, PartialEq, Message)]
 pub(crate) struct Question {

@@ -10,7 +10,7 @@ use atoll_store::{Request, Written};
 
 use super::session::shown_regions;
 use super::{Data, DataError};
-use crate::write_error::WriteError;
+use atoll_node_raft::write_error::WriteError;
 
 /// What is written, and what its caller has seen and wants.
 #[derive(Debug, Clone, PartialEq, Eq)]

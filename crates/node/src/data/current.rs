@@ -13,7 +13,7 @@ use atoll_store::Catalog;
 
 use super::leader::{CallError, LEADER_WITHIN, READ_INDEX_PATH, pause_before_retry};
 use super::{Data, DataError, message};
-use crate::raft::group::Leader;
+use atoll_node_raft::group::Leader;
 
 /// A follower that needs longer to reach the read index is lagging: another node answers sooner.
 const APPLIED_WITHIN: Duration = Duration::from_millis(500);

@@ -7,7 +7,7 @@ use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{CollectionName, Dot};
 use atoll_store::StoreError;
 
-use crate::write_error::WriteError;
+use atoll_node_raft::write_error::WriteError;
 
 /// Why there is no answer.
 #[derive(Debug, thiserror::Error)]

@@ -19,7 +19,7 @@ use atoll_store::{Request, query};
 use super::commit::{Receipt, Write};
 use super::leader::{CallError, pause_before_retry};
 use super::{Data, DataError, lens};
-use crate::write_error::WriteError;
+use atoll_node_raft::write_error::WriteError;
 
 impl Data {
     /// Tries until a home has decided the write, that home is away, or the write's time is over.

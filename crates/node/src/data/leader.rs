@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use atoll_api::http::Reason;
 
 use super::{Data, DataError};
-use crate::raft::group::Leader;
-use crate::raft::network;
-use crate::raft::watching::Changes as _;
+use atoll_node_raft::group::Leader;
+use atoll_node_raft::network;
+use atoll_node_raft::watching::Changes as _;
 
 /// Where the leader takes a follower's write.
 pub(crate) const WRITE_PATH: &str = "/internal/v1/raft/write";

@@ -18,7 +18,7 @@ use atoll_store::{Command, Written};
 
 use super::DataError;
 use super::commit::{Receipt, Write, WriteOutcome};
-use crate::write_error::WriteError;
+use atoll_node_raft::write_error::WriteError;
 
 #[derive(Clone, PartialEq, Message)]
 struct WritePb {

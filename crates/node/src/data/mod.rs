@@ -68,9 +68,9 @@ pub(crate) use self::read::{Found, Wanted};
 pub(crate) use self::revisions::Database;
 pub(crate) use self::texts::Text;
 use crate::node::LocalRegion;
-use crate::raft::group::Leader;
-use crate::raft::rounds::Rounds;
-pub(crate) use crate::write_error::{WriteError, reason_of_rejection};
+use atoll_node_raft::group::Leader;
+use atoll_node_raft::rounds::Rounds;
+pub(crate) use atoll_node_raft::write_error::{WriteError, reason_of_rejection};
 
 /// Reads at once that may be as long as an answer; others wait.
 const READS_MAX: usize = 32;

@@ -7,7 +7,7 @@ use atoll_store::Catalog;
 
 use super::conflicts::Row;
 use super::{ConflictFilter, Data, DataError};
-use crate::published::Noticed;
+use atoll_node_raft::published::Noticed;
 
 /// Rows on their way to one reader.
 pub(crate) struct NewConflicts {

@@ -21,8 +21,8 @@ use super::leader::{
     ANSWER_WITHIN, CallError, LEADER_WITHIN, WAITS, WRITE_PATH, pause_before_retry,
 };
 use super::{Data, DataError, lens, message};
-use crate::raft::group::Leader;
-use crate::write_error::WriteError;
+use atoll_node_raft::group::Leader;
+use atoll_node_raft::write_error::WriteError;
 
 impl Data {
     /// Writes, whichever node leads.

@@ -24,9 +24,9 @@ use super::measuring::{Meter, TICK};
 use super::proposing::{NotApplied, UnderWay, end_of};
 use super::pulls::Pulls;
 use crate::node::LocalRegion;
-use crate::published::Incarnation;
 use atoll_node_host::config::AskAfter;
 use atoll_node_host::telemetry::EntryResult;
+use atoll_node_raft::published::Incarnation;
 
 const EVENTS_QUEUED: usize = 256;
 /// When entries are proposed again, to a leader that is not sure of its followers yet, and after a failure.

@@ -11,9 +11,9 @@ use atoll_replication::delivery::Ready;
 use atoll_store::{Command, Outcome};
 
 use super::inbound::Inbound;
-use crate::chunks;
-use crate::raft::Proposal;
 use atoll_node_host::telemetry::{Application, Arrived, EntryResult};
+use atoll_node_raft::Proposal;
+use atoll_node_raft::chunks;
 
 /// Bytes of entries proposed at once.
 const PROPOSAL_BYTES: usize = 1 << 20;

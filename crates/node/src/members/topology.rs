@@ -19,7 +19,7 @@ use super::removal::ask_any;
 use super::{ALIVE_WITHIN, MembersRefused, changing};
 use crate::link::declared::Declared;
 use crate::node::LocalRegion;
-use crate::write_error::WriteError;
+use atoll_node_raft::write_error::WriteError;
 
 /// For one region's answer. One that is to join may not have started: whoever declares waits that long.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);

@@ -9,9 +9,9 @@ use tokio::sync::{OwnedMutexGuard, oneshot};
 use super::choice::Change;
 use super::{LOOK_EVERY, NotChanged};
 use crate::node::LocalRegion;
-use crate::raft::changing::NotMade;
-use crate::raft::watching::Changes as _;
-use crate::write_error::WriteError;
+use atoll_node_raft::changing::NotMade;
+use atoll_node_raft::watching::Changes as _;
+use atoll_node_raft::write_error::WriteError;
 
 /// How long a change waits for the one before.
 const TURN_WITHIN: Duration = Duration::from_secs(5);

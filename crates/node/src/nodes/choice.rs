@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Applicant, NotChanged};
-pub(crate) use crate::raft::changing::Change;
-use crate::raft::group::{Part, Standing};
+pub(crate) use atoll_node_raft::changing::Change;
+use atoll_node_raft::group::{Part, Standing};
 
 /// A learner this close behind gets its vote.
 const CAUGHT_UP: u64 = 100;
@@ -107,7 +107,7 @@ pub(super) fn gone<'a>(called: &[(&'a Standing, bool)]) -> Result<&'a Standing, 
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
     use super::*;
-    use crate::raft::member::RegionNode;
+    use atoll_node_raft::member::RegionNode;
 
     fn member(name: &str, at: u16) -> RegionNode {
         RegionNode {

@@ -14,7 +14,7 @@ use atoll_store::copy::{self, Question};
 
 use crate::comparing::message as comparing;
 use crate::node::LocalRegion;
-use crate::raft::network::MESSAGE_BYTES_MAX;
+use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
 pub(crate) const PATH: &str = "/internal/v1/state";
 const CONNECTS_WITHIN: Duration = Duration::from_secs(3);

@@ -12,7 +12,7 @@ use atoll_store::{Upkeep, damage};
 
 use super::LOOKED_AT_EVERY;
 use crate::node::LocalRegion;
-use crate::raft::replay::replay;
+use atoll_node_raft::replay::replay;
 
 type Failure = Box<dyn Error + Send + Sync>;
 

@@ -22,9 +22,9 @@ use crate::http::problem::Refused;
 use crate::http::{body, json};
 use crate::introduction::{self, Introduction};
 use crate::nodes::{Applicant, JOIN_PATH, NotChanged};
-use crate::raft::append_stream;
-use crate::raft::network::{self, MESSAGE_BYTES_MAX};
-use crate::raft::serve::{self, Unanswered};
+use atoll_node_raft::append_stream;
+use atoll_node_raft::network::{self, MESSAGE_BYTES_MAX};
+use atoll_node_raft::serve::{self, Unanswered};
 
 /// The routes among the nodes of a region; no part of what is promised to people.
 pub(crate) fn routes() -> Router<V1> {

@@ -15,8 +15,8 @@ use atoll_client::{NodeAnswer, otlp};
 use super::{V1, head};
 use crate::data::leader::{ANSWER_WITHIN, WAITS};
 use crate::nodes::{JOIN_PATH, JOIN_WITHIN};
-use crate::raft::member::RegionNode;
 use atoll_node_host::telemetry::TRACEPARENT;
+use atoll_node_raft::member::RegionNode;
 
 /// Marks a request that another node handed on.
 pub(crate) const FORWARDED: HeaderName =

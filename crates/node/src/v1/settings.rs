@@ -13,8 +13,8 @@ use super::query::invalid;
 use super::{Answer, V1, admin, query, reply};
 use crate::http::bounds::JSON_DEPTH_MAX;
 use crate::http::{body, json};
-use crate::raft::levels::Dropping;
-use crate::write_error::WriteError;
+use atoll_node_raft::levels::Dropping;
+use atoll_node_raft::write_error::WriteError;
 
 pub(super) async fn get(State(http): State<V1>, request: Request) -> Answer {
     query::none(request.uri())?;

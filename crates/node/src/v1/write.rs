@@ -23,7 +23,7 @@ use crate::http::bounds::JSON_DEPTH_MAX;
 use crate::http::media::Media;
 use crate::http::problem::Refused;
 use crate::http::{body, json, path};
-use crate::raft::network::MESSAGE_BYTES_MAX;
+use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
 pub(crate) async fn put_key(State(http): State<V1>, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;

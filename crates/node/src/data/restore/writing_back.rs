@@ -13,7 +13,7 @@ use atoll_core::{CollectionName, Key};
 use super::reverting::Change;
 use crate::backup::jobs::Failure;
 use crate::data::{Data, DataError, Write};
-use crate::write_error::WriteError;
+use atoll_node_raft::write_error::WriteError;
 
 /// Keys that are named for each kind of change.
 const EXAMPLES_MAX: u64 = 5;

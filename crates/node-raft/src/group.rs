@@ -40,10 +40,10 @@ const RECOVER_WITHIN: Duration = Duration::from_secs(600);
 
 /// The region's group, as this node takes part in it.
 #[derive(Clone)]
-pub(crate) struct Group {
+pub struct Group {
     pub(crate) raft: Raft,
     /// This node.
-    pub(crate) me: u64,
+    pub me: u64,
     pub(super) recovery: Recovery,
     pub(super) network: Network,
     /// How many commands stay in the log behind what is flushed.
@@ -56,7 +56,7 @@ pub(crate) struct Group {
 
 /// What a node of a region is doing in its group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Part {
+pub enum Part {
     Leader,
     Follower,
     /// Receives everything, and has no vote yet.
@@ -65,31 +65,31 @@ pub(crate) enum Part {
 
 /// One node of the region, as the leader or this node sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Standing {
-    pub(crate) id: u64,
-    pub(crate) member: RegionNode,
-    pub(crate) part: Part,
+pub struct Standing {
+    pub id: u64,
+    pub member: RegionNode,
+    pub part: Part,
     /// Commands that it lacks; only the leader knows.
-    pub(crate) behind: Option<u64>,
+    pub behind: Option<u64>,
 }
 
 /// Another node that leads the region, in one term.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Leader {
-    pub(crate) id: u64,
+pub struct Leader {
+    pub id: u64,
     term: u64,
-    pub(crate) node: RegionNode,
+    pub node: RegionNode,
 }
 
 /// What may not be read as current here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("this node cannot show that it leads the region")]
-pub(crate) struct NotCurrent;
+pub struct NotCurrent;
 
 impl Group {
     /// Starts this node's part over `region`'s engine. `founders` are the nodes that begin the group; the
     /// others are told of it by their leader.
-    pub(crate) async fn start(
+    pub async fn start(
         region: Region,
         published: Arc<Published>,
         me: u64,
@@ -172,26 +172,26 @@ impl Group {
     }
 
     /// Whether this node leads the region, as far as it knows; changes are told.
-    pub(crate) fn leadership(&self) -> watch::Receiver<bool> {
+    pub fn leadership(&self) -> watch::Receiver<bool> {
         self.leadership.clone()
     }
 
-    pub(crate) fn leads(&self) -> bool {
+    pub fn leads(&self) -> bool {
         leads(&self.raft)
     }
 
     /// Whether the region has no other node with a vote, and this one leads.
-    pub(crate) fn leads_alone(&self) -> bool {
+    pub fn leads_alone(&self) -> bool {
         alone(&self.raft, self.me) && self.leads()
     }
 
     /// The leader, and where this node reaches it; `None` while there is none, or it is this node.
-    pub(crate) fn leader(&self) -> Option<(u64, RegionNode)> {
+    pub fn leader(&self) -> Option<(u64, RegionNode)> {
         self.followed().map(|leader| (leader.id, leader.node))
     }
 
     /// As [`Group::leader`], with its term.
-    pub(crate) fn followed(&self) -> Option<Leader> {
+    pub fn followed(&self) -> Option<Leader> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let leader = metrics.current_leader.filter(|leader| *leader != self.me)?;
@@ -208,12 +208,12 @@ impl Group {
     }
 
     /// Where this node reaches another one.
-    pub(crate) fn address_of(&self, node: &RegionNode) -> String {
+    pub fn address_of(&self, node: &RegionNode) -> String {
         self.network.address_of(node)
     }
 
     /// The nodes of the region.
-    pub(crate) fn standings(&self) -> Vec<Standing> {
+    pub fn standings(&self) -> Vec<Standing> {
         let metrics = self.raft.metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
         let voters: Vec<u64> = membership.voter_ids().collect();
@@ -239,12 +239,12 @@ impl Group {
     }
 
     /// Whether a node answered this one, its leader, a moment ago.
-    pub(crate) fn hears(&self, id: u64) -> bool {
+    pub fn hears(&self, id: u64) -> bool {
         id == self.me || self.heard(id).is_some_and(|ago| ago <= CONFIRMED_WITHIN)
     }
 
     /// How long ago a node answered this one, its leader; `None`: never.
-    pub(crate) fn heard(&self, id: u64) -> Option<Duration> {
+    pub fn heard(&self, id: u64) -> Option<Duration> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let heard = metrics.heartbeat.as_ref().and_then(|all| all.get(&id));
@@ -253,7 +253,7 @@ impl Group {
 
     /// Waits until what this node has applied is all that was acknowledged before the call: it leads, as a
     /// majority has just confirmed (Raft's read index; no clock is trusted).
-    pub(crate) async fn current(&self) -> Result<(), NotCurrent> {
+    pub async fn current(&self) -> Result<(), NotCurrent> {
         if alone(&self.raft, self.me) {
             return Ok(());
         }
@@ -263,7 +263,7 @@ impl Group {
 
     /// How far a node must apply the log to have all that was acknowledged before the call. Only the leader can tell,
     /// once a majority has confirmed it.
-    pub(crate) async fn read_index(&self) -> Result<u64, NotCurrent> {
+    pub async fn read_index(&self) -> Result<u64, NotCurrent> {
         let round = async {
             let confirmed = Box::pin(self.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await;
             Ok(confirmed.map_err(|_| NotCurrent)?.read_log_id().index())
@@ -272,7 +272,7 @@ impl Group {
     }
 
     /// Waits until this node has applied the log up to `index`; `false` when that takes longer.
-    pub(crate) async fn applies(&self, index: u64, within: Duration) -> bool {
+    pub async fn applies(&self, index: u64, within: Duration) -> bool {
         let applied = self.raft.metrics().borrow_watched().last_applied;
         if applied.is_some_and(|last| last.index >= index) {
             return true;
@@ -284,7 +284,7 @@ impl Group {
     }
 
     /// Makes another node lead, before this one stops. Answers whether one does.
-    pub(crate) async fn hand_over(&self) -> bool {
+    pub async fn hand_over(&self) -> bool {
         let best = |standings: Vec<Standing>| {
             let others = standings.into_iter().filter(|s| s.part == Part::Follower);
             others.min_by_key(|s| s.behind.unwrap_or(u64::MAX))
@@ -318,7 +318,7 @@ impl Group {
     ///
     /// A leader that its followers do not answer any more is most likely replaced, and would wait for ever, like one that
     /// was replaced and is not told more: it gives up, so that whoever asked can ask another node.
-    pub(crate) async fn propose_as_leader(
+    pub async fn propose_as_leader(
         &self,
         proposal: &Proposal,
     ) -> Result<atoll_store::Outcome, WriteError> {
@@ -342,7 +342,7 @@ impl Group {
     }
 
     /// Whether this node leads, and no majority has answered it for so long that another one may lead.
-    pub(crate) fn is_cut_off(&self) -> bool {
+    pub fn is_cut_off(&self) -> bool {
         if alone(&self.raft, self.me) {
             return false;
         }
@@ -367,16 +367,13 @@ impl Group {
     }
 
     /// Proposes one command, and waits for what became of it.
-    pub(crate) async fn propose(
-        &self,
-        proposal: Proposal,
-    ) -> Result<atoll_store::Outcome, WriteError> {
+    pub async fn propose(&self, proposal: Proposal) -> Result<atoll_store::Outcome, WriteError> {
         let answer = self.raft.client_write(proposal).await;
         answer.map(|done| done.data).map_err(|e| refusal(&e))
     }
 
     /// Commits them in their order. One has no outcome where this node did not lead.
-    pub(crate) async fn propose_many(
+    pub async fn propose_many(
         &self,
         proposals: Vec<Proposal>,
     ) -> Result<Vec<Option<atoll_store::Outcome>>, String> {
@@ -393,7 +390,7 @@ impl Group {
     }
 
     /// Ends this node's part in it.
-    pub(crate) async fn stop(&self) {
+    pub async fn stop(&self) {
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(%error, "the Raft group did not stop in order");
         }

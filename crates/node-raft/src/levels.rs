@@ -64,7 +64,7 @@ struct Settings {
 
 /// Whether settings without an archive are meant to end it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Dropping {
+pub enum Dropping {
     Meant,
     Unsaid,
 }
@@ -83,7 +83,7 @@ pub(super) struct LevelNote {
 }
 
 /// What this node offers, and what the others have answered it.
-pub(crate) struct NodeLevels {
+pub struct NodeLevels {
     log: RaftLog,
     clock: Clock,
     published: Arc<Published>,
@@ -93,7 +93,7 @@ pub(crate) struct NodeLevels {
 
 impl NodeLevels {
     /// Marks a directory that belongs to no region yet as begun by this version.
-    pub(crate) fn mark_if_new(engine: &Arc<dyn Engine>, clock: &Clock) -> Result<(), String> {
+    pub fn mark_if_new(engine: &Arc<dyn Engine>, clock: &Clock) -> Result<(), String> {
         if Region::identity_in(&**engine)
             .map_err(|e| e.to_string())?
             .is_some()
@@ -109,7 +109,7 @@ impl NodeLevels {
             .map_err(|e| e.to_string())
     }
 
-    pub(crate) fn open(
+    pub fn open(
         engine: &Arc<dyn Engine>,
         clock: Clock,
         published: Arc<Published>,
@@ -132,7 +132,7 @@ impl NodeLevels {
     }
 
     /// The region's settings.
-    pub(crate) fn settings(&self) -> RegionSettings {
+    pub fn settings(&self) -> RegionSettings {
         let Some(set) = lock(&self.kept).settings.clone() else {
             return RegionSettings::default();
         };
@@ -148,12 +148,12 @@ impl NodeLevels {
     }
 
     /// The archive that settings have ended without saying so.
-    pub(crate) fn dropped_backup(&self) -> Option<BackupSettings> {
+    pub fn dropped_backup(&self) -> Option<BackupSettings> {
         serde_json::from_slice(&lock(&self.kept).settings.as_ref()?.dropped_backup).ok()
     }
 
     /// Only their origins, which every request of a browser asks for.
-    pub(crate) fn browser_origins(&self) -> Vec<Origin> {
+    pub fn browser_origins(&self) -> Vec<Origin> {
         lock(&self.kept)
             .settings
             .as_ref()
@@ -162,7 +162,7 @@ impl NodeLevels {
     }
 
     /// Sets them, durably; the other nodes learn them with the next heartbeat.
-    pub(crate) fn set(&self, settings: &RegionSettings, dropping: Dropping) -> Result<(), String> {
+    pub fn set(&self, settings: &RegionSettings, dropping: Dropping) -> Result<(), String> {
         self.change(|kept| {
             let is_dropped = settings.backup.is_none() && dropping == Dropping::Unsaid;
             let before = kept.settings.clone().filter(|_| is_dropped);
@@ -196,12 +196,12 @@ impl NodeLevels {
     }
 
     /// Remembers that the store has run an earlier version: the node that did may be replaced by an empty one.
-    pub(crate) fn store_is_not_new(&self) {
+    pub fn store_is_not_new(&self) {
         self.learn(None);
     }
 
     /// Whether a node's last answer says that it does not know the level that the region needs.
-    pub(crate) fn is_too_old(&self, node: u64) -> bool {
+    pub fn is_too_old(&self, node: u64) -> bool {
         self.knows_less(node, self.published.catalog().level_of_nodes())
     }
 
@@ -271,12 +271,12 @@ impl LevelNote {
 }
 
 impl Group {
-    pub(crate) fn levels(&self) -> &NodeLevels {
+    pub fn levels(&self) -> &NodeLevels {
         &self.network.levels
     }
 
     /// What each node of the region offers, by name, as its leader knows. Learners count: they get the log, too.
-    pub(crate) fn offers(&self) -> Vec<(String, Offer)> {
+    pub fn offers(&self) -> Vec<(String, Offer)> {
         let offer = |id| {
             if id == self.me {
                 return self.levels().note().offer();
@@ -291,13 +291,13 @@ impl Group {
     }
 
     /// What the region offers as a whole.
-    pub(crate) fn offer(&self) -> Offer {
+    pub fn offer(&self) -> Offer {
         let offers = self.offers().into_iter().map(|(_, offer)| offer);
         offers.reduce(Offer::meet).unwrap_or(Offer::UNHEARD)
     }
 
     /// The name of a follower that has said that it does not know `level`.
-    pub(crate) fn follower_below(&self, level: Level) -> Option<String> {
+    pub fn follower_below(&self, level: Level) -> Option<String> {
         self.standings()
             .into_iter()
             .find(|node| node.part == Part::Follower && self.levels().knows_less(node.id, level))

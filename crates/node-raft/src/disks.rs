@@ -14,7 +14,7 @@ pub(super) struct Disks(Arc<Mutex<BTreeMap<u64, Option<String>>>>);
 
 impl Group {
     /// Why the region should take on nothing new, when this node leads it and has room itself.
-    pub(crate) fn lacks_room(&self) -> Option<String> {
+    pub fn lacks_room(&self) -> Option<String> {
         let standings = self.leads().then(|| self.standings())?;
         self.network
             .disks
@@ -54,7 +54,7 @@ impl Disks {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::raft::member::RegionNode;
+    use crate::member::RegionNode;
 
     fn node(id: u64) -> Standing {
         let part = if id == 0 {

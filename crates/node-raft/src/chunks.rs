@@ -8,7 +8,7 @@ const LONG_ENTRY_WEIGHT: usize = 2 << 20;
 
 /// Counts the full chunks that were applied and are not flushed yet.
 #[derive(Default)]
-pub(crate) struct BufferedChunks(watch::Sender<usize>);
+pub struct BufferedChunks(watch::Sender<usize>);
 
 impl BufferedChunks {
     pub(crate) fn add(&self, chunks: usize) {
@@ -17,11 +17,11 @@ impl BufferedChunks {
         }
     }
 
-    pub(crate) fn flushed(&self, chunks: usize) {
+    pub fn flushed(&self, chunks: usize) {
         self.0.send_modify(|buffered| *buffered -= chunks);
     }
 
-    pub(crate) async fn until(&self, holds: impl Fn(usize) -> bool) -> usize {
+    pub async fn until(&self, holds: impl Fn(usize) -> bool) -> usize {
         let mut buffered = self.0.subscribe();
         let chunks = buffered.wait_for(|chunks| holds(*chunks)).await;
         chunks.map_or(0, |chunks| *chunks)
@@ -29,7 +29,7 @@ impl BufferedChunks {
 }
 
 /// Whether an entry or command is long enough for a full chunk.
-pub(crate) fn is_long(bytes: usize) -> bool {
+pub fn is_long(bytes: usize) -> bool {
     bytes >= CHUNK_BYTES
 }
 

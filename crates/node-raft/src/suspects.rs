@@ -14,16 +14,16 @@ const SUSPECTS_MAX: usize = 64;
 
 /// The slots from `from` to before `to`.
 #[derive(Clone, PartialEq, Eq, Message)]
-pub(crate) struct Range {
+pub struct Range {
     #[prost(bytes = "bytes", tag = "1")]
-    pub(crate) from: Bytes,
+    pub from: Bytes,
     #[prost(bytes = "bytes", tag = "2")]
-    pub(crate) to: Bytes,
+    pub to: Bytes,
 }
 
 impl Range {
     /// One slot.
-    pub(crate) fn of(slot: &Bytes) -> Range {
+    pub fn of(slot: &Bytes) -> Range {
         Range {
             from: slot.clone(),
             to: compare::after(slot),
@@ -31,7 +31,7 @@ impl Range {
     }
 
     /// All slots that begin so.
-    pub(crate) fn below(prefix: Vec<u8>) -> Range {
+    pub fn below(prefix: Vec<u8>) -> Range {
         Range {
             to: prefix_end(&prefix).map_or(compare::END, Into::into),
             from: prefix.into(),
@@ -41,13 +41,13 @@ impl Range {
 
 /// Slots that wait to be judged. Those that find no room come up again in the next round.
 #[derive(Default)]
-pub(crate) struct Suspects {
+pub struct Suspects {
     ranges: Mutex<VecDeque<Range>>,
     added: Notify,
 }
 
 impl Suspects {
-    pub(crate) fn add(&self, range: Range) {
+    pub fn add(&self, range: Range) {
         let mut ranges = self.ranges.lock().unwrap_or_else(PoisonError::into_inner);
         if ranges.len() < SUSPECTS_MAX && !ranges.contains(&range) {
             ranges.push_back(range);
@@ -55,7 +55,7 @@ impl Suspects {
         }
     }
 
-    pub(crate) async fn next(&self) -> Range {
+    pub async fn next(&self) -> Range {
         loop {
             if let Some(range) = self
                 .ranges

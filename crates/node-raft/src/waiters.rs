@@ -11,10 +11,10 @@ use atoll_core::revisions::keys::Name;
 type Database = (CollectionName, Name);
 
 #[derive(Default)]
-pub(crate) struct Waiters(Mutex<HashMap<Database, watch::Sender<()>>>);
+pub struct Waiters(Mutex<HashMap<Database, watch::Sender<()>>>);
 
 impl Waiters {
-    pub(crate) fn subscribe(&self, database: Database) -> watch::Receiver<()> {
+    pub fn subscribe(&self, database: Database) -> watch::Receiver<()> {
         let mut all = self.all();
         // Those that nobody waits for go before the map grows.
         if all.len() == all.capacity() {
@@ -33,7 +33,7 @@ impl Waiters {
         }
     }
 
-    pub(crate) fn count(&self) -> u64 {
+    pub fn count(&self) -> u64 {
         self.all()
             .values()
             .map(|sender| sender.receiver_count() as u64)

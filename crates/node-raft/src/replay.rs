@@ -13,7 +13,7 @@ use atoll_store::{Command, Region};
 use super::codec::{self, Place};
 
 /// Applies commands until one meets damage. Answers with all that the node may have had: each later write counts as an entry.
-pub(crate) fn replay(engine: &Arc<dyn Engine>) -> Result<VersionVector, Box<dyn Error>> {
+pub fn replay(engine: &Arc<dyn Engine>) -> Result<VersionVector, Box<dyn Error>> {
     let mut region = Region::open(Arc::clone(engine))?.ok_or("it holds no region")?;
     let mut place = match &region.applied().raft[..] {
         [] => Place::default(),

@@ -34,7 +34,7 @@ impl Recovery {
 
 impl Group {
     /// Waits until all is applied that this node found in its log when it started.
-    pub(crate) async fn applied_what_it_found(&self) {
+    pub async fn applied_what_it_found(&self) {
         let found = &self.recovery.found;
         let wait = self.raft.wait(None);
         // It ends with the group, too.
@@ -45,7 +45,7 @@ impl Group {
 
     /// Whether this node has all that it had when it started; one that came new, all that its region had then. Until then
     /// things seem absent here that are there.
-    pub(crate) fn is_whole(&self) -> bool {
+    pub fn is_whole(&self) -> bool {
         if self.recovery.is_over.load(Ordering::Relaxed) {
             return true;
         }
@@ -58,13 +58,13 @@ impl Group {
     }
 
     /// When this node began to apply its log again.
-    pub(crate) fn began(&self) -> Instant {
+    pub fn began(&self) -> Instant {
         self.recovery.began
     }
 
     /// Whether this node leads, and has applied all that was acknowledged before it came to. A write waits for that
     /// anyhow; what is looked up before it would be as old as what this node had applied.
-    pub(crate) fn has_taken_over(&self) -> bool {
+    pub fn has_taken_over(&self) -> bool {
         let metrics = self.raft.metrics();
         has_taken_over(&metrics.borrow_watched())
     }

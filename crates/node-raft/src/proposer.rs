@@ -10,8 +10,8 @@ use tokio_util::task::TaskTracker;
 use atoll_core::intent::Intent;
 use atoll_store::{Command, Outcome, Request, Written};
 
-use crate::raft::{Group, Proposal};
 use crate::write_error::WriteError;
+use crate::{Group, Proposal};
 use atoll_node_host::clock::Clock;
 use atoll_node_host::telemetry::{Followed, Metrics};
 
@@ -35,21 +35,21 @@ pub(crate) struct Pending {
 
 /// Takes writes and answers when they are committed.
 #[derive(Clone)]
-pub(crate) struct Proposer {
+pub struct Proposer {
     queue: mpsc::Sender<Pending>,
     metrics: Arc<Metrics>,
     under_way: TaskTracker,
 }
 
 /// What is to be made commands of.
-pub(crate) struct Waiting {
+pub struct Waiting {
     queue: mpsc::Receiver<Pending>,
     under_way: TaskTracker,
 }
 
 impl Proposer {
     /// A proposer with room for `pending` writes, and what to run.
-    pub(crate) fn new(pending: usize, metrics: Arc<Metrics>) -> (Proposer, Waiting) {
+    pub fn new(pending: usize, metrics: Arc<Metrics>) -> (Proposer, Waiting) {
         let (queue, waiting) = mpsc::channel(pending);
         let under_way = TaskTracker::new();
         let waiting = Waiting {
@@ -65,12 +65,12 @@ impl Proposer {
     }
 
     /// Waits until what became of the commands under way is known, before this node stops.
-    pub(crate) async fn settled(&self) {
+    pub async fn settled(&self) {
         self.under_way.close();
         self.under_way.wait().await;
     }
 
-    pub(crate) async fn write(&self, request: Request) -> Answer {
+    pub async fn write(&self, request: Request) -> Answer {
         let (answer, answered) = oneshot::channel();
         let pending = Pending {
             followed: self.metrics.traces().follow(request.trace),
@@ -86,7 +86,7 @@ impl Proposer {
 }
 
 /// Turns pending writes into commands until the queue is closed.
-pub(crate) async fn run(group: Group, clock: Clock, metrics: Arc<Metrics>, waiting: Waiting) {
+pub async fn run(group: Group, clock: Clock, metrics: Arc<Metrics>, waiting: Waiting) {
     let Waiting { queue, under_way } = waiting;
     let commands = stream::unfold(queue, |mut queue| async {
         let taken = next_command(&mut queue).await;

@@ -33,19 +33,19 @@ const TAIL_BYTES: usize = 8 << 20;
 const NOTICES_MAX: usize = 1024;
 
 /// The ledger rows of one commit; `None` when the state was replaced, and rows came without a notice.
-pub(crate) type Noticed = Option<Arc<[ConflictId]>>;
+pub type Noticed = Option<Arc<[ConflictId]>>;
 
 /// How far the state is.
 #[derive(Debug, Clone)]
-pub(crate) struct Progress {
+pub struct Progress {
     /// The entries in it.
-    pub(crate) vector: Arc<VersionVector>,
+    pub vector: Arc<VersionVector>,
     /// The greatest time of an entry.
-    pub(crate) time: Timestamp,
+    pub time: Timestamp,
     /// The last arrival index.
-    pub(crate) arrival: u64,
+    pub arrival: u64,
     /// Whether the region was found to be behind its own past.
-    pub(crate) rolled_back: Option<RolledBack>,
+    pub rolled_back: Option<RolledBack>,
     incarnation: Incarnation,
     retained: Arc<Retained>,
     recovery: Arc<Recovery>,
@@ -53,10 +53,10 @@ pub(crate) struct Progress {
 
 /// Links, and all that they have learned, are of one of these.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Incarnation {
-    pub(crate) replica: ReplicaId,
+pub struct Incarnation {
+    pub replica: ReplicaId,
     /// Whether the region is copying another's state.
-    pub(crate) is_copying: bool,
+    pub is_copying: bool,
 }
 
 impl Incarnation {
@@ -91,7 +91,7 @@ impl Progress {
 }
 
 /// The shared, read-mostly side of a region's state.
-pub(crate) struct Published {
+pub struct Published {
     progress: watch::Sender<Progress>,
     arrivals: watch::Sender<u64>,
     /// Why the state cannot be changed any more.
@@ -106,10 +106,10 @@ pub(crate) struct Published {
     began: Instant,
     conflict_rates: ConflictRates,
     noticed: broadcast::Sender<Noticed>,
-    pub(crate) waiters: Waiters,
-    pub(crate) chunks: BufferedChunks,
-    pub(crate) suspects: Suspects,
-    pub(crate) texts: Subscribers<(CollectionName, Key), Notice>,
+    pub waiters: Waiters,
+    pub chunks: BufferedChunks,
+    pub suspects: Suspects,
+    pub texts: Subscribers<(CollectionName, Key), Notice>,
 }
 
 #[derive(Default)]
@@ -120,7 +120,7 @@ struct Tail {
 
 impl Published {
     /// The state of `region` as it is; `metrics` counts conflicts from now on.
-    pub(crate) fn new(region: &Region, metrics: Arc<Metrics>) -> Self {
+    pub fn new(region: &Region, metrics: Arc<Metrics>) -> Self {
         let progress = Progress::of(region);
         Published {
             arrivals: watch::channel(progress.arrival).0,
@@ -154,10 +154,7 @@ impl Published {
 
     /// What `read` answers and the vector of the state that it read, unless the state changed meanwhile. This is a
     /// sequence lock: it spares a short read the engine's snapshot.
-    pub(crate) fn if_unchanged<T>(
-        &self,
-        read: impl FnOnce() -> T,
-    ) -> Option<(T, Arc<VersionVector>)> {
+    pub fn if_unchanged<T>(&self, read: impl FnOnce() -> T) -> Option<(T, Arc<VersionVector>)> {
         let before = self.changes.load(Ordering::Acquire);
         let answer = before.is_multiple_of(2).then(|| (read(), self.vector()));
         fence(Ordering::Acquire);
@@ -228,7 +225,7 @@ impl Published {
     }
 
     /// Whether this node's state is being replaced: it is not whole, and nothing may be read from it.
-    pub(crate) fn is_replacing(&self) -> bool {
+    pub fn is_replacing(&self) -> bool {
         self.replacing.load(Ordering::Acquire)
     }
 
@@ -237,7 +234,7 @@ impl Published {
     }
 
     /// Makes a state known that was taken over from another node.
-    pub(crate) fn replace(&self, region: &Region) {
+    pub fn replace(&self, region: &Region) {
         *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
             Arc::clone(region.catalog());
         *self.tail.lock().unwrap_or_else(PoisonError::into_inner) = Tail::default();
@@ -253,96 +250,96 @@ impl Published {
     }
 
     /// Makes known that the state cannot be changed any more. What was said first is the cause.
-    pub(crate) fn fail(&self, why: String) {
+    pub fn fail(&self, why: String) {
         let _ = self.failure.set(why.into());
     }
 
     /// Waits for [`Published::fail`].
-    pub(crate) async fn failure(&self) -> &str {
+    pub async fn failure(&self) -> &str {
         self.failure.wait().await
     }
 
     /// How often collections conflict.
-    pub(crate) fn conflict_rates(&self) -> BTreeMap<String, ConflictRate> {
+    pub fn conflict_rates(&self) -> BTreeMap<String, ConflictRate> {
         self.conflict_rates.at(self.began.elapsed())
     }
 
-    pub(crate) fn progress(&self) -> watch::Receiver<Progress> {
+    pub fn progress(&self) -> watch::Receiver<Progress> {
         self.progress.subscribe()
     }
 
-    pub(crate) fn new_conflicts(&self) -> broadcast::Receiver<Noticed> {
+    pub fn new_conflicts(&self) -> broadcast::Receiver<Noticed> {
         self.noticed.subscribe()
     }
 
-    pub(crate) fn arrivals(&self) -> watch::Receiver<u64> {
+    pub fn arrivals(&self) -> watch::Receiver<u64> {
         self.arrivals.subscribe()
     }
 
-    pub(crate) fn vector(&self) -> Arc<VersionVector> {
+    pub fn vector(&self) -> Arc<VersionVector> {
         Arc::clone(&self.progress.borrow().vector)
     }
 
-    pub(crate) fn incarnation(&self) -> Incarnation {
+    pub fn incarnation(&self) -> Incarnation {
         self.progress.borrow().incarnation
     }
 
     /// The vector, unless the region is another incarnation by now.
-    pub(crate) fn vector_of(&self, incarnation: Incarnation) -> Option<Arc<VersionVector>> {
+    pub fn vector_of(&self, incarnation: Incarnation) -> Option<Arc<VersionVector>> {
         let progress = self.progress.borrow();
         (progress.incarnation == incarnation).then(|| Arc::clone(&progress.vector))
     }
 
-    pub(crate) fn retained(&self) -> Arc<Retained> {
+    pub fn retained(&self) -> Arc<Retained> {
         Arc::clone(&self.progress.borrow().retained)
     }
 
-    pub(crate) fn recovery(&self) -> Arc<Recovery> {
+    pub fn recovery(&self) -> Arc<Recovery> {
         Arc::clone(&self.progress.borrow().recovery)
     }
 
-    pub(crate) fn is_recovering(&self) -> bool {
+    pub fn is_recovering(&self) -> bool {
         self.is_salvaging() || self.progress.borrow().recovery.is_under_way()
     }
 
     /// Whether the region recovers or joins.
-    pub(crate) fn lacks_data(&self) -> bool {
+    pub fn lacks_data(&self) -> bool {
         let me = self.incarnation().replica;
         self.is_recovering() || self.catalog().regions.state(me) == Some(MemberState::Joining)
     }
 
     /// Whether entries of a damaged directory are still to return.
-    pub(crate) fn is_salvaging(&self) -> bool {
+    pub fn is_salvaging(&self) -> bool {
         self.salvaging.load(Ordering::Acquire)
     }
 
-    pub(crate) fn set_salvaging(&self, salvaging: bool) {
+    pub fn set_salvaging(&self, salvaging: bool) {
         self.salvaging.store(salvaging, Ordering::Release);
     }
 
-    pub(crate) fn time(&self) -> Timestamp {
+    pub fn time(&self) -> Timestamp {
         self.progress.borrow().time
     }
 
-    pub(crate) fn arrival(&self) -> u64 {
+    pub fn arrival(&self) -> u64 {
         self.progress.borrow().arrival
     }
 
-    pub(crate) fn rolled_back(&self) -> Option<RolledBack> {
+    pub fn rolled_back(&self) -> Option<RolledBack> {
         self.progress.borrow().rolled_back
     }
 
-    pub(crate) fn failed(&self) -> Option<Arc<str>> {
+    pub fn failed(&self) -> Option<Arc<str>> {
         self.failure.get().cloned()
     }
 
-    pub(crate) fn catalog(&self) -> Arc<Catalog> {
+    pub fn catalog(&self) -> Arc<Catalog> {
         Arc::clone(&self.catalog.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Recent entries from the arrival index `from` on, about `bytes_max` of them; `None` when `from` is no
     /// longer kept.
-    pub(crate) fn tail(&self, from: u64, bytes_max: usize) -> Option<Vec<Arrival>> {
+    pub fn tail(&self, from: u64, bytes_max: usize) -> Option<Vec<Arrival>> {
         let tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
         let first = tail.entries.front()?.index;
         let at = usize::try_from(from.checked_sub(first)?).ok()?;

@@ -7,7 +7,7 @@ use super::{Group, TypeConfig};
 use atoll_node_host::telemetry::RaftGauge;
 
 /// Wakes whoever waits for the group.
-pub(crate) trait Changes: Send {
+pub trait Changes: Send {
     /// Ends with the next change since this was made, or last asked; `false` once the group has stopped.
     fn next(&mut self) -> impl Future<Output = bool> + Send;
 }
@@ -22,16 +22,16 @@ impl<T: Send + Sync> Changes for Watched<T> {
 
 impl Group {
     /// Also of what is applied.
-    pub(crate) fn changes(&self) -> impl Changes + use<> {
+    pub fn changes(&self) -> impl Changes + use<> {
         Watched(self.raft.metrics())
     }
 
     /// Of who leads, and who the nodes are.
-    pub(crate) fn changes_of_roles(&self) -> impl Changes + use<> {
+    pub fn changes_of_roles(&self) -> impl Changes + use<> {
         Watched(self.raft.server_metrics())
     }
 
-    pub(crate) fn gauge(&self) -> RaftGauge {
+    pub fn gauge(&self) -> RaftGauge {
         // One that lost its majority goes on calling itself the leader, and takes no writes.
         let is_cut_off = self.is_cut_off();
         let leads = self.leads() && !is_cut_off;

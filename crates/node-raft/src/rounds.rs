@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::Mutex;
 
-pub(crate) struct Rounds<T> {
+pub struct Rounds<T> {
     begun: AtomicU64,
     /// The last round that ended: how many had begun before it, and its answer.
     last: Mutex<Option<(u64, T)>>,
@@ -21,7 +21,7 @@ impl<T> Default for Rounds<T> {
 
 impl<T: Copy> Rounds<T> {
     /// The answer of a round that begins from now on. An earlier one could miss a write that was acknowledged since.
-    pub(crate) async fn share(&self, round: impl Future<Output = T>) -> T {
+    pub async fn share(&self, round: impl Future<Output = T>) -> T {
         let first_usable = self.begun.load(Ordering::SeqCst);
         let mut last = self.last.lock().await;
         if let Some((number, answer)) = *last

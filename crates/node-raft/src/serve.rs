@@ -18,7 +18,7 @@ use atoll_node_host::surroundings::Work;
 
 /// Why a message was not answered.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unanswered {
+pub enum Unanswered {
     /// There is no such message.
     #[error("there is no such message; is one of the nodes of another version?")]
     Unknown,
@@ -41,7 +41,7 @@ fn stopped(error: impl std::fmt::Display) -> Unanswered {
 }
 
 /// Answers the message `what`. `full` says why this node's disk should get nothing new.
-pub(crate) async fn answer(
+pub async fn answer(
     group: &Group,
     full: Option<String>,
     what: &str,
@@ -93,7 +93,7 @@ fn not_received(error: NotReceived) -> Unanswered {
 }
 
 /// Takes a snapshot's stream: spools it below `data`, then puts it in the place of the state.
-pub(crate) async fn take_snapshot(
+pub async fn take_snapshot(
     group: &Group,
     engine: Arc<dyn Engine>,
     work: Work,

@@ -22,7 +22,7 @@ use super::network::MESSAGE_BYTES_MAX;
 use super::serve;
 
 /// Not below the path of the calls: the first release would wait for the body's end there before it answers 404.
-pub(crate) const PATH: &str = "/internal/v1/raft-appends";
+pub const PATH: &str = "/internal/v1/raft-appends";
 /// A leader uses a stream for so long, so that new addresses and certificates take effect.
 const USED_FOR: Duration = Duration::from_secs(2);
 /// A follower ends a stream that is silent for so long.
@@ -82,7 +82,7 @@ impl AppendStream {
 }
 
 /// The follower's end: the answers to `messages`.
-pub(crate) fn answer(
+pub fn answer(
     group: Group,
     full_disk: impl Fn() -> Option<String> + Send + Sync + 'static,
     messages: Body,

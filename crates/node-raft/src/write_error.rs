@@ -59,7 +59,7 @@ pub enum WriteError {
 
 impl WriteError {
     /// The reason that clients and the status are given.
-    pub(crate) fn reason(&self) -> Reason {
+    pub fn reason(&self) -> Reason {
         match self {
             WriteError::Rejected(rejection) => reason_of_rejection(rejection),
             WriteError::ReadOnly { .. } => Reason::WrongState,
@@ -75,7 +75,7 @@ impl WriteError {
     }
 }
 
-pub(crate) fn reason_of_rejection(rejection: &Rejection) -> Reason {
+pub fn reason_of_rejection(rejection: &Rejection) -> Reason {
     match rejection {
         Rejection::UnknownCollection(_) => Reason::UnknownCollection,
         Rejection::TypeMismatch(_) => Reason::TypeMismatch,

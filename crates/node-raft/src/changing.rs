@@ -17,17 +17,17 @@ use crate::write_error::WriteError;
 const SEEN_WITHIN: Duration = Duration::from_secs(3);
 
 /// What is to become of the nodes.
-pub(crate) type Change = ChangeMembers<u64, RegionNode>;
+pub type Change = ChangeMembers<u64, RegionNode>;
 
 /// A change between its two steps, by the ids of the nodes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Changing {
-    pub(crate) coming: BTreeSet<u64>,
-    pub(crate) leaving: BTreeSet<u64>,
+pub struct Changing {
+    pub coming: BTreeSet<u64>,
+    pub leaving: BTreeSet<u64>,
 }
 
 /// Why a change was not made.
-pub(crate) enum NotMade {
+pub enum NotMade {
     /// The one before is not committed yet.
     UnderWay,
     Refused(WriteError),
@@ -35,7 +35,7 @@ pub(crate) enum NotMade {
 
 impl Group {
     /// The first of the two steps by which a node leaves, for tests of who ends it.
-    pub(crate) async fn begin_removal(&self, leaver: u64) -> Result<(), String> {
+    pub async fn begin_removal(&self, leaver: u64) -> Result<(), String> {
         let metrics = self.raft.server_metrics().borrow_watched().clone();
         let membership = metrics.membership_config.membership();
         let old = membership.get_joint_config()[0].clone();
@@ -48,14 +48,14 @@ impl Group {
     }
 
     /// The change that is between its two steps.
-    pub(crate) fn changing(&self) -> Option<Changing> {
+    pub fn changing(&self) -> Option<Changing> {
         let metrics = self.raft.server_metrics();
         let metrics = metrics.borrow_watched();
         changing(metrics.membership_config.membership().get_joint_config())
     }
 
     /// Changes the nodes; returns when both steps are done, and seen here. A node that has no vote any more is forgotten.
-    pub(crate) async fn change(&self, change: Change) -> Result<(), NotMade> {
+    pub async fn change(&self, change: Change) -> Result<(), NotMade> {
         // A leader that was replaced may never be told what became of it: the next one ends it.
         let changed = tokio::select! {
             changed = self.raft.change_membership(change, false) => changed,
@@ -73,7 +73,7 @@ impl Group {
     }
 
     /// Makes the second step of a change.
-    pub(crate) async fn end_change(&self) -> Result<(), NotMade> {
+    pub async fn end_change(&self) -> Result<(), NotMade> {
         // Nobody more than those that are coming.
         self.change(ChangeMembers::AddVoterIds(BTreeSet::new()))
             .await

@@ -9,28 +9,41 @@
 //! - `snapshot`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
 //! - `append_stream`, `piggyback`, `rounds`: how they say it with fewer messages
+//! - `proposer` batches writes into commands, `write_error` says why not; `published`: what is known after each commit, with
+//!   its `waiters`, `rates`, `suspects` and `chunks`
+#![allow(
+    missing_docs,
+    reason = "what is public here is for the other crates of a node"
+)]
 
-pub(crate) mod append_stream;
-pub(crate) mod changing;
+pub mod append_stream;
+pub mod changing;
+pub mod chunks;
 mod codec;
 mod disks;
-pub(crate) mod group;
-pub(crate) mod levels;
+pub mod group;
+pub mod levels;
 mod log_store;
-pub(crate) mod member;
+pub mod member;
 mod message;
-pub(crate) mod network;
+pub mod network;
 mod piggyback;
-pub(crate) mod purging;
+pub mod proposer;
+pub mod published;
+pub mod purging;
+mod rates;
 mod recovery;
-pub(crate) mod replay;
-pub(crate) mod rounds;
-pub(crate) mod serve;
+pub mod replay;
+pub mod rounds;
+pub mod serve;
 mod snapshot;
-pub(crate) mod spool;
+pub mod spool;
 mod state_machine;
+pub mod suspects;
 mod syncing;
-pub(crate) mod watching;
+mod waiters;
+pub mod watching;
+pub mod write_error;
 
 use std::fmt;
 use std::sync::Arc;
@@ -39,7 +52,7 @@ use bytes::Bytes;
 
 use atoll_store::{Command, Outcome, StoreError};
 
-pub(crate) use group::Group;
+pub use group::Group;
 pub(crate) use state_machine::StateMachine;
 
 use atoll_node_host::telemetry::Application;
@@ -58,14 +71,14 @@ pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
 /// A command on its way through the Raft log: as bytes for the disk, as it is for apply.
 #[derive(Debug, Clone)]
-pub(crate) struct Proposal {
+pub struct Proposal {
     bytes: Bytes,
     command: Arc<Command>,
     applied: Application,
 }
 
 impl Proposal {
-    pub(crate) fn new(command: Command) -> Self {
+    pub fn new(command: Command) -> Self {
         Proposal {
             bytes: command.encode(),
             command: Arc::new(command),
@@ -74,7 +87,7 @@ impl Proposal {
     }
 
     /// When it will have been applied.
-    pub(crate) fn application(&self) -> Application {
+    pub fn application(&self) -> Application {
         self.applied.clone()
     }
 

@@ -73,7 +73,7 @@ struct Log {
 }
 
 /// Purges the log as it grows. Leaders and followers do.
-pub(crate) async fn run(group: Group, engine: Arc<dyn Engine>) {
+pub async fn run(group: Group, engine: Arc<dyn Engine>) {
     let (mut purged, mut steps) = (None, Steps::default());
     loop {
         chores::rest(LOOKED_AT_EVERY).await;

@@ -38,14 +38,14 @@ use super::{TypeConfig, message, piggyback};
 use atoll_node_host::tls::{NodeTls, Side};
 
 /// Where the nodes of a region take each other's messages.
-pub(crate) const PATH: &str = "/internal/v1/raft/";
+pub const PATH: &str = "/internal/v1/raft/";
 /// The store, the region's replica id and the node that a message is for: it is taken by nobody else.
 pub(crate) const STORE: HeaderName = HeaderName::from_static("atoll-store");
 pub(crate) const REPLICA: HeaderName = HeaderName::from_static("atoll-replica");
 pub(crate) const NODE: HeaderName = HeaderName::from_static("atoll-node");
 
 /// A group of commands is bounded well below.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 256 << 20;
+pub const MESSAGE_BYTES_MAX: usize = 256 << 20;
 /// For how long appends are calls after a stream has failed.
 const CALLS_FOR: Duration = Duration::from_secs(5);
 /// What a follower takes of the log in a second, at least; Raft's own limit is a heartbeat, whatever the size.
@@ -57,7 +57,7 @@ const SNAPSHOT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Reaches the other nodes of one region.
 #[derive(Clone)]
-pub(crate) struct Network {
+pub struct Network {
     peers: NodeClient,
     identity: Identity,
     /// Where nodes are reached, by their names, when not where they say.
@@ -74,7 +74,7 @@ type Called<T> = Result<T, RPCError<TypeConfig>>;
 type Members = WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>;
 
 impl Network {
-    pub(crate) fn new(
+    pub fn new(
         peers: NodeClient,
         identity: Identity,
         reach: BTreeMap<String, String>,
@@ -105,14 +105,14 @@ impl Network {
     }
 
     /// Where this node reaches another one.
-    pub(crate) fn address_of(&self, node: &RegionNode) -> String {
+    pub fn address_of(&self, node: &RegionNode) -> String {
         let reached_at = self.reach.get(&node.name);
         reached_at.unwrap_or(&node.address).clone()
     }
 }
 
 /// The headers of a message for the node `target`.
-pub(crate) fn envelope(identity: &Identity, target: u64) -> HeaderMap {
+pub fn envelope(identity: &Identity, target: u64) -> HeaderMap {
     let value = |of: &dyn fmt::Display| {
         HeaderValue::try_from(of.to_string()).expect("ids are visible ASCII")
     };

@@ -185,7 +185,7 @@ fn part(directory: &Path, number: u64) -> PathBuf {
 }
 
 /// Removes what an earlier run was receiving.
-pub(crate) fn clear(data: &Path) {
+pub fn clear(data: &Path) {
     for entry in fs::read_dir(data).into_iter().flatten().flatten() {
         if entry.file_name().to_string_lossy().starts_with(NAME) {
             let _ = fs::remove_dir_all(entry.path());
