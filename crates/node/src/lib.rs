@@ -21,7 +21,6 @@
 //! - `http`: the routes; `telemetry`: the instruments, `gauge_values`: their values; [`limits`]: what the storage can do at best
 //! - `probe`: the inside of a node, for integration tests
 
-mod access;
 mod backup;
 mod clock_check;
 mod collections;

@@ -16,9 +16,9 @@ use atoll_api::http::NodeList;
 use atoll_core::VersionVector;
 
 use crate::Node;
-use crate::access::Door;
 pub use crate::http::Bounds;
 use crate::serving::Protocols;
+use atoll_node_access::Door;
 use atoll_node_host::chores;
 use atoll_node_host::surroundings::Listener;
 use atoll_node_raft::changing::Change;

@@ -17,7 +17,6 @@ use atoll_store::engine::{Engine, Memory, OpenError, RocksEngine, Settings};
 use atoll_store::log::LogReader;
 use atoll_store::{Region, StoreError};
 
-use crate::access::Door;
 use crate::backup::Backups;
 use crate::comparing::Comparing;
 use crate::data::{functions, restore};
@@ -36,6 +35,7 @@ use crate::rollback::RollbackCheck;
 use crate::serving::Protocols;
 use crate::upkeep::Begun;
 use crate::wellbeing::Wellbeing;
+use atoll_node_access::Door;
 use atoll_node_host::clock::Clock;
 use atoll_node_host::config::NodeConfig;
 use atoll_node_host::surroundings::{Listener, Surroundings};

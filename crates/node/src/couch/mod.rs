@@ -38,8 +38,8 @@ use http::Method;
 
 use atoll_api::openapi::Matter;
 
-use crate::access::Door;
 use crate::http::{Http, Mounted, Protocol, Refused, mount, other_site};
+use atoll_node_access::Door;
 
 type Result<T, E = error::Error> = std::result::Result<T, E>;
 

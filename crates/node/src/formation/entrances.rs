@@ -17,10 +17,10 @@ use tokio::task::JoinSet;
 
 use atoll_api::http::{Health, Problem, Progress, Readiness, Reason};
 
-use crate::access::{Caller, Door};
 use crate::http::{Refused, answer_while_starting};
 use crate::introduction::{Introduction, PATH};
 use atoll_api::openapi::Matter;
+use atoll_node_access::{Caller, Door};
 use atoll_node_host::surroundings::Listener;
 use atoll_node_host::tls::NodeTls;
 

@@ -8,7 +8,7 @@ use atoll_api::openapi::Matter;
 
 use super::problem::Refused;
 use super::{Answer, Protocol};
-use crate::access::{Caller, Denied};
+use atoll_node_access::{Caller, Denied};
 
 /// The middleware.
 pub(super) async fn check<P: Protocol>(

@@ -15,7 +15,7 @@ use atoll_api::openapi::Matter;
 use super::observe::Observe;
 use super::problem::{Refused, write_problem};
 use super::{Answer, Http, authorize};
-use crate::access::Door;
+use atoll_node_access::Door;
 
 /// A protocol over HTTP, and the state of its handlers. `matched` is a route as it was given to the router.
 pub(crate) trait Protocol: Clone + Send + Sync + 'static {

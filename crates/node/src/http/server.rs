@@ -30,7 +30,7 @@ use super::bounds::{
 };
 use super::observe::INTERNAL;
 use super::{Http, Mounted, Upgrade, unread};
-use crate::access::{Caller, Door, Guest, Pass};
+use atoll_node_access::{Caller, Door, Guest, Pass};
 use atoll_node_host::surroundings::Listener;
 use atoll_node_host::tls::{self, NodeTls};
 

@@ -24,8 +24,8 @@ use http::Method;
 use atoll_api::openapi::Matter;
 
 use self::rooms::Rooms;
-use crate::access::Door;
 use crate::http::{Http, Mounted, Protocol, mount};
+use atoll_node_access::Door;
 
 #[derive(Clone)]
 pub(crate) struct Live {

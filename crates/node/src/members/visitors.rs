@@ -1,4 +1,4 @@
-//! Who may ask for what on the routes between regions, beyond what its certificate shows ([`crate::access`]).
+//! Who may ask for what on the routes between regions, beyond what its certificate shows (`access`).
 
 use atoll_core::{MemberState, RegionName, ReplicaId};
 

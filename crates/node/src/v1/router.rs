@@ -19,13 +19,13 @@ use super::{
     Answer, V1, admin, backups, batch, changes, conflicts, differences, members, page, preview,
     probes, read, read_many, region_nodes, reply, session, state, status, write,
 };
-use crate::access::{Caller, Door};
 use crate::data::home_call;
 use crate::http::path;
 use crate::http::problem::Refused;
 use crate::http::{Http, Mounted, Protocol, mount};
 use crate::link::serve::serve;
 use crate::recovery;
+use atoll_node_access::{Caller, Door};
 
 /// Where a region asks another one for its entries; no part of what is promised to people.
 pub(crate) const LINK_PATH: &str = "/internal/v1/link";

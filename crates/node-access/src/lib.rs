@@ -8,6 +8,10 @@
 //! | administration | no | yes: handed on | no | yes |
 //! | links, copies of the state, writes for a home | no | yes | yes | no |
 //! | the region's own: Raft, formation | no | yes | no | no |
+#![allow(
+    missing_docs,
+    reason = "what is public here is for the other crates of a node"
+)]
 
 mod door;
 
@@ -19,12 +23,12 @@ use atoll_api::manifest::RegionName;
 use atoll_api::openapi::Matter;
 use atoll_client::tls::{TlsFault, TlsFaultKind};
 
-pub(crate) use self::door::{Door, Guest, Pass};
+pub use self::door::{Door, Guest, Pass};
 use atoll_node_host::tls::{Belonging, NodeTls, Side};
 
 /// Who asks, by the way they came and the certificate that they showed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Caller {
+pub enum Caller {
     /// Came by the listener of clients.
     Client {
         /// Showed a certificate, where clients must.
@@ -54,7 +58,7 @@ impl fmt::Display for Caller {
 
 impl Caller {
     /// The region that its certificate names.
-    pub(crate) fn region(&self) -> Option<atoll_core::RegionName> {
+    pub fn region(&self) -> Option<atoll_core::RegionName> {
         match self {
             Caller::Node { region, .. } => Some(region.clone().into()),
             _ => None,
@@ -62,7 +66,7 @@ impl Caller {
     }
 
     /// Whether the caller may have what is asked for, of a node of `region`.
-    pub(crate) fn may(&self, matter: Matter, tls: &Belonging<'_>) -> Result<(), Denied> {
+    pub fn may(&self, matter: Matter, tls: &Belonging<'_>) -> Result<(), Denied> {
         use Matter::{Administration, Data, Link, Probe, Region, State};
         let is_allowed = match (self, matter) {
             (Caller::OtherStore(_), _) => return Err(self.of_other_store(tls)),
@@ -140,15 +144,15 @@ fn unknown() -> Denied {
 
 /// Why not.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Denied {
-    pub(crate) reason: Reason,
-    pub(crate) kind: TlsFaultKind,
-    pub(crate) detail: String,
+pub struct Denied {
+    pub reason: Reason,
+    pub kind: TlsFaultKind,
+    pub detail: String,
 }
 
 impl Denied {
     /// Notes here that a caller was refused, when it came with a certificate.
-    pub(crate) fn note(&self, caller: &Caller, tls: &NodeTls) {
+    pub fn note(&self, caller: &Caller, tls: &NodeTls) {
         if !matches!(caller, Caller::Client { .. }) {
             let fault = TlsFault {
                 kind: self.kind,

@@ -32,7 +32,7 @@ const LINGER: Duration = Duration::from_secs(1);
 
 /// What a listener demands.
 #[derive(Clone)]
-pub(crate) enum Door {
+pub enum Door {
     /// Nothing: no node of the store has certificates.
     Open {
         /// Whether the region's nodes come this way, too.
@@ -47,18 +47,18 @@ pub(crate) enum Door {
 }
 
 /// Somebody who was let in.
-pub(crate) struct Guest {
-    pub(crate) stream: Stream,
+pub struct Guest {
+    pub stream: Stream,
     /// `None` where nothing is demanded.
-    pub(crate) caller: Option<Caller>,
+    pub caller: Option<Caller>,
     /// What was shown, by nodes and administrators.
-    pub(crate) pass: Option<Pass>,
+    pub pass: Option<Pass>,
     /// When the certificate ends that anybody showed, in seconds since 1970.
-    pub(crate) not_after: Option<i64>,
+    pub not_after: Option<i64>,
 }
 
 /// What lets a connection stay.
-pub(crate) struct Pass {
+pub struct Pass {
     tls: NodeTls,
     chain: Vec<CertificateDer<'static>>,
     /// In seconds since 1970.
@@ -68,12 +68,12 @@ pub(crate) struct Pass {
 
 impl Pass {
     /// Whether its validity has ended.
-    pub(crate) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         seconds_left(self.not_after).is_some_and(|left| left < 0.0)
     }
 
     /// Whether whoever showed it would be let in now.
-    pub(crate) fn is_good(&self) -> bool {
+    pub fn is_good(&self) -> bool {
         let taken = self.tls.current().still_takes(&self.chain);
         if let Err(fault) = &taken {
             self.tls.refused(Side::Accepting, &self.who, fault);
@@ -81,14 +81,14 @@ impl Pass {
         taken.is_ok()
     }
 
-    pub(crate) fn tls(&self) -> &NodeTls {
+    pub fn tls(&self) -> &NodeTls {
         &self.tls
     }
 }
 
 impl Door {
     /// Whether nodes come this way.
-    pub(crate) fn takes_region_nodes(&self) -> bool {
+    pub fn takes_region_nodes(&self) -> bool {
         match self {
             Door::Open { takes_region_nodes } => *takes_region_nodes,
             Door::PlainClients | Door::Clients(_) => false,
@@ -97,12 +97,12 @@ impl Door {
     }
 
     /// Whether other regions come this way.
-    pub(crate) fn takes_links(&self) -> bool {
+    pub fn takes_links(&self) -> bool {
         matches!(self, Door::Open { .. } | Door::Nodes(_))
     }
 
     /// The certificates, where callers have some to show.
-    pub(crate) fn tls(&self) -> Option<&NodeTls> {
+    pub fn tls(&self) -> Option<&NodeTls> {
         match self {
             Door::Open { .. } | Door::PlainClients => None,
             Door::Clients(tls) | Door::Nodes(tls) => Some(tls),
@@ -110,17 +110,17 @@ impl Door {
     }
 
     /// Whether callers are told apart.
-    pub(crate) fn is_open(&self) -> bool {
+    pub fn is_open(&self) -> bool {
         matches!(self, Door::Open { .. })
     }
 
     /// Whether there is a handshake before the first request.
-    pub(crate) fn is_plain(&self) -> bool {
+    pub fn is_plain(&self) -> bool {
         matches!(self, Door::Open { .. } | Door::PlainClients)
     }
 
     /// Somebody who came by a plain listener.
-    pub(crate) fn guest(&self, stream: Stream) -> Guest {
+    pub fn guest(&self, stream: Stream) -> Guest {
         let caller = (!self.is_open()).then_some(Caller::Client { is_known: true });
         Guest {
             stream,
@@ -131,7 +131,7 @@ impl Door {
     }
 
     /// Lets somebody in, or tells them why not. Takes as long as the other side likes.
-    pub(crate) async fn admit(&self, stream: Stream) -> Option<Guest> {
+    pub async fn admit(&self, stream: Stream) -> Option<Guest> {
         let (tls, demanded) = match self {
             Door::Open { .. } | Door::PlainClients => return Some(self.guest(stream)),
             Door::Clients(tls) => (tls, ClientCertificates::Optional),
