@@ -22,9 +22,9 @@ use atoll_store::engine::Engine;
 use atoll_store::raft_log::RaftLog;
 use atoll_store::{Identity, Region, StoreError, transfer};
 
-use crate::introduction::{ASK_TIMEOUT, Introduction, introduce};
 use atoll_node_host::config::NodeConfig;
 use atoll_node_raft::member::{NodeRecord, RegionNode, RegionNodes};
+use atoll_node_region::introduction::{ASK_TIMEOUT, Introduction, introduce};
 
 pub(crate) use self::entrances::Entrances;
 

@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use crate::node::LocalRegion;
+use atoll_node_region::node::LocalRegion;
 
 /// A running node, shared. It answers as its part of the region does.
 #[derive(Clone)]

@@ -21,47 +21,21 @@
 //! - `http`: the routes; `telemetry`: the instruments, `gauge_values`: their values; [`limits`]: what the storage can do at best
 //! - `probe`: the inside of a node, for integration tests
 
-mod backup;
-mod clock_check;
-mod collections;
-mod comparing;
-mod concern;
 pub use atoll_node_host::config;
 mod couch;
 mod data;
-mod ephemeral;
-mod expiry;
 mod formation;
-mod founding;
-mod gauge_values;
 mod handle;
 mod http;
-mod introduction;
-mod level;
 pub use atoll_node_host::limits;
-mod link;
 mod live;
-mod members;
-mod node;
-mod nodes;
-mod on_leading;
-mod overview;
-mod pacing;
 #[doc(hidden)]
 pub mod probe;
-mod recovery;
-mod retention;
-mod revisions;
-mod rollback;
-mod rules;
 mod serving;
 mod start;
-mod status;
 pub use atoll_node_host::surroundings;
 pub use atoll_node_host::telemetry;
-mod upkeep;
 mod v1;
-mod wellbeing;
 
 pub use atoll_node_raft::write_error::WriteError;
 pub use config::NodeConfig;

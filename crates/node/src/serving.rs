@@ -6,10 +6,10 @@ use crate::couch::Couch;
 use crate::data::Data;
 use crate::http::{Bounds, Entrance, Http};
 use crate::live::Live;
-use crate::node::LocalRegion;
 use crate::v1::V1;
 use atoll_node_access::Door;
 use atoll_node_host::surroundings::Listener;
+use atoll_node_region::node::LocalRegion;
 
 /// All share one [`Data`] and one set of bounds.
 pub(crate) struct Protocols {

@@ -16,7 +16,7 @@ use atoll_store::{Arrival, Catalog, StoreError, listing, log, query};
 
 use super::ChangeFilter;
 use super::cursor::{Cursor, Listing};
-use crate::node::LocalRegion;
+use atoll_node_region::node::LocalRegion;
 
 /// Entries read at once.
 const CHUNK_ENTRIES: usize = 1000;

@@ -16,7 +16,7 @@ use atoll_core::{RegionName, VersionVector};
 use super::commit::{Receipt, Write};
 use super::leader::{ANSWER_WITHIN, CallError, WAITS};
 use super::{Data, DataError, message};
-use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
+use atoll_node_region::members::visitors::{OpenTo, TurnedAway, Visitor};
 
 pub(crate) const PATH: &str = "/internal/v1/writes";
 const CONNECTS_WITHIN: Duration = Duration::from_secs(2);

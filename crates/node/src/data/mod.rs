@@ -67,10 +67,10 @@ pub(crate) use self::new_conflicts::NewConflicts;
 pub(crate) use self::read::{Found, Wanted};
 pub(crate) use self::revisions::Database;
 pub(crate) use self::texts::Text;
-use crate::node::LocalRegion;
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::rounds::Rounds;
 pub(crate) use atoll_node_raft::write_error::{WriteError, reason_of_rejection};
+use atoll_node_region::node::LocalRegion;
 
 /// Reads at once that may be as long as an answer; others wait.
 const READS_MAX: usize = 32;

@@ -11,7 +11,7 @@ use atoll_store::records::slot_key;
 use atoll_store::{Catalog, StoreError};
 
 use super::{Data, DataError, lens};
-use crate::comparing::message::Range;
+use atoll_node_region::comparing::message::Range;
 
 /// Slots that are read on the threads that serve requests: going to another one takes as long as reading some of them.
 const READ_AT_ONCE_BYTES: usize = 64 << 10;

@@ -11,7 +11,7 @@ mod texts;
 mod writing_back;
 
 use super::DataError;
-use crate::backup::jobs::Failure;
+use atoll_node_region::backup::jobs::Failure;
 
 impl From<DataError> for Failure {
     fn from(error: DataError) -> Failure {

@@ -78,7 +78,7 @@ impl Database {
             .answers)
     }
 
-    /// See [`crate::pacing`].
+    /// See `pacing`.
     pub(crate) async fn room_for_chunks(&self) {
         self.data.node().room_for_chunks().await;
     }

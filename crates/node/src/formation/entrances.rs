@@ -18,11 +18,11 @@ use tokio::task::JoinSet;
 use atoll_api::http::{Health, Problem, Progress, Readiness, Reason};
 
 use crate::http::{Refused, answer_while_starting};
-use crate::introduction::{Introduction, PATH};
 use atoll_api::openapi::Matter;
 use atoll_node_access::{Caller, Door};
 use atoll_node_host::surroundings::Listener;
 use atoll_node_host::tls::NodeTls;
+use atoll_node_region::introduction::{Introduction, PATH};
 
 const ADMIT_WITHIN: Duration = Duration::from_secs(2);
 /// Pause after the system refused to give a connection.
@@ -73,7 +73,10 @@ fn without_region() -> Router {
     Router::new()
         .route("/healthz", get(async || Json(Health { alive: true })))
         .route("/readyz", get(not_ready))
-        .route(&crate::founding::starting_path(), get(async || ()))
+        .route(
+            &atoll_node_region::founding::starting_path(),
+            get(async || ()),
+        )
         .fallback(not_known_yet)
 }
 

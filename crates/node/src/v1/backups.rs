@@ -6,10 +6,10 @@ use http::StatusCode;
 use atoll_api::http::{BackupQuery, JobList};
 
 use super::{Answer, V1, admin, query, reply};
-use crate::backup::creating;
-use crate::backup::jobs::{Failure, Kind};
 use crate::data::restore::restoring;
 use crate::http::problem::Refused;
+use atoll_node_region::backup::creating;
+use atoll_node_region::backup::jobs::{Failure, Kind};
 
 pub(super) async fn list(State(http): State<V1>, request: Request) -> Answer {
     let BackupQuery { archive } = query::read(request.uri())?;

@@ -18,9 +18,9 @@ use atoll_store::records::{slot, slot_key};
 
 use super::query::invalid;
 use super::{Answer, V1, admin, query, reply, shown};
-use crate::comparing::message::Range;
 use crate::http::path;
 use crate::http::problem::Refused;
+use atoll_node_region::comparing::message::Range;
 
 /// One request compares for about so long.
 const COMPARED_FOR: Duration = Duration::from_secs(2);

@@ -34,11 +34,11 @@ use crate::data::DataError;
 use crate::data::leader::{LEADER_WITHIN, pause_before_retry};
 use crate::http::body;
 use crate::http::problem::Refused;
-use crate::nodes::JOIN_PATH;
-use crate::status;
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::member::RegionNode;
 use atoll_node_raft::watching::Changes as _;
+use atoll_node_region::nodes::JOIN_PATH;
+use atoll_node_region::status;
 
 /// A write that carries it may be handed on twice: it is applied once.
 const IDEMPOTENCY_KEY: HeaderName =

@@ -12,7 +12,7 @@ use super::{Answer, V1, query, reply};
 use crate::http::bounds::JSON_DEPTH_MAX;
 use crate::http::problem::Refused;
 use crate::http::{body, json, path};
-use crate::members::{MembersRefused, topology};
+use atoll_node_region::members::{MembersRefused, topology};
 
 pub(crate) async fn list_regions(State(http): State<V1>, request: Request) -> Answer {
     query::none(request.uri())?;

@@ -44,7 +44,7 @@ use std::sync::Arc;
 use axum::response::Response;
 
 use crate::http::{Http, Refused};
-use crate::node::LocalRegion;
+use atoll_node_region::node::LocalRegion;
 
 /// What a handler ends in.
 type Answer = Result<Response, Refused>;

@@ -16,15 +16,15 @@ use atoll_api::http::{NodeAddress, REQUEST_BYTES_MAX, Reason};
 use super::head::Head;
 use super::{Answer, V1, query, reply};
 use crate::data::leader::{READ_INDEX_PATH, WRITE_PATH};
-use crate::ephemeral;
 use crate::http::bounds::JSON_DEPTH_MAX;
 use crate::http::problem::Refused;
 use crate::http::{body, json};
-use crate::introduction::{self, Introduction};
-use crate::nodes::{Applicant, JOIN_PATH, NotChanged};
 use atoll_node_raft::append_stream;
 use atoll_node_raft::network::{self, MESSAGE_BYTES_MAX};
 use atoll_node_raft::serve::{self, Unanswered};
+use atoll_node_region::ephemeral;
+use atoll_node_region::introduction::{self, Introduction};
+use atoll_node_region::nodes::{Applicant, JOIN_PATH, NotChanged};
 
 /// The routes among the nodes of a region; no part of what is promised to people.
 pub(crate) fn routes() -> Router<V1> {

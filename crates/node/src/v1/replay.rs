@@ -14,9 +14,9 @@ use atoll_client::{NodeAnswer, otlp};
 
 use super::{V1, head};
 use crate::data::leader::{ANSWER_WITHIN, WAITS};
-use crate::nodes::{JOIN_PATH, JOIN_WITHIN};
 use atoll_node_host::telemetry::TRACEPARENT;
 use atoll_node_raft::member::RegionNode;
+use atoll_node_region::nodes::{JOIN_PATH, JOIN_WITHIN};
 
 /// Marks a request that another node handed on.
 pub(crate) const FORWARDED: HeaderName =

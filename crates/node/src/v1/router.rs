@@ -23,9 +23,9 @@ use crate::data::home_call;
 use crate::http::path;
 use crate::http::problem::Refused;
 use crate::http::{Http, Mounted, Protocol, mount};
-use crate::link::serve::serve;
-use crate::recovery;
 use atoll_node_access::{Caller, Door};
+use atoll_node_region::link::serve::serve;
+use atoll_node_region::recovery;
 
 /// Where a region asks another one for its entries; no part of what is promised to people.
 pub(crate) const LINK_PATH: &str = "/internal/v1/link";

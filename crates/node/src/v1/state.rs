@@ -8,9 +8,9 @@ use atoll_api::http::{REQUEST_BYTES_MAX, Reason};
 use super::{Answer, V1};
 use crate::http::body;
 use crate::http::problem::Refused;
-use crate::members::visitors::TurnedAway;
-use crate::recovery::give::NotGiven;
 use atoll_node_access::Caller;
+use atoll_node_region::members::visitors::TurnedAway;
+use atoll_node_region::recovery::give::NotGiven;
 
 pub(super) async fn give(State(http): State<V1>, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);

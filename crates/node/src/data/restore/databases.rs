@@ -18,8 +18,8 @@ use atoll_store::{StoreError, query};
 use super::restoring::{PAGE_BYTES, PAGE_KEYS, Past, Restore};
 use super::reverting::{Change, Newer};
 use super::writing_back::WritingBack;
-use crate::backup::jobs::Failure;
 use crate::data::{Batch, Database};
+use atoll_node_region::backup::jobs::Failure;
 
 /// Documents of one database that are not as they were.
 struct Page {

@@ -17,8 +17,8 @@ use atoll_store::{Catalog, StoreError, restore};
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
 use super::writing_back::{KeyWrite, WritingBack};
-use crate::backup::jobs::{Failure, Kind, Progress};
 use crate::data::{self, Data};
+use atoll_node_region::backup::jobs::{Failure, Kind, Progress};
 
 /// Keys of each side that are compared at once. What differs among them is one write.
 pub(super) const PAGE_KEYS: usize = 500;

@@ -12,8 +12,8 @@ use atoll_store::engine::{Engine, Memory, RocksEngine, Settings};
 use atoll_store::restore::Step;
 use atoll_store::{Command, Identity, Outcome, Region, StoreError, Upkeep};
 
-use crate::backup::jobs::Failure;
-use crate::node::LocalRegion;
+use atoll_node_region::backup::jobs::Failure;
+use atoll_node_region::node::LocalRegion;
 
 const FOLDER: &str = "scratch";
 const MEMORY_BYTES: usize = 16 << 20;

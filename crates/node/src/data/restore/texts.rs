@@ -12,9 +12,9 @@ use atoll_store::texts::Reader;
 use super::restoring::{Past, Restore};
 use super::reverting::Change;
 use super::writing_back::{KeyWrite, WritingBack};
-use crate::backup::jobs::Failure;
 use crate::data::yjs::{self, undo, updates};
 use crate::data::{DataError, Text};
+use atoll_node_region::backup::jobs::Failure;
 
 /// How a text differs from what it was.
 struct Difference {

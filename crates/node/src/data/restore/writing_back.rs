@@ -11,9 +11,9 @@ use atoll_core::intent::{Action, Intent, PARTS_MAX, Refusal, Rejection};
 use atoll_core::{CollectionName, Key};
 
 use super::reverting::Change;
-use crate::backup::jobs::Failure;
 use crate::data::{Data, DataError, Write};
 use atoll_node_raft::write_error::WriteError;
+use atoll_node_region::backup::jobs::Failure;
 
 /// Keys that are named for each kind of change.
 const EXAMPLES_MAX: u64 = 5;

@@ -1,0 +1,188 @@
+//! The store's archive, as a node writes and reads it. [`atoll_archive`] has its format.
+//!
+//! | file | does |
+//! |---|---|
+//! | [`writing`] | keeps the archive up to date, when it is this region's [`turn`]; [`tending`] checks and prunes it |
+//! | [`hearing`] | knows up to when the writes of each region have arrived |
+//! | [`creating`] | makes and verifies backups |
+//! | [`seeding`] | has a region without data begin with an archive, as [`beginning`] decides |
+//! | [`jobs`] | remembers what was asked for, and how far it is |
+
+mod beginning;
+pub mod creating;
+mod hearing;
+pub mod jobs;
+mod seeding;
+mod tending;
+mod turn;
+pub(crate) mod writing;
+
+use std::sync::atomic::AtomicBool;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use atoll_api::http::{BackupStatus, Reason};
+use atoll_api::manifest::{
+    ArchiveUrl, BackupName, BackupPolicy, BackupSettings, Moment, RestoreFromSpec,
+};
+use atoll_archive::{Archive, Progress, Variables, Writer};
+use atoll_core::VersionVector;
+
+use self::hearing::Beats;
+use self::jobs::{Failure, Jobs};
+use crate::node::LocalRegion;
+
+/// What a node keeps of backups and restores.
+#[derive(Default)]
+pub struct Backups {
+    /// Held for as long as the store's archive is written to.
+    writer: tokio::sync::Mutex<Option<Writer>>,
+    written: Mutex<Option<Written>>,
+    beats: Mutex<Beats>,
+    /// Whether the weekly verification runs.
+    is_verifying: AtomicBool,
+    pub jobs: Jobs,
+    /// Whether the region is known to need no archive to begin with. Every request asks.
+    has_begun: AtomicBool,
+    /// How far the store is with beginning from an archive.
+    seeding: Mutex<Option<String>>,
+}
+
+/// The store's archive, while this node leads its region.
+struct Written {
+    url: ArchiveUrl,
+    /// Whether this region writes it in place of the one that is named.
+    stands_in: bool,
+    /// When it last had all of this region, as far as is known; or when this node began.
+    complete_at: Duration,
+    archived: VersionVector,
+    progress: Option<Progress>,
+    last: Option<(BackupName, Moment)>,
+    /// Why it cannot be written.
+    problem: Option<String>,
+    /// What is wrong although it is written.
+    warning: Option<String>,
+    /// Why it was not pruned.
+    unpruned: Option<String>,
+}
+
+impl Backups {
+    fn written(&self) -> MutexGuard<'_, Option<Written>> {
+        self.written.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn seeding(&self) -> MutexGuard<'_, Option<String>> {
+        self.seeding.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl LocalRegion {
+    pub(crate) fn backup_status(&self) -> Option<BackupStatus> {
+        let (leads, writes) = (self.group.leads(), self.own_archive().is_some());
+        let Some(settings) = self.backup_settings() else {
+            return self.dropped_backup_status().filter(|_| leads);
+        };
+        let written = self.backups.written();
+        let written = (written.as_ref()).filter(|written| leads && written.url == settings.to);
+        let own = written.filter(|_| writes);
+        let progress = own.and_then(|written| written.progress.as_ref());
+        let age = written.map(|written| self.clock.elapsed().saturating_sub(written.complete_at));
+        let problems = own.map(|own| [&own.problem, &own.warning, &own.unpruned]);
+        Some(BackupStatus {
+            settings,
+            from: progress.map(|progress| progress.from),
+            until: progress.map(|progress| progress.until),
+            last: own.and_then(|written| Some(written.last.clone()?.0)),
+            age_seconds: age.map(|age| age.as_secs_f64()),
+            problem: problems.into_iter().flatten().find_map(Clone::clone),
+        })
+    }
+
+    /// Those of the `old` entries that the log need not keep for the archive.
+    pub(crate) fn without_unarchived(&self, old: &VersionVector) -> VersionVector {
+        match self.own_archive() {
+            Some(_) => self
+                .backups
+                .written()
+                .as_ref()
+                .map(|written| old.meet(&written.archived))
+                .unwrap_or_default(),
+            None => old.clone(),
+        }
+    }
+
+    /// The archive that a request names, or else the store's.
+    pub fn archive_url(&self, named: Option<ArchiveUrl>) -> Result<ArchiveUrl, Failure> {
+        let url = named.or_else(|| Some(self.backup_settings()?.to));
+        url.ok_or_else(|| {
+            Failure::new(
+                Reason::WrongState,
+                "the store has no archive: declare spec.backup, or name one",
+            )
+        })
+    }
+
+    pub async fn open_archive(&self, url: &ArchiveUrl) -> Result<Archive, Failure> {
+        let is_origin = self
+            .config
+            .restore_from
+            .as_ref()
+            .is_some_and(|from| from.url == *url);
+        Ok(Archive::open(
+            url,
+            &Variables::of_process(if is_origin {
+                RestoreFromSpec::VARIABLES
+            } else {
+                BackupSettings::VARIABLES
+            }),
+        )
+        .await?)
+    }
+
+    fn dropped_backup_status(&self) -> Option<BackupStatus> {
+        let problem = "it is no longer written: a PUT of the region's settings has left it out. Set it again, or confirm its end with `atoll settings backup=null`";
+        Some(BackupStatus {
+            settings: self.group.levels().dropped_backup()?,
+            from: None,
+            until: None,
+            last: None,
+            age_seconds: Some(0.0),
+            problem: Some(problem.into()),
+        })
+    }
+
+    pub fn backup_settings(&self) -> Option<BackupSettings> {
+        self.group.levels().settings().backup
+    }
+
+    fn backup_policy(&self) -> BackupPolicy {
+        self.group.levels().settings().backup_policy
+    }
+
+    /// The settings, if this is the region that writes the archive.
+    fn own_archive(&self) -> Option<BackupSettings> {
+        let stands_in = (self.backups.written().as_ref()).is_some_and(|written| written.stands_in);
+        (self.backup_settings()).filter(|settings| stands_in || self.is_named_in(settings))
+    }
+
+    fn is_named_in(&self, settings: &BackupSettings) -> bool {
+        settings.region.as_str() == self.identity.region.as_str()
+    }
+
+    /// Looks at, or changes, what is known of an archive.
+    fn with_written<T>(&self, url: &ArchiveUrl, change: impl FnOnce(&mut Written) -> T) -> T {
+        let mut written = self.backups.written();
+        written.take_if(|written| written.url != *url);
+        change(written.get_or_insert_with(|| Written {
+            url: url.clone(),
+            stands_in: false,
+            complete_at: self.clock.elapsed(),
+            archived: VersionVector::new(),
+            progress: None,
+            last: None,
+            problem: None,
+            warning: None,
+            unpruned: None,
+        }))
+    }
+}

@@ -1,0 +1,111 @@
+//! The type of a collection is a fact of the store: all regions have the same, whoever declares what. A region asks the
+//! others before it takes a collection that it does not have.
+
+use std::collections::BTreeMap;
+
+use atoll_api::http::MemberState;
+use atoll_core::collection::Rules;
+use atoll_core::intent::Rejection;
+use atoll_core::{CollectionSpec, DataType, Policy, RegionName, UpdateDelete};
+
+use crate::node::LocalRegion;
+use crate::overview::regions_statuses;
+use atoll_node_raft::write_error::WriteError;
+
+/// Collections of other regions: name → its type, and who has it.
+type Elsewhere = BTreeMap<String, (DataType, RegionName)>;
+
+impl LocalRegion {
+    /// Refuses collections that other regions have with another type.
+    ///
+    /// # Errors
+    /// [`Rejection::TypeMismatch`], of the first; [`Rejection::Joining`] while this region cannot know.
+    pub async fn check_types(&self, declared: &[CollectionSpec]) -> Result<(), WriteError> {
+        let elsewhere = self.elsewhere(declared).await.ok_or(Rejection::Joining)?;
+        for spec in declared {
+            if let Some((data_type, region)) = other_type(spec, &elsewhere) {
+                return Err(Rejection::TypeMismatch(format!(
+                    "collection {} is a {} in {region}, and cannot be a {} here: the type of a collection never \
+                     changes; declare it as it is there, or another one",
+                    spec.name,
+                    data_type.name(),
+                    spec.data_type.name(),
+                ))
+                .into());
+            }
+        }
+        Ok(())
+    }
+
+    /// The same collections with the types that the store has: a region that joins learns them from the others, whatever
+    /// its file says, and keeps them. `None` while it cannot know.
+    pub(crate) async fn with_the_stores_types(
+        &self,
+        mut declared: Vec<CollectionSpec>,
+    ) -> Option<Vec<CollectionSpec>> {
+        let elsewhere = self.elsewhere(&declared).await?;
+        let catalog = self.catalog();
+        for spec in &mut declared {
+            let known = catalog.collections.get(&spec.name);
+            if let Some(known) = known.filter(|known| known.data_type != spec.data_type) {
+                tracing::warn!(
+                    collection = %spec.name,
+                    configured = spec.data_type.name(),
+                    kept = known.data_type.name(),
+                    "this collection has another type than in the node's file, and keeps it"
+                );
+                spec.clone_from(known);
+            } else if let Some((data_type, region)) = other_type(spec, &elsewhere) {
+                tracing::warn!(
+                    collection = %spec.name,
+                    configured = spec.data_type.name(),
+                    taken = data_type.name(),
+                    %region,
+                    "the store has this collection with another type, which is taken"
+                );
+                *spec = CollectionSpec {
+                    name: spec.name.clone(),
+                    data_type,
+                    policy: Policy::LastWriterWins,
+                    update_delete: UpdateDelete::UpdateWins,
+                    rules: Rules::default(),
+                };
+            }
+        }
+        Some(declared)
+    }
+
+    /// What other regions have of the collections that are new here. One that does not answer keeps nobody waiting,
+    /// but a region that joins takes its first collections only once a member has answered: `None` until then.
+    async fn elsewhere(&self, declared: &[CollectionSpec]) -> Option<Elsewhere> {
+        let catalog = self.catalog();
+        let is_new = |spec: &&CollectionSpec| !catalog.collections.contains_key(&spec.name);
+        let mut known = Elsewhere::new();
+        if declared.iter().find(is_new).is_none() {
+            return Some(known);
+        }
+        let statuses = regions_statuses(self).await;
+        let no_member_answers = statuses
+            .iter()
+            .all(|(_, status)| status.state == Some(MemberState::Joining));
+        if self.is_joiner() && catalog.collections.is_empty() && no_member_answers {
+            return None;
+        }
+        for (region, status) in statuses {
+            for collection in status.collections {
+                let has = (collection.data_type.into(), region.clone());
+                known.entry(collection.name).or_insert(has);
+            }
+        }
+        known.retain(|name, _| {
+            let mut new = declared.iter().filter(is_new);
+            new.any(|spec| spec.name.as_str() == name)
+        });
+        Some(known)
+    }
+}
+
+fn other_type(spec: &CollectionSpec, elsewhere: &Elsewhere) -> Option<(DataType, RegionName)> {
+    let known = elsewhere.get(spec.name.as_str())?;
+    (known.0 != spec.data_type).then(|| known.clone())
+}

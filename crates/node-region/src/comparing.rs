@@ -1,0 +1,281 @@
+//! Every node compares its slots with another's all the time: followers with their leader, leaders with the next region.
+//! What differs goes to the leader, which [judges](judging) it. See docs/develop/comparing.md.
+
+pub(crate) mod judging;
+pub mod message;
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use atoll_api::http::ComparedStatus;
+use atoll_core::member::Member;
+use atoll_core::wire::pb;
+use atoll_core::{Level, MemberState, RegionName, VersionVector};
+use atoll_replication::comparing;
+use atoll_replication::stamp::Past;
+use atoll_store::compare::{self, Excerpt, Records};
+use atoll_store::copy;
+use atoll_store::engine::Read;
+use atoll_store::records::difference::{self, Difference};
+use atoll_store::{Catalog, StoreError};
+
+use self::message::{Answer, Question, Range};
+use crate::node::LocalRegion;
+use crate::recovery::give::NotGiven;
+use crate::recovery::message::{Peer, Wants};
+use crate::status;
+use atoll_node_host::chores;
+
+/// Between two rounds, and after a question that nobody has answered.
+const REST: Duration = Duration::from_secs(10);
+/// How long one side waits for the other's entries.
+const REACHED_WITHIN: Duration = Duration::from_secs(5);
+const DAY_MS: u64 = 86_400_000;
+
+/// What this node has found.
+#[derive(Default)]
+pub struct Comparing(Mutex<Found>);
+
+#[derive(Default)]
+struct Found {
+    /// When the last whole round began.
+    round_began: Duration,
+    /// What differs and is not repaired, by slot.
+    open: BTreeMap<Bytes, Difference>,
+    /// When the slots were found that the region has repaired, as read a moment ago.
+    repaired_ms: Vec<u64>,
+}
+
+impl Comparing {
+    fn found(&self) -> MutexGuard<'_, Found> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+pub(crate) async fn walk(inner: Arc<LocalRegion>) {
+    let (mut from, mut began, mut peer, mut failures) = (Bytes::new(), Duration::ZERO, None, 0);
+    let mut pause = REST;
+    loop {
+        chores::rest(pause).await;
+        pause = REST;
+        if !inner.can_compare() {
+            continue;
+        }
+        if from.is_empty() {
+            began = inner.clock.elapsed();
+        }
+        inner.count_repaired().await;
+        let other = inner.other_side(failures);
+        if peer.as_ref().map(|(known, _)| known) != other.as_ref() {
+            peer = other.map(|(region, addresses)| {
+                (
+                    (region.clone(), addresses.clone()),
+                    Peer::at(inner.dialer_to(&region), region, addresses),
+                )
+            });
+        }
+        match Box::pin(inner.compare(from.clone(), peer.as_mut().map(|(_, peer)| peer))).await {
+            Ok((to, rest)) if to < compare::END => (from, pause) = (to, rest),
+            Ok((_, rest)) => {
+                inner.comparing.found().round_began = began;
+                (from, pause, failures) = (Bytes::new(), rest.max(REST), 0);
+            }
+            Err(why) => {
+                chores::failed(why);
+                failures += 1;
+            }
+        }
+    }
+}
+
+/// The members that are compared: one that joins has no data yet.
+fn with_data(catalog: &Catalog) -> Vec<&Member> {
+    let present = catalog.regions.present();
+    present
+        .filter(|member| member.state != MemberState::Joining)
+        .collect()
+}
+
+impl LocalRegion {
+    pub(crate) fn compared_status(&self) -> Option<ComparedStatus> {
+        let (is_at_level, leads, now_ms) = (
+            self.published.catalog().level >= Level::COMPARING,
+            self.group.leads(),
+            self.clock.wall_ms(),
+        );
+        let found = self.comparing.found();
+        is_at_level.then(|| ComparedStatus {
+            oldest_seconds: self
+                .clock
+                .elapsed()
+                .saturating_sub(found.round_began)
+                .as_secs_f64(),
+            differences: if leads { found.open.len() as u64 } else { 0 },
+            repaired: found
+                .repaired_ms
+                .iter()
+                .filter(|ms| **ms + DAY_MS > now_ms)
+                .count() as u64,
+        })
+    }
+
+    /// Those that the region has repaired, and those that are open.
+    pub async fn differences(&self) -> Result<(Vec<Difference>, Vec<Difference>), String> {
+        let repaired = self.read_aside(|engine| difference::read(engine)).await?;
+        Ok((
+            repaired,
+            self.comparing.found().open.values().cloned().collect(),
+        ))
+    }
+
+    async fn count_repaired(&self) {
+        if let Ok(times) = self.read_aside(|engine| difference::times(engine)).await {
+            self.comparing.found().repaired_ms = times;
+        }
+    }
+
+    /// Whether this node's slots are a function of its vector.
+    fn can_compare(&self) -> bool {
+        let catalog = self.published.catalog();
+        catalog.level >= Level::COMPARING
+            && matches!(
+                catalog.regions.state(self.replica()),
+                Some(MemberState::Active | MemberState::Draining)
+            )
+            && status::has_its_state(self)
+            && !self.published.is_replacing()
+            && !self.published.is_recovering()
+            && self.rolled_back().is_none()
+    }
+
+    /// Whom this node asks, after so many others have not answered; `None` in a store of one region that it leads.
+    fn other_side(&self, failures: usize) -> Option<(RegionName, Vec<String>)> {
+        if let Some(leader) = self.group.followed() {
+            return Some((self.identity.region.clone(), vec![leader.node.address]));
+        }
+        let (catalog, me) = (self.published.catalog(), self.replica());
+        let mut members = with_data(&catalog);
+        let place = members.iter().position(|member| member.replica == me)?;
+        members.remove(place);
+        let next = members.get((place + failures) % members.len().max(1))?;
+        Some((next.region.clone(), self.addresses_of(&next.region)))
+    }
+
+    /// Compares the next slots. Answers with where they end, and how long to rest.
+    async fn compare(
+        &self,
+        from: Bytes,
+        peer: Option<&mut Peer>,
+    ) -> Result<(Bytes, Duration), String> {
+        let start = from.clone();
+        let (mut mine, read) = self
+            .timed(move |read| Records::read(read, start, compare::END)?.decode())
+            .await?;
+        let range = |mine: &Excerpt| Range {
+            from: from.clone(),
+            to: mine.to().clone(),
+        };
+        let Some(peer) = peer.filter(|_| !mine.is_damaged()) else {
+            if mine.is_damaged() {
+                self.published.suspects.add(range(&mine));
+            }
+            return Ok((mine.to().clone(), comparing::pause(read, Duration::ZERO, 1)));
+        };
+        let question = Question {
+            range: range(&mine),
+            vector: mine.vector().into(),
+            wants_records: false,
+            stamps: self.stamps_for(mine.vector()),
+        };
+        let answer: Answer = peer.ask(self, Wants::Compare(question)).await?;
+        let theirs = self.reach_vector(answer.records.vector).await?;
+        mine.cut(&answer.records.to);
+        let compared = range(&mine);
+        let (digest, advanced) = self
+            .timed(move |log| mine.advance(log, &theirs).map(|()| mine.digest()))
+            .await?;
+        if digest.to_be_bytes() != answer.digest[..] {
+            self.published.suspects.add(compared.clone());
+        }
+        Ok((
+            compared.to,
+            comparing::pause(
+                read + advanced,
+                Duration::from_micros(answer.work_micros),
+                answer.askers,
+            ),
+        ))
+    }
+
+    /// Answers another node, once this one has the entries that the other has.
+    pub async fn answer(&self, question: Question) -> Result<Bytes, NotGiven> {
+        let Question {
+            range,
+            vector,
+            wants_records,
+            stamps,
+        } = question;
+        let incarnation = self.published.incarnation();
+        if !self.can_compare() || self.reach_vector(vector).await.is_err() {
+            return Err(NotGiven::NotNow("this node lacks data itself"));
+        }
+        let catalog = self.published.catalog();
+        let is_forked =
+            |member: &Member| matches!(self.past_of(member.replica, &stamps), Past::Forked(_));
+        if catalog.regions.present().any(is_forked) {
+            return Err(NotGiven::NotNow(
+                "a region has written on an old copy of its data",
+            ));
+        }
+        let read = self.timed(move |read| {
+            let records = Records::read(read, range.from, range.to)?;
+            Ok(match wants_records {
+                true => (records, Bytes::new()),
+                false => (
+                    records.bounds(),
+                    Bytes::copy_from_slice(&records.decode()?.digest().to_be_bytes()),
+                ),
+            })
+        });
+        let ((records, digest), work) = read.await.map_err(NotGiven::Storage)?;
+        if !self.can_compare() || self.published.incarnation() != incarnation {
+            return Err(NotGiven::NotNow("this node's state was replaced meanwhile"));
+        }
+        let (work_micros, askers) = (
+            work.as_micros().try_into().unwrap_or(u64::MAX),
+            self.group.standings().len().try_into().unwrap_or(u32::MAX),
+        );
+        Ok(copy::seal(&Answer {
+            records,
+            digest,
+            work_micros,
+            askers,
+            node: self.me.name.clone(),
+            replica: incarnation.replica.0,
+        }))
+    }
+
+    async fn reach_vector(&self, vector: pb::Vector) -> Result<VersionVector, String> {
+        let vector = VersionVector::try_from(vector).map_err(|e| e.to_string())?;
+        self.reach(&vector, REACHED_WITHIN)
+            .await
+            .map_err(|_| "the other side's entries have not come")?;
+        Ok(vector)
+    }
+
+    /// What `read` makes of a snapshot, and how long that took.
+    async fn timed<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<(T, Duration), String> {
+        let began = Instant::now();
+        Ok((
+            self.read_aside(|engine| engine.snapshot(read)).await?,
+            began.elapsed(),
+        ))
+    }
+}

@@ -1,0 +1,383 @@
+//! A leader gets suspect slots from all nodes of all regions, brings them to one vector, and has its own region repaired.
+//! Other regions that are wrong are told to look. [`atoll_replication::comparing`] has the rule.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+
+use atoll_core::{RegionName, ReplicaId, Slot, VersionVector};
+use atoll_replication::comparing::{self, Vote};
+use atoll_store::compare::{self, Excerpt, Records, Repair};
+use atoll_store::engine::Read;
+use atoll_store::records::difference::{Difference, KEPT_MAX, SlotCopy};
+use atoll_store::records::{slot, slot_key};
+use atoll_store::{StoreError, Upkeep, query};
+
+use super::message::{Answer, Question, Range};
+use crate::node::LocalRegion;
+use crate::recovery::message::{Peer, Wants};
+use atoll_node_host::chores;
+
+/// What stays open is judged again so often.
+const AGAIN_EVERY: Duration = Duration::from_secs(5);
+const ANSWER_WITHIN: Duration = Duration::from_secs(8);
+/// A damaged slot that is written all the time is met all the time.
+const PAUSE_MIN: Duration = Duration::from_millis(100);
+/// Bytes of copies in one command; the last slot may go beyond.
+const REPAIR_BYTES: usize = 1 << 20;
+
+/// What a look at some slots has found.
+pub struct Judged {
+    /// Where they end.
+    pub to: Bytes,
+    pub slots: u64,
+    pub nodes: Vec<String>,
+    pub silent: Vec<ReplicaId>,
+    /// Each with the regions that have another copy than the right one; none where no copy is known to be right.
+    pub differences: Vec<(Difference, Vec<ReplicaId>)>,
+}
+
+/// What one node has.
+struct Witness {
+    node: String,
+    region: ReplicaId,
+    slots: Excerpt,
+}
+
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
+    loop {
+        let Ok(mut range) =
+            tokio::time::timeout(AGAIN_EVERY, inner.published.suspects.next()).await
+        else {
+            let open: Vec<_> = inner.comparing.found().open.keys().map(Range::of).collect();
+            open.into_iter()
+                .for_each(|range| inner.published.suspects.add(range));
+            continue;
+        };
+        if let Some(leader) = inner.group.followed() {
+            inner.comparing.found().open.clear();
+            let region = inner.identity.region.clone();
+            inner
+                .tell(
+                    Peer::at(inner.dialer_to(&region), region, vec![leader.node.address]),
+                    range,
+                )
+                .await;
+            continue;
+        }
+        while range.from < range.to {
+            let began = inner.clock.elapsed();
+            range.from = match Box::pin(inner.judge(range.clone())).await {
+                Ok(judged) => judged.to,
+                Err(why) => {
+                    chores::failed(why);
+                    range.to.clone()
+                }
+            };
+            chores::rest(
+                inner
+                    .clock
+                    .elapsed()
+                    .saturating_sub(began)
+                    .clamp(PAUSE_MIN, AGAIN_EVERY),
+            )
+            .await;
+        }
+    }
+}
+
+impl LocalRegion {
+    /// Judges the first slots of a range.
+    pub async fn judge(&self, range: Range) -> Result<Judged, String> {
+        if !self.group.leads() || !self.can_compare() || !self.is_sure_of_its_past() {
+            return Err("this region may lack data itself, and compares none".into());
+        }
+        let (catalog, me) = (self.published.catalog(), self.replica());
+        let members = super::with_data(&catalog);
+        let mut answers = self
+            .ask_all(members.iter().map(|member| &member.region), &range)
+            .await;
+        let members: Vec<ReplicaId> = members.iter().map(|member| member.replica).collect();
+        answers.retain(|answer| members.contains(&ReplicaId(answer.replica)));
+        for answer in &answers {
+            self.reach_vector(answer.records.vector.clone()).await?;
+        }
+        let (own, asked, now_ms) = (
+            (self.me.name.clone(), me),
+            range.clone(),
+            self.clock.wall_ms(),
+        );
+        let ((judged, vector), _) = self
+            .timed(move |read| {
+                let (witnesses, vector) = at_one_vector(read, own, asked, answers)?;
+                Ok((weigh(&witnesses, &members, now_ms), vector))
+            })
+            .await?;
+        self.act_on(
+            &Range {
+                from: range.from,
+                to: judged.to.clone(),
+            },
+            &judged,
+            &vector,
+        )
+        .await?;
+        Ok(judged)
+    }
+
+    async fn ask_all(
+        &self,
+        regions: impl Iterator<Item = &RegionName>,
+        range: &Range,
+    ) -> Vec<Answer> {
+        let question = Question {
+            range: range.clone(),
+            vector: (&*self.published.vector()).into(),
+            wants_records: true,
+            stamps: self.stamps_for(&VersionVector::new()),
+        };
+        let addresses = |region: &RegionName| match *region == self.identity.region {
+            true => self
+                .group
+                .standings()
+                .iter()
+                .filter(|node| node.member.name != self.me.name)
+                .map(|node| self.group.address_of(&node.member))
+                .collect(),
+            false => self.addresses_of(region),
+        };
+        let peers: Vec<_> = regions
+            .flat_map(|region| {
+                addresses(region)
+                    .into_iter()
+                    .map(|address| Peer::at(self.dialer_to(region), region.clone(), vec![address]))
+            })
+            .collect();
+        let asked = peers.into_iter().map(|mut peer| {
+            let question = Wants::Compare(question.clone());
+            async move {
+                tokio::time::timeout(ANSWER_WITHIN, peer.ask::<Answer>(self, question))
+                    .await
+                    .ok()?
+                    .ok()
+            }
+        });
+        let mut answers: Vec<Answer> = join_all(asked).await.into_iter().flatten().collect();
+        // Two addresses may lead to one node.
+        answers.sort_by(|a, b| (&a.node, a.replica).cmp(&(&b.node, b.replica)));
+        answers.dedup_by(|a, b| (&a.node, a.replica) == (&b.node, b.replica));
+        answers
+    }
+
+    async fn act_on(
+        &self,
+        range: &Range,
+        judged: &Judged,
+        vector: &VersionVector,
+    ) -> Result<(), String> {
+        let (me, mut repaired, mut open, mut others) = (
+            self.replica(),
+            Vec::new(),
+            Vec::new(),
+            BTreeSet::<ReplicaId>::new(),
+        );
+        for (difference, wrong) in &judged.differences {
+            others.extend(wrong.iter().filter(|region| **region != me));
+            if wrong.contains(&me) {
+                &mut repaired
+            } else {
+                &mut open
+            }
+            .push(difference.clone());
+        }
+        let is_new = |one: &&Difference| !self.comparing.found().open.contains_key(&one.slot);
+        for difference in repaired.iter().chain(open.iter().filter(is_new)) {
+            // Logs have no keys.
+            let collection = slot_key::decode(&difference.slot).map(|at| at.collection.to_string());
+            let nodes: Vec<_> = difference
+                .copies
+                .iter()
+                .map(|copy| copy.nodes.join(","))
+                .collect();
+            tracing::error!(
+                collection = collection.unwrap_or_default(),
+                nodes = nodes.join(" | "),
+                "nodes with the same entries have different data"
+            );
+        }
+        if !repaired.is_empty() {
+            self.step(Upkeep::Repair(Repair {
+                vector: vector.into(),
+                differences: repaired,
+            }))
+            .await?;
+            self.count_repaired().await;
+        }
+        {
+            let mut found = self.comparing.found();
+            found
+                .open
+                .retain(|slot, _| !(&range.from..&range.to).contains(&slot));
+            let room = KEPT_MAX.saturating_sub(found.open.len());
+            found.open.extend(
+                open.into_iter()
+                    .take(room)
+                    .map(|one| (one.slot.clone(), one)),
+            );
+        }
+        let catalog = self.published.catalog();
+        for region in others
+            .into_iter()
+            .filter_map(|replica| catalog.regions.name(replica))
+        {
+            self.tell(Peer::new(self, region.clone()), range.clone())
+                .await;
+        }
+        Ok(())
+    }
+
+    /// One that does not hear it comes to these slots by itself.
+    async fn tell(&self, mut leader: Peer, range: Range) {
+        let _ =
+            tokio::time::timeout(ANSWER_WITHIN, leader.ask::<()>(self, Wants::Look(range))).await;
+    }
+}
+
+/// This node's slots and those of the answers, all with the entries of this snapshot, and all ending alike.
+fn at_one_vector(
+    read: &dyn Read,
+    (node, region): (String, ReplicaId),
+    range: Range,
+    answers: Vec<Answer>,
+) -> Result<(Vec<Witness>, VersionVector), StoreError> {
+    let to = answers
+        .iter()
+        .map(|answer| answer.records.to.clone())
+        .fold(range.to, Ord::min);
+    let (mine, vector) = (
+        Records::read(read, range.from, to)?.decode()?,
+        query::applied(read)?.vector,
+    );
+    let mut witnesses = vec![Witness {
+        node,
+        region,
+        slots: mine,
+    }];
+    for answer in answers {
+        let mut slots = answer.records.decode()?;
+        slots.cut(witnesses[0].slots.to());
+        slots.advance(read, &vector)?;
+        witnesses.push(Witness {
+            node: answer.node,
+            region: ReplicaId(answer.replica),
+            slots,
+        });
+    }
+    for witness in &mut witnesses {
+        witness.slots.hide_deleted_databases(read)?;
+    }
+    Ok((witnesses, vector))
+}
+
+/// Ends early when as many differences are found as one command repairs.
+fn weigh(witnesses: &[Witness], members: &[ReplicaId], now_ms: u64) -> Judged {
+    let mut judged = Judged {
+        to: witnesses[0].slots.to().clone(),
+        slots: 0,
+        nodes: witnesses
+            .iter()
+            .map(|witness| witness.node.clone())
+            .collect(),
+        silent: members
+            .iter()
+            .copied()
+            .filter(|member| witnesses.iter().all(|witness| witness.region != *member))
+            .collect(),
+        differences: Vec::new(),
+    };
+    let (keys, empty, mut bytes): (BTreeSet<&Bytes>, _, _) = (
+        witnesses
+            .iter()
+            .flat_map(|witness| witness.slots.keys())
+            .collect(),
+        Slot::default(),
+        0,
+    );
+    for key in keys {
+        if judged.differences.len() == KEPT_MAX || bytes > REPAIR_BYTES {
+            judged.to = key.clone();
+            break;
+        }
+        judged.slots += 1;
+        let slots: Vec<&Slot> = witnesses
+            .iter()
+            .map(|witness| witness.slots.get(key).unwrap_or(&empty))
+            .collect();
+        if let Some((copies, wrong)) = weigh_slot(witnesses, &slots, members) {
+            bytes += copies.iter().map(|copy| copy.record.len()).sum::<usize>();
+            judged.differences.push((
+                Difference {
+                    slot: key.clone(),
+                    found_ms: now_ms,
+                    copies,
+                },
+                wrong,
+            ));
+        }
+    }
+    judged
+}
+
+/// The distinct copies, the right one first, and the regions that have another; `None` when all agree.
+fn weigh_slot(
+    witnesses: &[Witness],
+    slots: &[&Slot],
+    members: &[ReplicaId],
+) -> Option<(Vec<SlotCopy>, Vec<ReplicaId>)> {
+    let records: Vec<Vec<u8>> = slots.iter().map(|slot| compare::canonical(slot)).collect();
+    // A copy goes by the place of the first witness that has it.
+    let firsts: Vec<usize> = records
+        .iter()
+        .filter_map(|record| records.iter().position(|other| other == record))
+        .collect();
+    if !slots[0].is_damaged && firsts.iter().all(|first| *first == 0) {
+        return None;
+    }
+    let vote = |place: usize| Vote {
+        region: witnesses[place].region,
+        copy: (!slots[place].is_damaged).then_some(firsts[place]),
+        newest: slots[place]
+            .siblings
+            .iter()
+            .map(|version| (version.time, version.dot.replica))
+            .max(),
+    };
+    let votes: Vec<_> = (0..slots.len()).map(vote).collect();
+    let right = comparing::right(&votes, members);
+    let copy = |first: usize| SlotCopy {
+        nodes: witnesses
+            .iter()
+            .zip(&firsts)
+            .filter(|(_, its)| **its == first)
+            .map(|(witness, _)| witness.node.clone())
+            .collect(),
+        record: slot::encode_checked(slots[first]).into(),
+        is_right: right == Some(first),
+    };
+    let mut copies: Vec<_> = (0..slots.len())
+        .filter(|place| firsts[*place] == *place)
+        .map(copy)
+        .collect();
+    copies.sort_by_key(|copy| !copy.is_right);
+    Some((
+        copies,
+        votes
+            .iter()
+            .filter(|vote| right.is_some() && vote.copy != right)
+            .map(|vote| vote.region)
+            .collect(),
+    ))
+}

@@ -1,0 +1,68 @@
+//! A region that founds a store begins at the newest level, so that it never serves by older rules.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use atoll_api::http::Status;
+use atoll_core::{Level, RegionName};
+
+use crate::node::LocalRegion;
+
+/// For other founders that start at the same time. Those that come later are taken to run this version, too.
+const FOUNDERS_HEARD_WITHIN: Duration = Duration::from_secs(2);
+const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(50);
+
+/// What a node of this version answers while it starts, and one of an earlier version does not.
+pub fn starting_path() -> String {
+    format!("/internal/v1/starting/{}", Level::NEWEST)
+}
+
+impl LocalRegion {
+    /// Before its announcement: whether all that answers of the store begins with this version, or is at its level.
+    pub(crate) async fn founds_at_the_newest_level(&self) -> bool {
+        if !self.published.vector().is_empty() {
+            return false;
+        }
+        let asked = self.configured_peers().map(|region| {
+            tokio::time::timeout(FOUNDERS_HEARD_WITHIN, self.allows_the_newest(region))
+        });
+        let all_allow = join_all(asked)
+            .await
+            .into_iter()
+            .all(|allows| allows.unwrap_or(true));
+        // With their confirmation, a majority of this region's nodes say which level they know.
+        all_allow
+            && self.group.current().await.is_ok()
+            && self.group.offer().is_new
+            && self.group.follower_below(Level::NEWEST).is_none()
+    }
+
+    /// Asks until a node of the region answers.
+    async fn allows_the_newest(&self, region: RegionName) -> bool {
+        let client = self.client_to(&region);
+        loop {
+            for address in self.addresses_of(&region) {
+                let fetch =
+                    async |path: &str| client.fetch(&address, path, FOUNDERS_HEARD_WITHIN).await;
+                if let Ok(status) = fetch("/v1/status").await {
+                    return serde_json::from_slice(&status)
+                        .is_ok_and(|status| is_new_or_newest(&status));
+                }
+                if fetch(&starting_path()).await.is_ok() {
+                    return true;
+                }
+            }
+            tokio::time::sleep(ASKED_AGAIN_AFTER).await;
+        }
+    }
+}
+
+/// A region that has more than its announcement below the newest level is of a store that is being upgraded.
+fn is_new_or_newest(status: &Status) -> bool {
+    let is_new = status.vector.values().sum::<u64>() <= 1;
+    let level = status.level.as_ref();
+    level.is_some_and(|level| {
+        level.now >= Level::NEWEST.0 || (is_new && level.next >= Some(Level::NEWEST.0))
+    })
+}

@@ -1,0 +1,160 @@
+//! What this node is like at this moment, for those who watch it.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use atoll_api::http::ConnectivityState;
+use atoll_core::{Level, ReplicaId, VersionVector};
+use atoll_replication::healing::Role;
+use atoll_store::engine::{Family, Figures};
+use atoll_store::query;
+
+use crate::link::overview::Measured;
+use crate::node::LocalRegion;
+use atoll_node_host::telemetry::{
+    DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, ObjectivesGauge, OriginLag, TopologyGauge,
+};
+use atoll_node_host::tls::NodeTls;
+
+impl LocalRegion {
+    pub fn gauges(&self) -> Gauges {
+        let catalog = self.published.catalog();
+        let shown = |replica: ReplicaId| catalog.regions.shown(replica);
+        let now = self.clock.elapsed();
+        let (storage, disk) = (self.engine.figures(), self.engine.disk().ok());
+        let links = self.board.gauges(now).into_iter();
+        // Measured is the peer's clock minus this one's; shown is how far this one is ahead.
+        let offsets = self.peers.offsets(self.clock.now()).into_iter();
+        let proved = self.peers.proved();
+        let equal = proved.since.iter();
+        let age = |since: &Duration| now.saturating_sub(*since).as_secs_f64();
+        let objectives = &self.config.objectives;
+        Gauges {
+            links: links.map(|link| self.link_gauge(link, now)).collect(),
+            clock_offsets: offsets.map(|(r, ms)| (shown(r), seconds(-ms))).collect(),
+            log: self.log_gauge(&storage, &proved.due),
+            own_missing: self
+                .rolled_back()
+                .map_or(0, |found| found.held.saturating_sub(found.has)),
+            level: catalog.level.0,
+            damaged: self.damaged_file().is_some(),
+            let_go: catalog
+                .regions
+                .members()
+                .filter(|member| self.is_let_go(&catalog, member))
+                .count() as u64,
+            rules: catalog
+                .collections
+                .values()
+                .filter_map(|spec| {
+                    let status = self.rules_status(&catalog, spec)?;
+                    Some((
+                        spec.name.to_string(),
+                        status.constraints.iter().map(|one| one.broken).sum(),
+                        status.pending.is_some(),
+                    ))
+                })
+                .collect(),
+            indexing: catalog
+                .of_revisions()
+                .map(|spec| (spec.name.to_string(), self.is_indexing(spec)))
+                .collect(),
+            couch_feeds: self.published.waiters.count(),
+            compared: self.compared_status(),
+            backup: self
+                .backup_status()
+                .and_then(|backup| Some((backup.age_seconds?, backup.problem.is_some()))),
+            copied_bytes: self.published.recovery().bytes,
+            returned: self.published.recovery().returned,
+            converged_ages: equal.map(|(r, since)| (shown(*r), age(since))).collect(),
+            topology: self.board.topology().map(|topology| TopologyGauge {
+                connected: topology.state != ConnectivityState::Partitioned,
+                redundant: topology.state == ConnectivityState::Redundant,
+                sides: topology.sides.len().max(1) as u64,
+            }),
+            tls: self.tls.as_ref().map(NodeTls::gauge),
+            objectives: ObjectivesGauge {
+                lag_seconds: objectives.max_lag.as_duration().as_secs_f64(),
+                clock_skew_seconds: objectives.max_clock_skew.as_duration().as_secs_f64(),
+                log_bytes: self.log_bytes_max(),
+            },
+            open_conflicts: self.open_conflicts.load(Ordering::Relaxed),
+            machine: MachineGauge {
+                raft: self.group.gauge(),
+                disk: disk.map(|disk| DiskGauge {
+                    used: disk.used_bytes,
+                    free: disk.free_bytes,
+                    size: disk.total_bytes,
+                }),
+                storage,
+            },
+            ..Gauges::default()
+        }
+    }
+
+    fn link_gauge(&self, measured: Measured, now: Duration) -> LinkGauge {
+        let Measured {
+            pull,
+            lag_seconds,
+            gauge,
+            is_up,
+        } = measured;
+        let from = pull.from.to_string();
+        let mut origins = gauge.origins;
+        if origins.is_empty() {
+            origins.push(OriginLag {
+                origin: from.clone(),
+                seconds: lag_seconds,
+                entries: 0,
+            });
+        }
+        let silent = |since| now.saturating_sub(since).as_secs_f64();
+        LinkGauge {
+            from,
+            to: self.config.region.clone(),
+            origins,
+            queue_entries: gauge.queue_entries,
+            queue_bytes: gauge.queue_bytes,
+            stands_in: matches!(pull.role, Role::StandsIn { .. }),
+            silent_seconds: pull.silent_since.map_or(0.0, silent),
+            is_up,
+        }
+    }
+
+    /// The log, and the region that lacks most of what is `due`: what it lacks must be kept.
+    pub(crate) fn log_gauge(&self, storage: &Figures, due: &VersionVector) -> LogGauge {
+        let catalog = self.published.catalog();
+        let knowledge = self.peers.knowledge();
+        let nothing = VersionVector::new();
+        let lacks = |replica: ReplicaId| {
+            let has = knowledge.durable(replica).unwrap_or(&nothing);
+            due.ahead_of(has)
+        };
+        let others = catalog.regions.iter().map(|(replica, _)| replica);
+        let others = others.filter(|replica| *replica != self.replica());
+        let others = others.filter(|replica| !catalog.regions.is_retired(*replica));
+        let most = others.map(|replica| (lacks(replica), replica)).max();
+        // What `retention.maxSize` is compared with; before level 3 nobody counts that.
+        let counted = query::applied(&*self.engine)
+            .ok()
+            .filter(|_| catalog.level >= Level::THIRD);
+        LogGauge {
+            entries: self
+                .published
+                .arrival()
+                .saturating_sub(self.published.retained().dropped),
+            bytes: counted.map_or(
+                storage.of(Family::Log) + storage.of(Family::Arrival),
+                |applied| applied.log_bytes,
+            ),
+            blocked_by: most
+                .filter(|(lacks, _)| *lacks > 0)
+                .map(|(_, replica)| catalog.regions.shown(replica)),
+        }
+    }
+}
+
+fn seconds(ms: i64) -> f64 {
+    let whole = Duration::from_millis(ms.unsigned_abs()).as_secs_f64();
+    if ms < 0 { -whole } else { whole }
+}

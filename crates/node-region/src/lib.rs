@@ -1,0 +1,41 @@
+//! A node's part of its region. [`node`] has its state, and [`upkeep`] lists its chores.
+//!
+//! - `link`: pulling from and serving other regions; `ephemeral`: messages that are never stored
+//! - `nodes`, `introduction`: nodes that come and go; `on_leading`, `founding`: what a new leader does first
+//! - `members`: regions that join and leave, and the topology; `collections`: their types; `concern`: which of them count
+//! - `retention`: truncates the log; `recovery`: copies the state, and returns what only one region had; `rollback`: old copies
+//! - `backup`: writes the archive, and begins with one; `comparing`: finds and repairs what differs
+//! - `expiry`, `rules`, `revisions`: their upkeep; `pacing`: bounds what attachments take of memory
+//! - `level`: raises the store's level; `clock_check`: whether the time can be trusted
+//! - `status`, `gauge_values`: what a node says of itself, `wellbeing`: since when; `overview`: what all say, and what is wrong
+#![allow(
+    missing_docs,
+    reason = "what is public here is for the other crates of a node"
+)]
+
+pub mod backup;
+mod clock_check;
+mod collections;
+pub mod comparing;
+mod concern;
+pub mod ephemeral;
+mod expiry;
+pub mod founding;
+mod gauge_values;
+pub mod introduction;
+mod level;
+pub mod link;
+pub mod members;
+pub mod node;
+pub mod nodes;
+mod on_leading;
+pub mod overview;
+mod pacing;
+pub mod recovery;
+mod retention;
+mod revisions;
+pub mod rollback;
+mod rules;
+pub mod status;
+pub mod upkeep;
+pub mod wellbeing;

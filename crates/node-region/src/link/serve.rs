@@ -1,0 +1,400 @@
+//! The serving end of a link: one task a puller, from its Hello to the end of its stream.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::body::{Body, BodyDataStream};
+use bytes::Bytes;
+use futures_util::StreamExt;
+use tokio::sync::mpsc;
+
+use atoll_client::otlp::UnixNanos;
+use atoll_core::collection::Regions;
+use atoll_core::{Dot, RegionName, ReplicaId, VersionVector, wire};
+use atoll_replication::frame::{Decoder, Encoder};
+use atoll_replication::log::{Arrived, Log};
+use atoll_replication::message::{Batch, Downstream, Hello, Upstream, Welcome};
+use atoll_replication::source::{Source, SourceLimits};
+use atoll_store::{Arrival, StoreError};
+
+use crate::members::visitors::{OpenTo, Visitor};
+use crate::node::LocalRegion;
+use atoll_node_host::telemetry::EntryResult;
+
+/// Frames under way to the connection.
+const FRAMES_UNDER_WAY: usize = 8;
+
+/// Serves a puller whose upstream frames come in `upstream`; the answer carries the downstream frames. `shown` is the
+/// region of its certificate.
+pub fn serve(node: Arc<LocalRegion>, upstream: Body, shown: Option<RegionName>) -> Body {
+    let (frames, mut outgoing) = mpsc::channel::<Bytes>(FRAMES_UNDER_WAY);
+    let stopping = node.closing.clone();
+    node.tasks.clone().spawn(async move {
+        tokio::select! {
+            ended = converse(&node, upstream.into_data_stream(), shown.as_ref(), &frames) => if let Err(why) = ended {
+                tracing::info!(%why, "a link served here ended");
+            },
+            () = stopping.cancelled() => {}
+        }
+    });
+    let stream = futures_util::stream::poll_fn(move |cx| outgoing.poll_recv(cx));
+    Body::from_stream(stream.map(Ok::<_, Infallible>))
+}
+
+async fn converse(
+    node: &LocalRegion,
+    mut upstream: BodyDataStream,
+    shown: Option<&RegionName>,
+    frames: &mpsc::Sender<Bytes>,
+) -> Result<(), String> {
+    let mut decoder = Decoder::<Upstream>::new();
+    let mut encoder = Encoder::new();
+    let incarnation = node.published.incarnation();
+    if node.is_restoring() {
+        return Err("this region is being restored from an archive".into());
+    }
+    let mut source = loop {
+        if let Some(message) = decoder.next().map_err(|e| e.to_string())? {
+            let Upstream::Hello(hello) = message else {
+                return Err("the first frame is no Hello".into());
+            };
+            let me = Welcome {
+                store: node.identity.store,
+                region: node.identity.region.clone(),
+                replica: incarnation.replica,
+                stamps: node.stamps_for(&hello.vector),
+            };
+            check(&hello, shown, &node.published.catalog().regions)?;
+            let visitor = Visitor {
+                region: hello.region.clone(),
+                replica: Some(hello.replica),
+                is_paused: false,
+            };
+            node.check_visitor(&visitor, OpenTo::AllRegions)
+                .map_err(|e| e.to_string())?;
+            let (target, stamps) = (hello.replica, hello.stamps.clone());
+            let source = Source::new(hello, me.clone(), SourceLimits::default());
+            let source = source.map_err(|e| e.to_string())?;
+            if let Err(why) = node.check_stamps(target, &stamps) {
+                // So that the other end sees it, too.
+                let _ = frames.send(encoder.encode(&Downstream::Welcome(me))).await;
+                return Err(why);
+            }
+            break source;
+        }
+        push(&mut decoder, upstream.next().await)?;
+    };
+    tracing::info!(target_region = %source.target_region(), "a link is served");
+
+    let mut shipped = Shipped::to(node, source.target_region());
+    let mut arrivals = node.published.arrivals();
+    let mut revision = node.peers.revision();
+    let mut flushes = node.peers.flushes.subscribe();
+    let (mut messages, mut position) = (node.ephemeral.news(), node.ephemeral.recent().end());
+    loop {
+        if node.published.is_replacing() {
+            return Err(
+                "this node's state is being replaced; ask another node of the region".into(),
+            );
+        }
+        if node.published.incarnation() != incarnation {
+            return Err("this region has begun anew".into());
+        }
+        arrivals.mark_unchanged();
+        revision.mark_unchanged();
+        hold(node, &mut source);
+        let log = RegionLog {
+            node,
+            last: last_for(node, source.target()).map_err(|e| e.to_string())?,
+        };
+        loop {
+            let (now, began) = (node.clock.now(), node.metrics.traces().begin());
+            let next = source.next(&log, &node.peers.knowledge(), now);
+            let Some(message) = next.map_err(|e| e.to_string())? else {
+                break;
+            };
+            let frame = node.peers.last_batch.encode(&mut encoder, &message);
+            if frames.send(frame).await.is_err() {
+                return Ok(());
+            }
+            if let Downstream::Batch(batch) = &message {
+                shipped.tell(node, &source, batch, began);
+            }
+        }
+        let wake = source.wakeup().saturating_sub(node.clock.elapsed());
+        tokio::select! {
+            chunk = upstream.next() => {
+                push(&mut decoder, chunk)?;
+                while let Some(message) = decoder.next().map_err(|e| e.to_string())? {
+                    hear(node, &mut source, message)?;
+                }
+            }
+            _ = messages.changed() => node.pass_on_ephemeral(&mut source, &mut position),
+            _ = flushes.changed() => source.flush(),
+            _ = arrivals.changed(), if source.awaits_entries() => {}
+            _ = revision.changed(), if source.awaits_knowledge() => {}
+            () = tokio::time::sleep(wake) => {}
+        }
+    }
+}
+
+/// What a puller acknowledges counts as its region's: it must be who it says, and still be one.
+fn check(hello: &Hello, shown: Option<&RegionName>, regions: &Regions) -> Result<(), String> {
+    let (region, replica) = (&hello.region, hello.replica);
+    if let Some(shown) = shown
+        && shown != region
+    {
+        return Err(format!(
+            "a node with a certificate of region {shown} pulls as region {region}: give each node its own"
+        ));
+    }
+    if let Some(known) = regions.name(replica)
+        && known != region
+    {
+        return Err(format!(
+            "region {region} pulls under the replica id of region {known}: was a data directory copied?"
+        ));
+    }
+    // One that was removed by force may not know it: it is told so by the entry that removed it.
+    if regions.is_retired(replica) && !regions.is_removed(replica) {
+        let who = regions.shown(replica);
+        return Err(format!("{who} is retired and pulls nothing any more"));
+    }
+    Ok(())
+}
+
+/// The last arrival that `target` is sent: for one that was removed by force the entry which says so, whoever has its disk
+/// and its certificate. That entry would end its writes, so one that is expected back gets none: it asks why it stays behind.
+fn last_for(node: &LocalRegion, target: ReplicaId) -> Result<u64, StoreError> {
+    let catalog = node.published.catalog();
+    let member = catalog.regions.member(target);
+    let Some(removed_by) = member.and_then(|member| member.removed_by) else {
+        return Ok(u64::MAX);
+    };
+    if member.is_some_and(|member| node.is_let_go(&catalog, member)) {
+        return Ok(0);
+    }
+    let arrival = node.log.entry(removed_by)?;
+    Ok(arrival.map_or(0, |arrival| arrival.index))
+}
+
+/// A region that joins is sent nothing before all members know that it is to come. Nor is one that the log no longer
+/// reaches: heartbeats show it that it stays behind, and it asks for the state.
+fn hold(node: &LocalRegion, source: &mut Source) {
+    let (target, name) = (source.target(), source.target_region());
+    let reaches = source
+        .target_has()
+        .covers_all(&node.published.retained().gone);
+    let feeds = reaches && node.standing(|standing| standing.feeds(target, name));
+    if source.hold(!feeds) {
+        let target_region = source.target_region();
+        if feeds {
+            tracing::info!(%target_region, "a region that joins is sent entries now");
+        } else if !reaches {
+            tracing::info!(%target_region, "a region lacks entries that have left the log");
+        } else {
+            let why = "not all members know of the topology that names it";
+            tracing::info!(%target_region, why, "a region that joins is sent no entries yet");
+        }
+    }
+}
+
+fn push(
+    decoder: &mut Decoder<Upstream>,
+    chunk: Option<Result<Bytes, axum::Error>>,
+) -> Result<(), String> {
+    match chunk {
+        Some(Ok(bytes)) => decoder.push(&bytes),
+        Some(Err(error)) => return Err(error.to_string()),
+        None => return Err("the target ended the stream".into()),
+    }
+    Ok(())
+}
+
+/// Of a region that was removed nothing is noted: it counts for nothing, and another life may have its name.
+fn hear(node: &LocalRegion, source: &mut Source, message: Upstream) -> Result<(), String> {
+    let (now, target) = (node.clock.now(), source.target());
+    if node.published.catalog().regions.is_removed(target) {
+        let heard = source.on_frame(message, now);
+        return heard.map(drop).map_err(|e| e.to_string());
+    }
+    node.peers.heard(target, now.elapsed);
+    if let Upstream::Ping(ping) = &message {
+        let offset = i64::try_from(ping.sent_ms).unwrap_or(i64::MAX)
+            - i64::try_from(now.wall_ms).unwrap_or(i64::MAX);
+        node.peers.read_clock(target, offset, false, now);
+    }
+    if let Some(ack) = source.on_frame(message, now).map_err(|e| e.to_string())? {
+        node.peers.learn(|knowledge| {
+            knowledge.learn(target, &ack.vector);
+            knowledge.learn_matrix(&ack.known);
+            knowledge.learn_hearing(&ack.hearing);
+        });
+    }
+    Ok(())
+}
+
+/// What is told of entries that were handed to a link's connection.
+struct Shipped {
+    /// `from:to`.
+    link: String,
+    /// Entries of other regions that were counted.
+    relayed: u64,
+}
+
+impl Shipped {
+    fn to(node: &LocalRegion, target: &RegionName) -> Shipped {
+        Shipped {
+            link: format!("{}:{target}", node.identity.region),
+            relayed: 0,
+        }
+    }
+
+    fn tell(
+        &mut self,
+        node: &LocalRegion,
+        source: &Source,
+        batch: &Batch,
+        began: Option<UnixNanos>,
+    ) {
+        let relayed = source.relayed() - self.relayed;
+        if relayed > 0 {
+            self.relayed += relayed;
+            node.metrics
+                .entries(&self.link, EntryResult::Relayed, relayed);
+        }
+        // Entries are looked into for traces alone.
+        let Some(began) = began else { return };
+        let mut rest = batch.entries.clone();
+        let entries = std::iter::from_fn(|| wire::next_frame(&mut rest));
+        let requests = entries.filter_map(|frame| wire::decode_origin(&frame).ok()?.trace);
+        let traces = node.metrics.traces();
+        traces.shipped(requests, began, &self.link);
+    }
+}
+
+/// The region's log as a link reads it: recent entries from memory, older ones from the disk.
+struct RegionLog<'a> {
+    node: &'a LocalRegion,
+    /// The last arrival that is told.
+    last: u64,
+}
+
+impl Log for RegionLog<'_> {
+    type Error = StoreError;
+
+    fn end(&self) -> u64 {
+        self.node
+            .published
+            .arrival()
+            .min(self.last)
+            .saturating_add(1)
+    }
+
+    fn start_for(&self, vector: &VersionVector) -> Result<u64, StoreError> {
+        self.node.log.start_for(vector)
+    }
+
+    fn read(
+        &self,
+        from: u64,
+        max_bytes: usize,
+        visit: &mut dyn FnMut(Arrived) -> bool,
+    ) -> Result<u64, StoreError> {
+        let end = self.end();
+        // Every member has what has left the log.
+        let from = from.max(self.node.published.retained().dropped + 1);
+        let (mut next, mut bytes) = (from, 0);
+        let mut show = |arrival: Arrival| {
+            // Entries of a group being committed are on the disk before they are published: not yet.
+            if arrival.index >= end || bytes > max_bytes {
+                return false;
+            }
+            let Arrival {
+                index,
+                dot,
+                sender,
+                frame,
+            } = arrival;
+            bytes += frame.len();
+            let goes_on = visit(Arrived {
+                arrival: index,
+                dot,
+                sender,
+                frame,
+            });
+            if goes_on {
+                next = index + 1;
+            }
+            goes_on
+        };
+        match self.node.published.tail(from, max_bytes) {
+            Some(recent) => {
+                for arrival in recent {
+                    if !show(arrival) {
+                        break;
+                    }
+                }
+            }
+            None => self.node.log.read(from, &mut show)?,
+        }
+        Ok(next)
+    }
+
+    fn entry(&self, dot: Dot) -> Result<Option<Bytes>, StoreError> {
+        let arrival = self.node.log.entry(dot)?;
+        let arrival = arrival.filter(|arrival| arrival.index <= self.last);
+        Ok(arrival.map(|arrival| arrival.frame))
+    }
+
+    fn vector(&self) -> VersionVector {
+        (*self.node.published.vector()).clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    use atoll_core::{StoreId, Timestamp};
+    use atoll_replication::message::{Carries, LINK_VERSION};
+
+    use super::*;
+
+    /// Caught: a thief of a removed region's certificate read on under the name of another one.
+    #[test]
+    fn a_puller_is_who_its_certificate_says() {
+        let mut regions = Regions::default();
+        for (replica, name) in [(1, "eu"), (2, "us")] {
+            regions.admit(
+                ReplicaId(replica),
+                name.parse().unwrap(),
+                Timestamp(replica),
+            );
+        }
+        let greets = |shown: Option<&str>, region: &str, replica: u64| {
+            let shown: Option<RegionName> = shown.map(|name| name.parse().unwrap());
+            let hello = Hello {
+                version: u32::from(LINK_VERSION),
+                store: StoreId(1),
+                region: region.parse().unwrap(),
+                replica: ReplicaId(replica),
+                vector: VersionVector::new(),
+                carries: Carries::Everything,
+                credit_bytes: 0,
+                pruned: Vec::new(),
+                stamps: Vec::new(),
+            };
+            check(&hello, shown.as_ref(), &regions)
+        };
+        assert_eq!(greets(Some("us"), "us", 2), Ok(()));
+        assert_eq!(greets(Some("us"), "us", 3), Ok(()), "a new life");
+        assert_eq!(greets(None, "us", 2), Ok(()), "without certificates");
+        for (region, replica, said) in [
+            ("eu", 1, "a certificate of region us pulls as region eu"),
+            ("us", 1, "under the replica id of region eu"),
+        ] {
+            let refused = greets(Some("us"), region, replica).unwrap_err();
+            assert!(refused.contains(said), "{refused}");
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! What a node tells the region's log when it comes to lead: once in the region's life that it is there, and the
+//! collections of its file.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use atoll_api::http::{MemberList, MemberStatus};
+use atoll_core::{CollectionSpec, Level};
+use atoll_store::{Catalog, Command};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{StreamExt, future};
+
+use crate::members::removal::{ANSWER_WITHIN, ask_any};
+use crate::node::LocalRegion;
+use atoll_node_raft::Proposal;
+
+const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+
+/// Tells the log what a leader has to tell it, each time this node comes to lead. `told` is what the node had found
+/// when it started, if it has led since then and told it all.
+pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
+    let mut leadership = node.group.leadership();
+    let mut led = told.is_some();
+    let mut found = match told {
+        Some(found) => found,
+        None => {
+            node.group.applied_what_it_found().await;
+            node.catalog()
+        }
+    };
+    loop {
+        let leads = *leadership.borrow_and_update();
+        if leads && !led {
+            tracing::info!(node = %node.me.name, "this node leads the region");
+            let awaited_restore = node.awaits_restore();
+            let Some(joins) = Box::pin(node.begin()).await else {
+                continue;
+            };
+            if awaited_restore {
+                found = node.catalog();
+            }
+            if let Err(why) = node.tell_the_log(joins, &found).await {
+                tracing::warn!(%why, "the collections as configured were not committed");
+            }
+        }
+        led = leads;
+        if leadership.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+impl LocalRegion {
+    /// Announces the replica id, once in its life, and the collections as configured. Those of the file count while
+    /// the catalog is as this node had `found` it: whatever was declared since is newer.
+    pub async fn tell_the_log(
+        self: &Arc<Self>,
+        joins: bool,
+        found: &Catalog,
+    ) -> Result<(), String> {
+        let founds = !joins && Box::pin(self.founds_at_the_newest_level()).await;
+        let now = self.clock.timestamp();
+        let announce = Proposal::new(if joins {
+            Command::Join { now }
+        } else {
+            Command::Announce { now }
+        });
+        let level = Proposal::new(Command::Level {
+            now,
+            level: Level::NEWEST,
+        });
+        // Both at once: a region is ready when it is announced.
+        let proposals = [Some(&announce), founds.then_some(&level)]
+            .into_iter()
+            .flatten();
+        let proposed = future::try_join_all(proposals.map(|one| self.group.propose_as_leader(one)));
+        proposed.await.map_err(|e| e.to_string())?;
+        if !self.declare_as_configured(joins, found).await? {
+            tracing::info!(
+                "the collections are declared once their types are known and the level allows their rules"
+            );
+            let later = self.clone().declare_when_told(joins, found.clone());
+            self.tasks.spawn_until_stopped(later);
+        }
+        Ok(())
+    }
+
+    /// `false` when this region joins, and no member has told it the store's types; or when a collection waits for older nodes.
+    async fn declare_as_configured(&self, joins: bool, found: &Catalog) -> Result<bool, String> {
+        let Some(declared) = self.config.declared_collections()? else {
+            return Ok(true);
+        };
+        let mut specs: Vec<CollectionSpec> = declared.into_iter().map(Into::into).collect();
+        if joins {
+            let Some(typed) = self.with_the_stores_types(specs).await else {
+                return Ok(false);
+            };
+            specs = typed;
+        }
+        // Until then a collection with rules stays as it was, or absent: without them it would take writes that break them.
+        let waiting = specs.iter().filter(|spec| self.check_knows(spec).is_err());
+        let waiting: Vec<_> = waiting.map(|spec| spec.name.clone()).collect();
+        let for_now = |spec: &CollectionSpec| {
+            Some(spec)
+                .filter(|spec| !waiting.contains(&spec.name))
+                .or(found.collections.get(&spec.name))
+                .cloned()
+        };
+        let mut so_far: Vec<_> = specs.iter().filter_map(for_now).collect();
+        so_far.sort_by(|a, b| a.name.cmp(&b.name));
+        let catalog = self.catalog();
+        let is_so_far = catalog.collections.values().eq(&so_far);
+        let is_own = is_on_the_way(&catalog, found, &specs);
+        if catalog.collections != found.collections && !is_own {
+            tracing::info!("the collections stay as they were declared since this node started");
+            return Ok(true);
+        }
+        let waits = !waiting.is_empty();
+        if !waits || !is_so_far {
+            self.configure(if waits { so_far } else { specs })
+                .await
+                .map_err(|error| error.to_string())?;
+        }
+        Ok(!waits)
+    }
+
+    /// Asks again for as long as this node leads; the next leader begins anew.
+    async fn declare_when_told(self: Arc<Self>, joins: bool, found: Catalog) {
+        while self.group.leads() {
+            match self.declare_as_configured(joins, &found).await {
+                Ok(true) => return,
+                Ok(false) => {}
+                Err(why) => {
+                    tracing::warn!(%why, "the collections as configured were not committed");
+                }
+            }
+            tokio::time::sleep(ASK_AGAIN_AFTER).await;
+        }
+    }
+}
+
+/// Whether the catalog is what this node has made of the one that it `found`, while some of the `configured` had to wait.
+fn is_on_the_way(catalog: &Catalog, found: &Catalog, configured: &[CollectionSpec]) -> bool {
+    let is_either = |spec: &CollectionSpec| {
+        let has = catalog.collections.get(&spec.name);
+        let may_wait = spec.level() > Level::FIRST;
+        has == Some(spec) || (may_wait && has == found.collections.get(&spec.name))
+    };
+    configured.iter().all(is_either)
+        && catalog
+            .collections
+            .keys()
+            .all(|name| configured.iter().any(|spec| spec.name == *name))
+}
+
+impl LocalRegion {
+    /// Whether this region joins a store that is there when it announces itself: its file says so, or others know it
+    /// from before its data was lost. It must not write then before it has seen what they have: values that it had
+    /// deleted would come back.
+    pub async fn joins(&self) -> bool {
+        let is_new = self.published.vector().get(self.replica()) == 0;
+        self.is_joiner()
+            || is_new && (self.published.is_salvaging() || self.had_a_former_life().await)
+    }
+
+    /// Whether its file says that it joins, or the log does.
+    pub(crate) fn is_joiner(&self) -> bool {
+        let state = self.published.catalog().regions.state(self.replica());
+        self.config.join || state == Some(atoll_core::MemberState::Joining)
+    }
+
+    /// Asks all other regions. Those that do not answer in time keep nobody from founding a store.
+    async fn had_a_former_life(&self) -> bool {
+        let asked = self.config.peers.iter().filter_map(|peer| {
+            let dialer = self.dialer_to(&peer.region.parse().ok()?);
+            let ask = async move { ask_any(&peer.addresses(), &dialer, ANSWER_WITHIN).await };
+            Some(ask)
+        });
+        let asked: FuturesUnordered<_> = asked.collect();
+        let mut answers = pin!(asked.filter_map(future::ready));
+        while let Some(list) = answers.next().await {
+            if let Some(life) = self.former_life(&list) {
+                let (region, known_by) = (&self.identity.region, &list.region);
+                let number = if life.name == life.region { "~1" } else { "" };
+                tracing::warn!(
+                    %region,
+                    known_by,
+                    "this region was there before, with other data: it joins again. It takes writes once its old \
+                     incarnation is retired: `atoll region remove {}{number} --force` at another region",
+                    life.name
+                );
+                return true;
+            }
+        }
+        false
+    }
+
+    fn former_life<'a>(&self, list: &'a MemberList) -> Option<&'a MemberStatus> {
+        let (store, me) = (self.identity.store.to_string(), self.replica().to_string());
+        let is_it = |member: &&MemberStatus| {
+            member.region == self.identity.region.as_str() && member.replica != me
+        };
+        let mut members = list.members.iter();
+        members.rfind(is_it).filter(|_| list.store == store)
+    }
+}

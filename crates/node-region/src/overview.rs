@@ -1,0 +1,274 @@
+//! The whole store, asked from here: all regions at once, within two seconds, at most once a second for all who want to
+//! know. What is wrong with it is decided by [`atoll_api::diagnosis`].
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use futures_util::future;
+use serde::de::DeserializeOwned;
+use tokio::time::Instant;
+
+use atoll_api::diagnosis;
+use atoll_api::http::{
+    Finding, LinkList, NodeList, Overview, RegionOverview, Status, StatusWithChores, fault,
+};
+use atoll_client::{ClientError, NodeClient};
+use atoll_core::RegionName;
+
+use crate::node::LocalRegion;
+
+/// What was found counts for so long.
+const FRESH_FOR: Duration = Duration::from_secs(1);
+/// For how the nodes are; then for links and nodes, which their leader knows.
+const STATUS_WITHIN: Duration = Duration::from_millis(1_200);
+const REST_WITHIN: Duration = Duration::from_millis(700);
+
+/// The last overview, and the connections that it is asked over.
+#[derive(Default)]
+pub struct Asking {
+    last: tokio::sync::Mutex<Option<(Instant, Arc<Overview>)>>,
+    regions: Mutex<BTreeMap<RegionName, NodeClient>>,
+}
+
+impl LocalRegion {
+    /// All regions as they are now, and what is wrong.
+    pub async fn overview(&self) -> Arc<Overview> {
+        let mut last = self.asking.last.lock().await;
+        if let Some((at, overview)) = &*last
+            && at.elapsed() < FRESH_FOR
+        {
+            return Arc::clone(overview);
+        }
+        let regions = self.regions_to_ask();
+        let asked = regions.iter().map(|region| self.ask(region));
+        let (regions, failing): (_, Vec<_>) = future::join_all(asked).await.into_iter().unzip();
+        let mut overview = Overview {
+            regions,
+            findings: failing.concat(),
+            ..Overview::default()
+        };
+        overview.findings = diagnosis::diagnose(&overview);
+        let overview = Arc::new(overview);
+        *last = Some((Instant::now(), Arc::clone(&overview)));
+        overview
+    }
+
+    /// The next overview shows what has just changed.
+    pub async fn forget_overview(&self) {
+        *self.asking.last.lock().await = None;
+    }
+
+    /// With the chores that keep failing there.
+    async fn ask(&self, region: &RegionName) -> (RegionOverview, Vec<Finding>) {
+        let is_own = *region == self.identity.region;
+        let addresses = if is_own {
+            let standings = self.group.standings().into_iter();
+            let others = standings.filter(|standing| standing.id != self.group.me);
+            others
+                .map(|standing| self.group.address_of(&standing.member))
+                .collect()
+        } else {
+            self.addresses_of(region)
+        };
+        let client = self.client_to(region);
+        let mut answers = statuses(&client, &addresses).await;
+        if is_own {
+            answers.insert(0, (self.me.address.clone(), Ok(self.status_with_chores())));
+        }
+        let said = answers.iter().flat_map(|(_, answer)| answer);
+        let failing = said.flat_map(diagnosis::failing_chores).collect();
+        let mut asked = Asked::sorted(region, answers);
+        let Some(server) = asked.answering() else {
+            return (asked.0, failing);
+        };
+        if is_own && server == self.me.address {
+            if let (Some((_, leader)), false) = (self.group.leader(), self.group.leads()) {
+                // It was asked, and is not the one who speaks.
+                let silent = format!("the leader of {region}, {leader}, does not answer");
+                asked.0.error.get_or_insert(silent);
+            }
+            asked.0.links = self.links();
+            put_nodes(&mut asked.0, self.node_list());
+            return (asked.0, failing);
+        }
+        let (links, nodes) = future::join(
+            fetch::<LinkList>(&client, &server, "/v1/links", REST_WITHIN),
+            fetch::<NodeList>(&client, &server, "/v1/nodes", REST_WITHIN),
+        )
+        .await;
+        asked.take(links, |region, list| region.links = list.links);
+        asked.take(nodes, put_nodes);
+        (asked.0, failing)
+    }
+}
+
+fn put_nodes(region: &mut RegionOverview, list: NodeList) {
+    region.nodes = list.nodes;
+    region.changing = list.changing;
+}
+
+/// What the other regions say of themselves, those that answer soon.
+pub(crate) async fn regions_statuses(inner: &LocalRegion) -> Vec<(RegionName, Status)> {
+    let regions = inner.regions_to_ask();
+    let others = regions
+        .iter()
+        .filter(|region| **region != inner.identity.region);
+    let asked = others.map(async |region| {
+        let answers = statuses(&inner.client_to(region), &inner.addresses_of(region)).await;
+        let speaks = Asked::sorted(region, answers).0.status?;
+        Some((region.clone(), speaks))
+    });
+    let asked = future::join_all(asked).await;
+    asked.into_iter().flatten().collect()
+}
+
+impl LocalRegion {
+    /// Those that are declared, in that order; then other members, and those that have not come yet, by name.
+    fn regions_to_ask(&self) -> Vec<RegionName> {
+        let catalog = self.published.catalog();
+        let mut regions = Vec::new();
+        let members = catalog
+            .regions
+            .present()
+            .map(|member| member.region.clone());
+        let declared_topology = catalog
+            .declared_topology
+            .iter()
+            .flat_map(|agreed| &agreed.declared_topology.regions);
+        let declared = declared_topology.map(|region| region.name.clone());
+        let was_member = |region: &RegionName| catalog.regions.replica(region).is_some();
+        // One that was removed may stand in the file still.
+        let configured = self.configured_peers().filter(|region| !was_member(region));
+        let own = std::iter::once(self.identity.region.clone());
+        let mut others: Vec<RegionName> = members.chain(own).chain(configured).collect();
+        others.sort();
+        for region in declared.chain(others) {
+            if !regions.contains(&region) {
+                regions.push(region);
+            }
+        }
+        regions
+    }
+
+    pub(crate) fn client_to(&self, region: &RegionName) -> NodeClient {
+        if *region == self.identity.region {
+            return self.region_nodes.clone();
+        }
+        let clients = self.asking.regions.lock();
+        let mut clients = clients.unwrap_or_else(PoisonError::into_inner);
+        let client = clients
+            .entry(region.clone())
+            .or_insert_with(|| NodeClient::new(self.dialer_to(region), STATUS_WITHIN));
+        client.clone()
+    }
+}
+
+/// A region's answers so far.
+struct Asked(RegionOverview);
+
+impl Asked {
+    /// The one who leads speaks for the region; where nobody does, the first who answers.
+    fn sorted(
+        region: &RegionName,
+        answers: Vec<(String, Result<StatusWithChores, ClientError>)>,
+    ) -> Asked {
+        let mut asked = Asked(RegionOverview {
+            region: region.to_string(),
+            server: answers
+                .first()
+                .map_or_else(String::new, |(server, _)| server.clone()),
+            ..RegionOverview::default()
+        });
+        let mut statuses = Vec::new();
+        let mut silence = None;
+        for (server, answer) in answers {
+            match answer.map(|said| said.status) {
+                Ok(status) if status.region == region.as_str() => statuses.push((server, status)),
+                Ok(status) => {
+                    asked.0.fault = Some(fault::WRONG_ENDPOINT.to_owned());
+                    let store = status.store;
+                    let detail = format!(
+                        "{server} is region {} of store {store}: check the endpoint",
+                        status.region
+                    );
+                    silence = Some(detail);
+                }
+                Err(error) => {
+                    if let ClientError::Untrusted { fault, .. } = &error {
+                        asked.0.fault = Some(fault.kind.name().to_owned());
+                    }
+                    silence.get_or_insert(error.to_string());
+                }
+            }
+        }
+        let leads = |(_, status): &(String, Status)| {
+            // Versions that do not say so know of the topology only where they lead.
+            status.leads.unwrap_or(status.topology.is_some())
+        };
+        let speaker = statuses.iter().position(leads).unwrap_or(0);
+        if statuses.is_empty() {
+            asked.0.error =
+                Some(silence.unwrap_or_else(|| format!("no endpoint of {region} is known")));
+            return asked;
+        }
+        let (server, status) = statuses.remove(speaker);
+        if status.leader.is_none() {
+            asked.0.error = Some(format!("no node leads {region} now"));
+        }
+        asked.0.server = server;
+        asked.0.status = Some(status);
+        asked.0.others = statuses.into_iter().map(|(_, status)| status).collect();
+        asked
+    }
+
+    fn answering(&self) -> Option<String> {
+        let answers = self.0.status.is_some();
+        answers.then(|| self.0.server.clone())
+    }
+
+    fn take<T>(
+        &mut self,
+        answer: Result<T, ClientError>,
+        put: impl FnOnce(&mut RegionOverview, T),
+    ) {
+        match answer {
+            Ok(answer) => put(&mut self.0, answer),
+            Err(error) => {
+                self.0.error.get_or_insert(error.to_string());
+            }
+        }
+    }
+}
+
+/// How each of a region's nodes says it is, all asked at once.
+async fn statuses(
+    client: &NodeClient,
+    addresses: &[String],
+) -> Vec<(String, Result<StatusWithChores, ClientError>)> {
+    let answers = addresses.iter().map(async |address| {
+        let answer = fetch(client, address, "/v1/status", STATUS_WITHIN).await;
+        (address.clone(), answer)
+    });
+    future::join_all(answers).await
+}
+
+async fn fetch<T: DeserializeOwned>(
+    client: &NodeClient,
+    address: &str,
+    path: &str,
+    within: Duration,
+) -> Result<T, ClientError> {
+    let answer = tokio::time::timeout(within, client.fetch(address, path, within)).await;
+    let body = answer.unwrap_or_else(|_| {
+        Err(ClientError::Timeout {
+            server: address.to_owned(),
+            timeout: within,
+        })
+    })?;
+    serde_json::from_slice(&body).map_err(|error| ClientError::Unexpected {
+        server: address.to_owned(),
+        status: 200,
+        detail: error.to_string(),
+    })
+}

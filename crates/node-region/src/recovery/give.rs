@@ -1,0 +1,261 @@
+//! Gives this region's state to one that joins: from a checkpoint, at `objectives.catchUpRate`.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use atoll_core::{Level, MemberState, RegionName, ReplicaId};
+use atoll_store::StoreError;
+use atoll_store::copy::{self, Question};
+use atoll_store::engine::{Engine, Read};
+
+use super::message::{ReportPb, Request, Wants};
+use crate::link::declared::Declared;
+use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
+use crate::node::LocalRegion;
+
+/// A checkpoint is kept for so long after the last question.
+const KEPT_FOR: Duration = Duration::from_secs(300);
+
+/// For members to be heard, and to take what a region had when it was asked.
+const FOLLOWED_WITHIN: Duration = Duration::from_secs(10);
+
+/// Why a request is not answered.
+#[derive(Debug, thiserror::Error)]
+pub enum NotGiven {
+    #[error("the request cannot be read")]
+    Unreadable,
+    #[error("the request is of another store, or of another region than its certificate")]
+    Foreign,
+    #[error(transparent)]
+    TurnedAway(#[from] TurnedAway),
+    #[error("this node does not lead its region")]
+    NotLeading,
+    #[error("{0}")]
+    NotNow(&'static str),
+    #[error("the state could not be read: {0}")]
+    Storage(String),
+}
+
+/// The checkpoints that regions copy, one for each.
+#[derive(Default)]
+pub struct Checkpoints {
+    kept: Mutex<BTreeMap<ReplicaId, Kept>>,
+    /// When the rate allows the next chunk. It is held while one is read, which bounds the memory.
+    next_at: tokio::sync::Mutex<Duration>,
+}
+
+struct Kept {
+    id: u64,
+    read: Arc<dyn Read>,
+    asked_at: Duration,
+}
+
+impl Checkpoints {
+    pub fn is_empty(&self) -> bool {
+        self.kept().is_empty()
+    }
+
+    fn kept(&self) -> MutexGuard<'_, BTreeMap<ReplicaId, Kept>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl LocalRegion {
+    /// Answers a request. `shown` is the region of its certificate.
+    pub async fn give(
+        &self,
+        request: &Bytes,
+        shown: Option<RegionName>,
+    ) -> Result<Bytes, NotGiven> {
+        let Request {
+            store,
+            region,
+            replica,
+            wants,
+            is_paused,
+        } = copy::unseal(request).ok_or(NotGiven::Unreadable)?;
+        let (region, target): (RegionName, _) = (
+            region.parse().map_err(|_| NotGiven::Unreadable)?,
+            ReplicaId(replica),
+        );
+        let catalog = self.published.catalog();
+        if store != self.identity.store.0 || shown.is_some_and(|shown| shown != region) {
+            return Err(NotGiven::Foreign);
+        }
+        let wants = wants.ok_or(NotGiven::Unreadable)?;
+        let visitor = Visitor {
+            region: region.clone(),
+            replica: Some(target),
+            is_paused,
+        };
+        let open_to = match wants {
+            Wants::Compare(_) | Wants::Look(_) => OpenTo::Members,
+            Wants::Report(()) | Wants::Head(()) | Wants::Chunk(_) | Wants::Side(()) => {
+                OpenTo::AllRegions
+            }
+        };
+        self.check_visitor(&visitor, open_to)?;
+        match wants {
+            Wants::Chunk(question) => self.give_chunk(target, question).await,
+            Wants::Compare(question) => self.answer(question).await,
+            Wants::Look(range) if self.group.leads() => {
+                self.published.suspects.add(range);
+                Ok(copy::seal(&()))
+            }
+            Wants::Look(_) => Err(NotGiven::NotLeading),
+            Wants::Head(()) => self.give_head(target, &region).await,
+            Wants::Side(()) => {
+                self.check_is_admitted_leader()?;
+                Ok(copy::seal(&self.tell_side(target)?))
+            }
+            Wants::Report(()) => {
+                self.check_speaks_for_the_store()?;
+                if catalog.regions.is_removed(target) {
+                    self.check_all_members_follow(&region).await?;
+                }
+                Ok(copy::seal(&ReportPb {
+                    is_removed: catalog.regions.is_removed(target),
+                    applied: (&*self.published.vector()).into(),
+                    gone: (&self.published.retained().gone).into(),
+                }))
+            }
+        }
+    }
+
+    /// Gives up the checkpoints that nobody needs, and all of them when the disk is full: they keep deleted files.
+    pub(crate) fn release_checkpoints(&self) {
+        let (now, catalog, has_room) = (
+            self.clock.elapsed(),
+            self.published.catalog(),
+            self.full_disk().is_none(),
+        );
+        self.checkpoints.kept().retain(|target, kept| {
+            has_room
+                && now < kept.asked_at + KEPT_FOR
+                && catalog.regions.state(*target) == Some(MemberState::Joining)
+        });
+    }
+
+    fn check_speaks_for_the_store(&self) -> Result<(), NotGiven> {
+        self.check_is_admitted_leader()?;
+        let joins = self.other_stores.to_join().is_some();
+        if joins || !self.is_sure_of_its_past() || self.damaged_file().is_some() {
+            return Err(NotGiven::NotNow("this region may lack data itself"));
+        }
+        Ok(())
+    }
+
+    fn check_is_admitted_leader(&self) -> Result<(), NotGiven> {
+        let catalog = self.published.catalog();
+        if !self.group.leads() {
+            return Err(NotGiven::NotLeading);
+        }
+        if catalog.level < Level::THIRD || self.published.retained().backfill.is_some() {
+            return Err(NotGiven::NotNow("this region has not reached level 3 yet"));
+        }
+        let is_admitted = matches!(
+            catalog.regions.state(self.replica()),
+            Some(MemberState::Active | MemberState::Draining)
+        );
+        if !is_admitted {
+            return Err(NotGiven::NotNow("this region may lack data itself"));
+        }
+        Ok(())
+    }
+
+    /// A region that is told of its removal gives up its state, and gets another only when all members know of it. So it is
+    /// told when each of them has just shown that it is there and takes entries.
+    async fn check_all_members_follow(&self, asking: &RegionName) -> Result<(), NotGiven> {
+        let (had, rows) = (self.published.vector(), self.peers.knowledge().hearing());
+        // Regions with fixed links send no rows.
+        let rows = (!matches!(self.declared(), Declared::Fixed(_))).then_some(&rows[..]);
+        let follow = || self.standing(|standing| standing.all_follow(asking, &had, rows));
+        let mut revision = self.peers.revision();
+        let followed = tokio::time::timeout(FOLLOWED_WITHIN, async {
+            while !follow() && revision.changed().await.is_ok() {}
+        });
+        followed.await.map_err(|_| {
+            NotGiven::NotNow("a member is silent or behind, and no state can be given without it")
+        })
+    }
+
+    async fn give_head(&self, target: ReplicaId, name: &RegionName) -> Result<Bytes, NotGiven> {
+        let (incarnation, region, id) = (
+            self.published.incarnation(),
+            self.identity.region.clone(),
+            rand::random(),
+        );
+        self.check_speaks_for_the_store()?;
+        if !self.standing(|standing| standing.gives_state(target, name)) {
+            return Err(NotGiven::NotNow(
+                "not all members have heard that the region joins; the topology must name it",
+            ));
+        }
+        if self.full_disk().is_some() {
+            return Err(NotGiven::NotNow(
+                "this region's disk has no room for a checkpoint",
+            ));
+        }
+        let (head, read) = self
+            .read_aside(move |engine| {
+                let read = engine.checkpoint()?;
+                Ok((copy::head(&*read, id, &region)?, read))
+            })
+            .await
+            .map_err(NotGiven::Storage)?;
+        if self.published.incarnation() != incarnation || !self.group.leads() {
+            return Err(NotGiven::NotNow("this node's state was replaced meanwhile"));
+        }
+        tracing::info!(target_region = %name, "a region copies this one's state");
+        self.checkpoints.kept().insert(
+            target,
+            Kept {
+                id,
+                read,
+                asked_at: self.clock.elapsed(),
+            },
+        );
+        Ok(copy::seal(&head))
+    }
+
+    async fn give_chunk(&self, target: ReplicaId, question: Question) -> Result<Bytes, NotGiven> {
+        let checkpoint = match self.checkpoints.kept().get_mut(&target) {
+            Some(kept) if kept.id == question.at.checkpoint => {
+                kept.asked_at = self.clock.elapsed();
+                Arc::clone(&kept.read)
+            }
+            _ if !self.group.leads() => return Err(NotGiven::NotLeading),
+            _ => return Err(NotGiven::NotNow("this node does not have that checkpoint")),
+        };
+        let mut next_at = self.checkpoints.next_at.lock().await;
+        tokio::time::sleep(next_at.saturating_sub(self.clock.elapsed())).await;
+        let (began, rate) = (
+            self.clock.elapsed(),
+            self.retention().catch_up_rate.as_bytes(),
+        );
+        let bytes_max = usize::try_from(rate / 4).unwrap_or(usize::MAX);
+        let read = self.read_aside(move |_| {
+            Ok(copy::seal(&copy::answer(
+                &*checkpoint,
+                question,
+                bytes_max,
+            )?))
+        });
+        let chunk = read.await.map_err(NotGiven::Storage)?;
+        *next_at = began + Duration::from_micros(chunk.len() as u64 * 1_000_000 / rate.max(1));
+        Ok(chunk)
+    }
+
+    /// Reads away from the threads that serve requests.
+    pub async fn read_aside<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&dyn Engine) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, String> {
+        let engine = Arc::clone(&self.engine);
+        let done = self.surroundings.work.run(move || read(&*engine)).await;
+        done.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
+    }
+}

@@ -1,0 +1,164 @@
+//! `POST /internal/v1/state`: what a region asks another one's leader, and the call.
+
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use http::{HeaderMap, Method, StatusCode};
+use prost::Message;
+
+use atoll_api::http::Problem;
+use atoll_client::{Dialer, NodeClient};
+use atoll_core::RegionName;
+use atoll_core::wire::pb;
+use atoll_store::copy::{self, Question};
+
+use crate::comparing::message as comparing;
+use crate::node::LocalRegion;
+use atoll_node_raft::network::MESSAGE_BYTES_MAX;
+
+pub const PATH: &str = "/internal/v1/state";
+const CONNECTS_WITHIN: Duration = Duration::from_secs(3);
+/// A source that has died is noticed sooner, by the connection's pings.
+const ANSWER_WITHIN: Duration = Duration::from_secs(120);
+
+#[derive(Clone, PartialEq, Message)]
+pub struct Request {
+    #[prost(fixed64, tag = "1")]
+    pub(super) store: u64,
+    #[prost(string, tag = "2")]
+    pub(super) region: String,
+    #[prost(fixed64, tag = "3")]
+    pub(super) replica: u64,
+    #[prost(oneof = "Wants", tags = "4, 5, 6, 7, 8, 9")]
+    pub(super) wants: Option<Wants>,
+    /// As in [`crate::members::visitors::Visitor`].
+    #[prost(bool, tag = "15")]
+    pub(super) is_paused: bool,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub(crate) enum Wants {
+    /// A [`ReportPb`].
+    #[prost(message, tag = "4")]
+    Report(()),
+    /// The head of a new checkpoint.
+    #[prost(message, tag = "5")]
+    Head(()),
+    #[prost(message, tag = "6")]
+    Chunk(Question),
+    /// Any node answers it.
+    #[prost(message, tag = "7")]
+    Compare(comparing::Question),
+    /// The leader is to judge these slots.
+    #[prost(message, tag = "8")]
+    Look(comparing::Range),
+    /// A [`SidePb`](crate::members::two_stores::SidePb).
+    #[prost(message, tag = "9")]
+    Side(()),
+}
+
+/// As [`atoll_replication::recovery::Report`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ReportPb {
+    #[prost(bool, tag = "1")]
+    pub(super) is_removed: bool,
+    #[prost(message, required, tag = "2")]
+    pub(super) applied: pb::Vector,
+    #[prost(message, required, tag = "3")]
+    pub(super) gone: pb::Vector,
+}
+
+/// Another region. The node that answered last is asked first.
+pub(crate) struct Peer {
+    pub region: RegionName,
+    client: NodeClient,
+    addresses: Vec<String>,
+}
+
+impl Peer {
+    pub(crate) fn new(node: &LocalRegion, region: RegionName) -> Peer {
+        let addresses = node.addresses_of(&region);
+        Peer::at(node.dialer_to(&region), region, addresses)
+    }
+
+    pub(crate) fn at(dialer: Dialer, region: RegionName, addresses: Vec<String>) -> Peer {
+        Peer {
+            client: NodeClient::new(dialer, CONNECTS_WITHIN),
+            addresses,
+            region,
+        }
+    }
+
+    /// Asks its nodes in turn, and a leader that one of them names.
+    pub(crate) async fn ask<M: Message + Default>(
+        &mut self,
+        node: &LocalRegion,
+        wants: Wants,
+    ) -> Result<M, String> {
+        self.send(&Request {
+            store: node.identity.store.0,
+            region: node.identity.region.to_string(),
+            replica: node.replica().0,
+            wants: Some(wants),
+            is_paused: node.board.is_paused(&self.region),
+        })
+        .await
+    }
+
+    pub(super) async fn send<M: Message + Default>(
+        &mut self,
+        request: &Request,
+    ) -> Result<M, String> {
+        let request = copy::seal(request);
+        let mut problems = Vec::new();
+        for turn in 0..=self.addresses.len() {
+            let Some(address) = self.addresses.get(turn).cloned() else {
+                break;
+            };
+            let called = tokio::time::timeout(
+                ANSWER_WITHIN,
+                Box::pin(self.call(&address, request.clone())),
+            )
+            .await;
+            match called.unwrap_or_else(|_| Err("no answer in time".into())) {
+                Ok(sealed) => {
+                    self.addresses.swap(0, turn);
+                    return copy::unseal(&sealed).ok_or_else(|| {
+                        format!("{address} sent an answer that does not fit its digest")
+                    });
+                }
+                Err(problem) => problems.push(format!("{address}: {problem}")),
+            }
+        }
+        Err(problems.join("; "))
+    }
+
+    async fn call(&mut self, address: &str, request: Bytes) -> Result<Bytes, String> {
+        let sent = self.client.hand_on(
+            Method::POST,
+            address,
+            PATH,
+            HeaderMap::new(),
+            request,
+            ANSWER_WITHIN,
+        );
+        let mut answer = sent.await.map_err(|e| e.to_string())?;
+        let mut body = BytesMut::new();
+        while let Some(part) = answer.next().await {
+            body.extend_from_slice(&part.map_err(|e| e.to_string())?);
+            if body.len() > MESSAGE_BYTES_MAX {
+                return Err("the answer is too long".into());
+            }
+        }
+        if answer.status == StatusCode::OK {
+            return Ok(body.freeze());
+        }
+        let problem: Problem =
+            serde_json::from_slice(&body).map_err(|_| answer.status.to_string())?;
+        let leader = problem
+            .leader
+            .filter(|leader| !self.addresses.contains(leader));
+        self.addresses.extend(leader);
+        Err(problem.detail)
+    }
+}

@@ -1,0 +1,277 @@
+//! A region that is behind its own rollback: its disk was put back to an older state, or lost what it had confirmed.
+//!
+//! When others hold **entries of its own** that it lacks, its next writes would get dots that others know from other
+//! entries; they would be dropped there as duplicates, and the regions would stay different for ever. So it
+//! originates nothing until it has begun anew ([`crate::recovery`]); its log remembers it, since nothing shows it any more once the others
+//! have sent back what was lost. When it lacks **entries of others** that it had confirmed, it writes nothing until it
+//! has them again: write concerns were met with it, and others have forgotten what such writes would not have seen.
+//!
+//! A link begins with [stamps](atoll_replication::stamp), which show it also when the region has written that many entries again.
+//!
+//! Before its first write a node that comes to lead waits a moment for one peer, so that it knows before it is too
+//! late; a region whose peers are all gone goes on after that moment.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use atoll_core::intent::Rejection;
+use atoll_core::member::RolledBack;
+use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector};
+use atoll_replication::stamp::{self, Past, Stamp};
+use atoll_store::Command;
+
+use crate::node::LocalRegion;
+use atoll_node_host::chores;
+use atoll_node_raft::Proposal;
+use atoll_node_raft::write_error::WriteError;
+
+/// Longest wait for a peer before the first write, from when this node came to lead: only leaders are linked.
+const HEARS_WITHIN: Duration = Duration::from_secs(1);
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(200);
+
+/// Whether this region has all that it ever wrote, as far as known.
+#[derive(Debug, Default)]
+pub struct RollbackCheck {
+    was_asked_for: AtomicBool,
+    /// Whether a region that gets no link, because it has forked, holds nothing of this one that it lacks.
+    is_confirmed_by_stamps: AtomicBool,
+    /// Since when this node leads, as far as noticed.
+    leads_since: Mutex<Option<Instant>>,
+    /// What this node has found, and of which incarnation; the region's log is told.
+    found: Mutex<Option<(ReplicaId, RolledBack)>>,
+    /// Whether the region lacked entries of others that it had confirmed, when this node last looked.
+    is_behind: AtomicBool,
+}
+
+impl RollbackCheck {
+    fn found(&self) -> MutexGuard<'_, Option<(ReplicaId, RolledBack)>> {
+        self.found.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes whether this node leads. Answers how long it has done so.
+    fn has_led(&self, leads: bool) -> Duration {
+        let mut since = self
+            .leads_since
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        *since = leads.then(|| since.unwrap_or_else(Instant::now));
+        drop(since);
+        self.led_for()
+    }
+
+    /// How long this node has led, as far as noticed.
+    pub(crate) fn led_for(&self) -> Duration {
+        let since = self
+            .leads_since
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+}
+
+impl LocalRegion {
+    /// What was found to be missing of this region's own entries, if something was.
+    pub(crate) fn rolled_back(&self) -> Option<RolledBack> {
+        let found = *self.rollback.found();
+        let found = found.and_then(|(of, found)| (of == self.replica()).then_some(found));
+        found.or_else(|| self.published.rolled_back())
+    }
+
+    /// Whether this region may originate entries, after all that is known of its past.
+    pub(crate) fn check_rollback(&self) -> Result<(), WriteError> {
+        if let Some(found) = self.rolled_back() {
+            return Err(Rejection::RolledBack(found).into());
+        }
+        if self.rollback.is_behind.load(Ordering::Relaxed) {
+            let missing = self.forgotten();
+            if missing > 0 {
+                return Err(WriteError::Behind { missing });
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the store may write an entry of its own accord. Unlike a client's write, that can wait until it is certain
+    /// that no dot is used again: until some other member was heard.
+    pub(crate) fn is_sure_of_its_past(&self) -> bool {
+        let is_alone = self.published.catalog().regions.present().count() == 1;
+        let has_heard = self.peers.knowledge().hears_of_others()
+            || self.rollback.is_confirmed_by_stamps.load(Ordering::Relaxed);
+        (is_alone || has_heard)
+            && self.missing_of_its_own().is_none()
+            && self.forgotten() == 0
+            && self.rolled_back().is_none()
+    }
+
+    /// Before the first write: waits a moment for a peer, if there ever were any, and for what it holds.
+    pub(crate) async fn ask_for_the_past(&self) {
+        if self.rollback.was_asked_for.load(Ordering::Relaxed) || !self.group.leads() {
+            return;
+        }
+        let catalog = self.published.catalog();
+        let me = self.replica();
+        if catalog.regions.present().any(|member| member.replica != me) {
+            let mut revision = self.peers.revision();
+            let testing = self.config.testing.as_ref();
+            let within = testing.and_then(|testing| testing.peers_heard_within_ms);
+            let within = within.map_or(HEARS_WITHIN, Duration::from_millis);
+            let left = within.saturating_sub(self.rollback.has_led(true));
+            let heard = revision.wait_for(|_| self.peers.knowledge().hears_of_others());
+            let _ = Box::pin(tokio::time::timeout(left, heard)).await;
+            Box::pin(self.look_back()).await;
+        }
+        // Another leader may have come in between, and this one again after it.
+        let is_known = self.group.leads();
+        self.rollback
+            .was_asked_for
+            .store(is_known, Ordering::Relaxed);
+    }
+
+    /// Whether what others have of this region's dots may be other entries. Nothing becomes stable then: it would not return.
+    pub(crate) fn may_have_forked(&self) -> bool {
+        self.rolled_back().is_some() || self.missing_of_its_own().is_some()
+    }
+
+    /// The stamps of all members, for a region that has `theirs`.
+    pub(crate) fn stamps_for(&self, theirs: &VersionVector) -> Vec<Stamp> {
+        let catalog = self.published.catalog();
+        let origins = catalog.regions.present().map(|member| member.replica);
+        stamp::show(origins, &self.published.vector(), theirs, |dot| {
+            self.time_of(dot)
+        })
+    }
+
+    /// What another region's stamps show of an origin.
+    pub(crate) fn past_of(&self, origin: ReplicaId, stamps: &[Stamp]) -> Past {
+        stamp::judge(origin, stamps, &self.published.vector(), |dot| {
+            self.time_of(dot)
+        })
+    }
+
+    /// Refuses a link whose ends mean different entries by the dots of either, and notes it if this region is the one.
+    pub(crate) fn check_stamps(&self, peer: ReplicaId, stamps: &[Stamp]) -> Result<(), String> {
+        // A leader that is new has not applied all of its log yet.
+        let (me, has_all) = (
+            self.replica(),
+            self.group.leads() && self.group.has_taken_over(),
+        );
+        let past = self.past_of(me, stamps);
+        let forked = match past {
+            Past::Forked(found) => {
+                self.note_rolled_back(me, found);
+                Some(me)
+            }
+            Past::Longer(found) if has_all => {
+                self.note_rolled_back(me, found);
+                None
+            }
+            Past::Longer(_) | Past::Shared => None,
+        };
+        // Entries of a retired region may have returned, in carriers with other times.
+        let catalog = self.published.catalog();
+        let has_peer_forked = !catalog.regions.is_retired(peer)
+            && matches!(self.past_of(peer, stamps), Past::Forked(_));
+        // It may be the only other region, and needs this one to speak for the store.
+        if has_peer_forked && has_all && past == Past::Shared {
+            self.rollback
+                .is_confirmed_by_stamps
+                .store(true, Ordering::Relaxed);
+        }
+        let forked = forked.or(has_peer_forked.then_some(peer));
+        forked.map_or(Ok(()), |replica| {
+            let region = catalog.regions.shown(replica);
+            Err(format!(
+                "{region} has written on an old copy of its data, and has to join again"
+            ))
+        })
+    }
+
+    /// A disk that cannot be read stops the node where it applies.
+    fn time_of(&self, dot: Dot) -> Option<Timestamp> {
+        self.log.time_of(dot).ok().flatten()
+    }
+
+    fn note_rolled_back(&self, of: ReplicaId, found: RolledBack) {
+        if self.rolled_back().is_none() {
+            *self.rollback.found() = Some((of, found));
+            tracing::error!(region = %self.identity.region, "rolled back: {found}");
+        }
+    }
+
+    fn missing_of_its_own(&self) -> Option<(ReplicaId, RolledBack)> {
+        let knowledge = self.peers.knowledge();
+        let (me, held) = (knowledge.me(), knowledge.held_elsewhere());
+        drop(knowledge);
+        let has = self.published.vector().get(me);
+        (held > has && me == self.replica()).then_some((me, RolledBack { has, held }))
+    }
+
+    /// How many entries of others are missing that this region had confirmed.
+    #[allow(
+        clippy::redundant_closure_for_method_calls,
+        reason = "the method itself is not general over the standing's lifetime"
+    )]
+    fn forgotten(&self) -> u64 {
+        // In this order: what is told is applied before.
+        let told = self.peers.knowledge().told().clone();
+        if self.published.vector().covers_all(&told) {
+            return 0;
+        }
+        self.standing(|standing| standing.forgotten())
+    }
+
+    /// A peer says what it holds. Of a region of one node all is applied: what it lacks now it has lost, even if
+    /// the peer sends it back a moment later.
+    pub(crate) fn compare_with_the_past(&self) {
+        if self.group.leads_alone() {
+            self.note_what_is_missing();
+        }
+    }
+
+    /// Where all that was acknowledged is applied.
+    fn note_what_is_missing(&self) {
+        let region = &self.identity.region;
+        if let Some((of, found)) = self.missing_of_its_own() {
+            self.note_rolled_back(of, found);
+        }
+        let missing = self.forgotten();
+        let was_behind = self.rollback.is_behind.swap(missing > 0, Ordering::Relaxed);
+        if missing > 0 && !was_behind {
+            tracing::error!(%region, "{}", WriteError::Behind { missing });
+        }
+    }
+
+    /// Notes what this region has lost, and has the log remember it when it is its own.
+    async fn look_back(&self) {
+        let lacks = self.missing_of_its_own().is_some() || self.forgotten() > 0;
+        if !lacks {
+            self.rollback.is_behind.store(false, Ordering::Relaxed);
+        } else if self.group.current().await.is_ok() {
+            // Only now: a leader that is new had not applied all of its log yet.
+            self.note_what_is_missing();
+        }
+        if let Some(found) = self.rolled_back()
+            && self.published.rolled_back().is_none()
+        {
+            let remember = Proposal::new(Command::RolledBack(found));
+            if let Err(error) = self.group.propose_as_leader(&remember).await {
+                tracing::warn!(%error, "the log does not know yet that this region is rolled back");
+            }
+        }
+    }
+}
+
+/// Looks again while the node runs: a peer that was away may know more than those that were asked.
+pub async fn watch(inner: std::sync::Arc<LocalRegion>) {
+    loop {
+        chores::rest(LOOKED_AT_EVERY).await;
+        let leads = inner.group.leads();
+        inner.rollback.has_led(leads);
+        if leads && inner.published.rolled_back().is_none() {
+            inner.look_back().await;
+        }
+    }
+}

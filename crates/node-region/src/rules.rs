@@ -1,0 +1,121 @@
+//! Brings the rules of collections into force: checks them, has indexes built and homes declared. [`status`] tells how far that is.
+
+pub(crate) mod status;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use atoll_api::manifest::Role;
+use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::{CollectionSpec, Level, MemberState, RegionName};
+use atoll_store::Upkeep;
+
+use crate::node::LocalRegion;
+use atoll_node_host::chores;
+use atoll_node_raft::write_error::WriteError;
+
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
+
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
+    loop {
+        let began = inner.clock.elapsed();
+        // Building takes half of the time at most, and pauses for longer the busier the log is.
+        let pause = match inner
+            .advance_rules()
+            .await
+            .inspect_err(|why| chores::failed(why))
+        {
+            Ok(true) => inner.clock.elapsed().saturating_sub(began),
+            Ok(false) | Err(_) => LOOKED_AT_EVERY,
+        };
+        chores::rest(pause).await;
+    }
+}
+
+impl LocalRegion {
+    /// Answers whether there is more to do at once.
+    async fn advance_rules(&self) -> Result<bool, WriteError> {
+        let catalog = self.published.catalog();
+        if catalog.level < Level::FOURTH || !self.group.leads() || self.published.is_recovering() {
+            return Ok(false);
+        }
+        let is_read_only = self.role() == Role::ReadOnly;
+        if catalog
+            .declaration_due(self.replica(), is_read_only)
+            .is_some()
+        {
+            self.ask_for_the_past().await;
+            self.check_rollback()?;
+            self.propose_upkeep(Upkeep::Declare {
+                now: self.trusted_time(),
+                is_read_only,
+            })
+            .await?;
+        }
+        Ok(catalog.needs_indexing()
+            && self.full_disk().is_none()
+            && self.propose_upkeep(Upkeep::Index).await?)
+    }
+
+    /// Refuses `what` until the store has reached level 4.
+    pub fn check_knows_rules(&self, what: &str) -> Result<(), Rejection> {
+        self.check_level(Level::FOURTH, what)
+    }
+
+    /// Refuses `what` until the store has reached a level.
+    pub fn check_level(&self, needed: Level, what: &str) -> Result<(), Rejection> {
+        if self.published.catalog().level >= needed {
+            return Ok(());
+        }
+        let level = self.level_status();
+        let until = match level.waiting_for.as_slice() {
+            [] => "the roll-back window is over".to_owned(),
+            names => format!("these run the new version: {}", names.join(", ")),
+        };
+        Err(Refusal::RegionTooOld.because(format!(
+            "{what} need level {needed}, and the store stays at level {} until {until}",
+            level.now
+        )))
+    }
+
+    /// Whether no way leads to a region, as the leader sees it.
+    pub fn is_away(&self, region: &RegionName) -> bool {
+        let topology = self.board.topology();
+        topology.is_some_and(|topology| {
+            topology
+                .sides
+                .iter()
+                .skip(1)
+                .flatten()
+                .any(|name| name == region.as_str())
+        })
+    }
+
+    /// Refuses to begin a change of homes that could not end: the keys that move would wait for a silent member.
+    pub fn check_homes_can_change(&self, specs: &[CollectionSpec]) -> Result<(), String> {
+        let (catalog, me) = (self.published.catalog(), self.replica());
+        let mut active = catalog
+            .regions
+            .present()
+            .filter(|member| member.state == MemberState::Active);
+        let Some(silent) = active.find(|member| self.is_away(&member.region)) else {
+            return Ok(());
+        };
+        for CollectionSpec { name, rules, .. } in specs {
+            let changes = catalog
+                .collections
+                .get(name)
+                .is_some_and(|now| now.rules.homes != rules.homes);
+            let has_begun = catalog.regions.present().any(|member| {
+                catalog.claims.homes(member.replica, name) != catalog.claims.homes(me, name)
+            });
+            if changes && !has_begun {
+                return Err(format!(
+                    "the homes of {name} cannot change while region {} is silent; bring it back, or remove it",
+                    silent.region
+                ));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,164 @@
+//! How the rules of collections stand, for people, the operator and metrics.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
+use atoll_api::http::{ConstraintStatus, RulesStatus};
+use atoll_api::manifest::DeclaredCollection;
+use atoll_core::constraint::Constraint;
+use atoll_core::field::Field;
+use atoll_core::{CollectionName, CollectionSpec, MemberState, Path, RegionName};
+use atoll_store::{Catalog, StoreError, query, violations};
+
+use crate::node::LocalRegion;
+
+/// The rows of each constraint, as counted a moment ago.
+pub(crate) type Broken = Mutex<BTreeMap<(CollectionName, Path, Constraint), u64>>;
+
+impl LocalRegion {
+    /// Counts the rows of broken constraints anew, and answers with their sum.
+    pub(crate) fn count_violations(&self) -> Result<u64, StoreError> {
+        let (catalog, mut counts) = (self.published.catalog(), BTreeMap::new());
+        for index in &catalog.indexes {
+            self.engine.snapshot(|read| {
+                violations::of_index(read, &catalog, index, Default::default(), &mut |row| {
+                    *counts
+                        .entry((row.collection, row.path, row.constraint))
+                        .or_default() += 1;
+                    true
+                })
+            })?;
+        }
+        let sum = counts.values().sum();
+        *self.broken.lock().unwrap_or_else(PoisonError::into_inner) = counts;
+        Ok(sum)
+    }
+
+    pub(crate) fn rules_status(
+        &self,
+        catalog: &Catalog,
+        spec: &CollectionSpec,
+    ) -> Option<RulesStatus> {
+        if spec.rules.is_empty() {
+            return None;
+        }
+        let homes = catalog.claims.homes(self.replica(), &spec.name);
+        let building = catalog
+            .indexes
+            .iter()
+            .find(|index| index.collection == spec.name && index.building.is_some());
+        let constraints = spec.rules.fields.iter().flat_map(|field| {
+            field
+                .constraints()
+                .map(move |constraint| (field, constraint))
+        });
+        let constraints = constraints.map(|(field, constraint)| {
+            let broken = self.broken.lock().unwrap_or_else(PoisonError::into_inner);
+            ConstraintStatus {
+                field: field.path.pointer(),
+                kind: constraint.name().to_owned(),
+                exact: is_exact(catalog, spec, field, constraint),
+                broken: broken
+                    .get(&(spec.name.clone(), field.path.clone(), constraint))
+                    .copied()
+                    .unwrap_or(0),
+            }
+        });
+        Some(RulesStatus {
+            definition: DeclaredCollection::from(spec.clone()).into(),
+            homes: homes
+                .iter()
+                .flat_map(|homes| &homes.regions)
+                .map(ToString::to_string)
+                .collect(),
+            pending: self
+                .unsettled_homes(catalog, spec)
+                .or_else(|| Some(building?.progress())),
+            constraints: constraints.collect(),
+        })
+    }
+
+    /// Why some keys of a collection may have no home now, with the regions that are waited for.
+    pub fn unsettled_homes(&self, catalog: &Catalog, spec: &CollectionSpec) -> Option<String> {
+        if !catalog.claims.concern(spec) {
+            return None;
+        }
+        let (me, name) = (self.replica(), &spec.name);
+        let mine = catalog.claims.homes(me, name);
+        let wanted = catalog.declaration_due(me, self.takes_writes().is_err());
+        if mine.is_some() != spec.rules.homes.is_some()
+            || wanted.is_some_and(|wanted| wanted.homes.get(name) != mine)
+        {
+            return Some(format!(
+                "{} has not declared its homes yet",
+                self.identity.region
+            ));
+        }
+        if mine.is_some_and(|homes| homes.regions.is_empty()) {
+            return Some(RulesStatus::NO_HOME.into());
+        }
+        let active = || {
+            catalog
+                .regions
+                .present()
+                .filter(|member| member.state == MemberState::Active)
+        };
+        let differ: Vec<_> = active()
+            .filter(|member| catalog.claims.homes(member.replica, name) != mine)
+            .map(|member| member.region.as_str())
+            .collect();
+        if !differ.is_empty() {
+            return Some(format!("other homes are declared in {}", differ.join(", ")));
+        }
+        let (seq, _) = catalog.claims.latest(me)?;
+        if query::applied(&*self.engine).ok()?.stable.get(me) >= *seq {
+            return None;
+        }
+        let lacks = |replica| {
+            replica != me
+                && self
+                    .peers
+                    .durable(replica)
+                    .is_none_or(|has| has.get(me) < *seq)
+        };
+        let unaware: Vec<_> = catalog
+            .regions
+            .present()
+            .filter(|member| lacks(member.replica))
+            .map(|member| member.region.as_str())
+            .collect();
+        Some(match unaware.as_slice() {
+            [] => "the homes are not stable yet".into(),
+            names => format!("the homes are not known in {} yet", names.join(", ")),
+        })
+    }
+}
+
+/// Whether one region decides all that a constraint concerns.
+fn is_exact(
+    catalog: &Catalog,
+    spec: &CollectionSpec,
+    field: &Field,
+    constraint: Constraint,
+) -> bool {
+    let target = field
+        .references
+        .as_ref()
+        .and_then(|name| catalog.collections.get(name));
+    let has_one_decider = match constraint {
+        Constraint::Unique => {
+            only_home(spec).is_some() || spec.guarded_field() == Some(&field.path)
+        }
+        Constraint::Reference => {
+            only_home(spec).is_some() && only_home(spec) == target.and_then(only_home)
+        }
+    };
+    has_one_decider && field.is_enforced && !spec.rules.writes_when_away
+}
+
+fn only_home(spec: &CollectionSpec) -> Option<&RegionName> {
+    match &spec.rules.homes.as_ref()?.regions[..] {
+        [home] if !spec.rules.writes_when_away => Some(home),
+        _ => None,
+    }
+}

@@ -1,0 +1,323 @@
+//! The node's view of its region and of the others, for people and the operator.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use atoll_api::http::{
+    ClockState, ClockStatus, CollectionStatus, Convergence, DrainProgress, PeerStatus, Progress,
+    Readiness, Status, StatusWithChores,
+};
+use atoll_api::manifest::{ConflictsSpec, DeclaredCollection};
+use atoll_core::collection::Regions;
+use atoll_core::view::Verdict;
+use atoll_core::{CollectionSpec, MemberState, Policy, Timestamp, UpdateDelete, VersionVector};
+
+use atoll_store::{Catalog, StoreError, query};
+
+use crate::node::LocalRegion;
+use atoll_node_host::chores;
+use atoll_node_host::tls::NodeTls;
+
+const COUNTED_EVERY: Duration = Duration::from_secs(2);
+
+impl LocalRegion {
+    /// The node's view of its region and of the others.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        of(self)
+    }
+
+    /// The same, as `/v1/status` has it.
+    pub fn status_with_chores(&self) -> StatusWithChores {
+        StatusWithChores::new(self.status(), self.tasks.chores.status())
+    }
+
+    /// Whether requests are welcome.
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        readiness(self)
+    }
+}
+
+/// The status now.
+pub fn of(inner: &LocalRegion) -> Status {
+    let catalog = inner.published.catalog();
+    let regions = &catalog.regions;
+    let mine = inner.published.vector();
+    let now = inner.clock.elapsed();
+    let me = inner.replica();
+
+    let peers: Vec<PeerStatus> = regions
+        .iter()
+        .filter(|(replica, _)| *replica != me)
+        .map(|(replica, _)| PeerStatus {
+            region: regions.shown(replica),
+            vector: shown(regions, &inner.peers.durable(replica).unwrap_or_default()),
+            heard_seconds_ago: inner
+                .peers
+                .heard_at(replica)
+                .map(|at| now.saturating_sub(at).as_secs_f64()),
+        })
+        .collect();
+    let links = inner.board.list(now);
+    let behind = |replica| {
+        !inner
+            .peers
+            .durable(replica)
+            .is_some_and(|v| v.covers_all(&mine))
+    };
+    // Those that left hear of nothing more, and what was lost with them never arrives.
+    let others = || {
+        let present = regions.present().map(|member| member.replica);
+        present.filter(|replica| *replica != me)
+    };
+    let missing: u64 = others()
+        .filter_map(|replica| inner.peers.durable(replica))
+        .map(|vector| vector.ahead_of(&mine))
+        .max()
+        .unwrap_or(0);
+    let all_known = inner.counted().is_whole();
+    let all_have_mine = !others().any(behind);
+    Status {
+        store: inner.config.store.name.clone(),
+        region: inner.config.region.clone(),
+        replica: me.to_string(),
+        state: regions
+            .state(me)
+            .or(inner.awaits_restore().then_some(MemberState::Joining))
+            .map(crate::members::shown_state),
+        join: inner.join_progress(),
+        drain: drain(inner, &catalog),
+        role: inner.role(),
+        leads: Some(inner.group.leads() && !inner.has_lost_its_leader()),
+        leader: leader(inner),
+        node: inner.me.name.clone(),
+        vector: shown(regions, &mine),
+        stable: inner.stable().map(|stable| shown(regions, &stable)),
+        peers,
+        clock: clock(inner, regions),
+        collections: catalog
+            .collections
+            .values()
+            .map(|spec| {
+                let declared = DeclaredCollection::from(spec.clone());
+                CollectionStatus {
+                    name: spec.name.to_string(),
+                    data_type: declared.data_type,
+                    conflicts: conflicts(declared),
+                    rules: inner.rules_status(&catalog, spec),
+                    indexing: inner.is_indexing(spec),
+                }
+            })
+            .collect(),
+        convergence: Convergence {
+            converged: all_known && missing == 0 && all_have_mine && inner.other_stores.is_empty(),
+            lag_seconds: links
+                .iter()
+                .map(|link| link.lag_seconds)
+                .fold(0.0, f64::max),
+            max_lag_seconds: Some(inner.config.objectives.max_lag.as_duration().as_secs_f64()),
+            lag_entries: missing,
+            open_conflicts: inner.open_conflicts.load(Ordering::Relaxed),
+        },
+        topology: inner.board.topology(),
+        tls: inner.tls.as_ref().map(NodeTls::status),
+        writes_stopped: inner.writes_stopped(),
+        disk: inner.disk_status(),
+        log: Some(inner.log_status()),
+        ledger_seconds: Some(
+            inner
+                .config
+                .conflict_retention
+                .max_age
+                .as_duration()
+                .as_secs_f64(),
+        ),
+        recent: Some(inner.recent()),
+        leaderless_seconds: inner.leaderless_seconds(),
+        emptied: inner.emptied(),
+        uptime_seconds: Some(now.as_secs_f64()),
+        level: Some(inner.level_status()),
+        retention: Some(inner.retention()),
+        browser_origins: Some(inner.group.levels().browser_origins()),
+        recovery: inner.recovery_status(&catalog),
+        compared: inner.compared_status(),
+        backup: inner.backup_status(),
+        restoring: inner.restoring_status(),
+        version: env!("CARGO_PKG_VERSION").into(),
+    }
+}
+
+/// Whether this node has all that it, or its region, had when it started: what is absent then is absent.
+pub fn has_its_state(inner: &LocalRegion) -> bool {
+    inner.group.is_whole() && is_begun(inner)
+}
+
+/// Whether the region's log has what every region's begins with: its name, and the collections as configured. Once it
+/// has, it does not matter any more whether they are still declared.
+fn is_begun(inner: &LocalRegion) -> bool {
+    if inner.begun.get().is_some() {
+        return true;
+    }
+    let catalog = inner.published.catalog();
+    let is_announced = catalog.regions.name(inner.replica()).is_some();
+    let declares = inner
+        .config
+        .collections
+        .as_ref()
+        .is_some_and(|c| !c.is_empty());
+    let is_begun = is_announced && (!declares || !catalog.collections.is_empty());
+    if is_begun {
+        inner.begun.get_or_init(|| ());
+    }
+    is_begun
+}
+
+/// While this region leaves: who lacks entries of it still.
+fn drain(inner: &LocalRegion, catalog: &Catalog) -> Option<DrainProgress> {
+    let me = inner.replica();
+    let drains = catalog.regions.state(me) == Some(MemberState::Draining);
+    drains.then(|| inner.drain_progress(catalog, me))
+}
+
+/// The leader's address, while there is one.
+fn leader(inner: &LocalRegion) -> Option<String> {
+    if inner.group.leads() {
+        return (!inner.has_lost_its_leader()).then(|| inner.me.address.clone());
+    }
+    inner.group.leader().map(|(_, member)| member.address)
+}
+
+/// Counts the ledger rows that nobody has resolved, now and then, after something arrived or was declared. Only
+/// constraints, Revisions, and policies that keep several versions, leave any. Counting takes a tenth of the time at most.
+pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
+    loop {
+        let (arrival, catalog, began) = (
+            inner.published.arrival(),
+            inner.published.catalog(),
+            inner.clock.elapsed(),
+        );
+        let counting = Arc::clone(&inner);
+        match inner
+            .surroundings
+            .work
+            .run(move || {
+                Ok::<_, StoreError>(
+                    open_conflicts(&counting)?
+                        + counting.count_violations()?
+                        + counting.count_branches()?,
+                )
+            })
+            .await
+        {
+            Ok(Ok(open)) => inner.open_conflicts.store(open, Ordering::Relaxed),
+            Ok(Err(error)) => {
+                tracing::warn!(%error, "open conflicts could not be counted");
+                chores::failed(error);
+            }
+            Err(error) => tracing::warn!(%error, "open conflicts were not counted"),
+        }
+        chores::rest(COUNTED_EVERY.max(9 * inner.clock.elapsed().saturating_sub(began))).await;
+        while arrival == inner.published.arrival()
+            && Arc::ptr_eq(&catalog, &inner.published.catalog())
+        {
+            tokio::time::sleep(COUNTED_EVERY / 4).await;
+        }
+    }
+}
+
+fn open_conflicts(inner: &LocalRegion) -> Result<u64, StoreError> {
+    let catalog = inner.published.catalog();
+    let keeps_several = |spec: &&CollectionSpec| {
+        spec.policy == Policy::KeepSiblings || spec.update_delete == UpdateDelete::KeepBoth
+    };
+    // Rows of other collections are passed over as if they were not declared.
+    let kept = catalog.collections.values().filter(keeps_several);
+    let catalog = Catalog {
+        collections: kept.map(|spec| (spec.name.clone(), spec.clone())).collect(),
+        regions: catalog.regions.clone(),
+        level: catalog.level,
+        ..Catalog::default()
+    };
+    if catalog.collections.is_empty() {
+        return Ok(0);
+    }
+    let mut open = 0;
+    let mut count = |_: &Verdict, resolved: Option<Timestamp>| {
+        open += u64::from(resolved.is_none());
+        false
+    };
+    let from = Timestamp::default();
+    inner.engine.snapshot(|read| {
+        query::wanted_conflicts(read, &catalog, from, None, None, &mut count, &mut |_| true)
+    })?;
+    Ok(open)
+}
+
+/// Whether requests are welcome now.
+pub fn readiness(inner: &LocalRegion) -> Readiness {
+    let join = inner.join_progress();
+    let progress = if inner.published.failed().is_some() {
+        Progress::Failed
+    } else if inner.is_leaving() {
+        Progress::Draining
+    } else if inner.published.is_replacing() || !is_begun(inner) {
+        Progress::Starting
+    } else if !inner.group.leads() && inner.group.leader().is_none() {
+        Progress::Electing
+    } else if !inner.group.is_whole() {
+        Progress::Starting
+    } else if join.is_some() {
+        Progress::Joining
+    } else {
+        Progress::Serving
+    };
+    Readiness {
+        ready: progress == Progress::Serving,
+        progress,
+        join,
+        writes_stopped: inner.writes_stopped(),
+    }
+}
+
+fn clock(inner: &LocalRegion, regions: &Regions) -> ClockStatus {
+    let now = inner.clock.now();
+    let max = inner.config.objectives.max_clock_skew.as_duration();
+    let offsets = inner.peers.offsets(now);
+    let state = match inner.clock_off_by() {
+        Some(_) => ClockState::Skewed,
+        None if offsets.is_empty() => ClockState::Unknown,
+        None => ClockState::Good,
+    };
+    // What is measured is the peer's clock minus this one's; shown is how far this one is ahead.
+    let ahead = offsets
+        .into_iter()
+        .map(|(replica, ms)| (regions.shown(replica), seconds(-ms)));
+    let jump = inner
+        .clock_jump(now)
+        .map(|ms| (regions.shown(inner.replica()), seconds(ms)));
+    ClockStatus {
+        state,
+        offset_seconds: ahead.chain(jump).collect::<BTreeMap<_, _>>(),
+        max_skew_seconds: max.as_secs_f64(),
+    }
+}
+
+/// What is shown of concurrent writes; nothing for types that merge.
+fn conflicts(declared: DeclaredCollection) -> Option<ConflictsSpec> {
+    (!declared.data_type.merges()).then(|| declared.conflicts.into())
+}
+
+fn seconds(ms: i64) -> f64 {
+    let whole = std::time::Duration::from_millis(ms.unsigned_abs()).as_secs_f64();
+    if ms < 0 { -whole } else { whole }
+}
+
+fn shown(regions: &Regions, vector: &VersionVector) -> atoll_api::http::Vector {
+    vector
+        .iter()
+        .map(|(replica, seq)| (regions.shown(replica), seq))
+        .collect()
+}

@@ -1,0 +1,229 @@
+//! How this node is, and since when: whether its region has a leader and takes writes, and what of its telemetry was
+//! dropped lately. Looked at once a second, so that status can say for how long; what stops writes is logged.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use atoll_api::http::{DiskStatus, LogStatus, Reason, Recent, WritesStopped};
+
+use crate::node::LocalRegion;
+use atoll_node_host::chores;
+use atoll_node_raft::write_error::WriteError;
+
+const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
+/// For how long dropped telemetry is told.
+const LATELY: Duration = Duration::from_secs(60);
+
+/// What was seen when this node last looked at itself.
+#[derive(Debug, Default)]
+pub struct Wellbeing(Mutex<Seen>);
+
+#[derive(Debug, Default)]
+struct Seen {
+    leaderless_since: Option<Duration>,
+    /// Nodes that answer and have lost their data, while there is no leader.
+    emptied: Vec<String>,
+    stopped: Option<Stopped>,
+    /// How much telemetry had been dropped by then, oldest first.
+    dropped: VecDeque<(Duration, u64)>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Stopped {
+    why: Reason,
+    since: Duration,
+}
+
+impl Seen {
+    /// Notes why writes are refused; answers what changed, if it is worth a line in the log.
+    fn note_stopped(&mut self, why: Option<Reason>, now: Duration) -> Option<Change> {
+        let before = self.stopped.map(|stopped| stopped.why);
+        if before == why {
+            return None;
+        }
+        self.stopped = why.map(|why| Stopped { why, since: now });
+        match (before.filter(is_fault), why.filter(is_fault)) {
+            (_, Some(_)) => Some(Change::Stopped),
+            (Some(_), None) => Some(Change::GoesOn),
+            (None, None) => None,
+        }
+    }
+
+    fn note_dropped(&mut self, total: u64, now: Duration) {
+        self.dropped.push_back((now, total));
+        while self
+            .dropped
+            .get(1)
+            .is_some_and(|(at, _)| now.saturating_sub(*at) >= LATELY)
+        {
+            self.dropped.pop_front();
+        }
+    }
+
+    fn dropped_lately(&self) -> u64 {
+        let first = self.dropped.front().map_or(0, |(_, total)| *total);
+        let last = self.dropped.back().map_or(0, |(_, total)| *total);
+        last.saturating_sub(first)
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Stopped,
+    GoesOn,
+}
+
+/// Whether writes stop for a reason that nobody has declared.
+fn is_fault(why: &Reason) -> bool {
+    !matches!(
+        why,
+        Reason::Draining | Reason::Joining | Reason::WrongState | Reason::NoLeader
+    )
+}
+
+impl Wellbeing {
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Looks, until the node stops.
+pub async fn watch(inner: Arc<LocalRegion>) {
+    loop {
+        inner.look_at_itself();
+        // With a leader, they take the place of those that they were.
+        let emptied = if inner.has_lost_its_leader() {
+            inner.emptied_nodes().await
+        } else {
+            Vec::new()
+        };
+        inner.wellbeing.seen().emptied = emptied;
+        chores::rest(LOOKED_AT_EVERY).await;
+    }
+}
+
+impl LocalRegion {
+    fn look_at_itself(&self) {
+        let now = self.clock.elapsed();
+        let refusal = self.may_originate().err();
+        let why = refusal.as_ref().map(WriteError::reason);
+        let mut seen = self.wellbeing.seen();
+        let since = seen.leaderless_since;
+        seen.leaderless_since = (!self.has_leader()).then(|| since.unwrap_or(now));
+        seen.note_dropped(self.metrics.telemetry_dropped(), now);
+        let changed = seen.note_stopped(why, now);
+        drop(seen);
+        let region = &self.identity.region;
+        match (changed, refusal) {
+            (Some(Change::Stopped), Some(why)) => {
+                tracing::error!(%region, %why, "the region takes no writes");
+            }
+            (Some(Change::GoesOn), _) => tracing::info!(%region, "the region takes writes again"),
+            (Some(Change::Stopped), None) | (None, _) => {}
+        }
+    }
+
+    /// Whether some node leads the region, as far as this one knows: one that lost its majority does not.
+    pub(crate) fn has_leader(&self) -> bool {
+        if self.group.leads() {
+            return !self.group.is_cut_off();
+        }
+        self.group.leader().is_some()
+    }
+
+    /// Whether the region has been without a leader for longer than a change of its nodes takes.
+    pub(crate) fn has_lost_its_leader(&self) -> bool {
+        let seconds = self.leaderless_seconds();
+        seconds.is_some_and(|seconds| seconds >= LOOKED_AT_EVERY.as_secs_f64())
+    }
+
+    pub(crate) fn leaderless_seconds(&self) -> Option<f64> {
+        if self.has_leader() {
+            return None;
+        }
+        let now = self.clock.elapsed();
+        let since = self.wellbeing.seen().leaderless_since.unwrap_or(now);
+        Some(now.saturating_sub(since).as_secs_f64())
+    }
+
+    /// Nodes of the region that answer and have lost their data, while it has no leader.
+    pub(crate) fn emptied(&self) -> Vec<String> {
+        self.wellbeing.seen().emptied.clone()
+    }
+
+    /// Why the region takes no writes at this moment.
+    pub(crate) fn writes_stopped(&self) -> Option<WritesStopped> {
+        let refusal = self.may_originate().err()?;
+        let (why, now) = (refusal.reason(), self.clock.elapsed());
+        let since = self.wellbeing.seen().stopped;
+        let since = since.filter(|stopped| stopped.why == why);
+        Some(WritesStopped {
+            reason: why.to_string(),
+            detail: refusal.to_string(),
+            seconds: since.map(|stopped| now.saturating_sub(stopped.since).as_secs_f64()),
+        })
+    }
+
+    pub(crate) fn recent(&self) -> Recent {
+        Recent {
+            conflicts: self.published.conflict_rates(),
+            telemetry_dropped: self.wellbeing.seen().dropped_lately(),
+        }
+    }
+
+    pub(crate) fn disk_status(&self) -> Option<DiskStatus> {
+        let disk = self.engine.disk().ok()?;
+        Some(DiskStatus {
+            used_bytes: disk.used_bytes,
+            free_bytes: disk.free_bytes,
+            size_bytes: disk.total_bytes,
+        })
+    }
+
+    pub(crate) fn log_status(&self) -> LogStatus {
+        let log = self.log_gauge(&self.engine.figures(), &self.peers.proved().due);
+        LogStatus {
+            bytes: log.bytes,
+            entries: log.entries,
+            blocked_by: log.blocked_by,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn s(seconds: u64) -> Duration {
+        Duration::from_secs(seconds)
+    }
+
+    #[test]
+    fn a_fault_that_stops_writes_is_told_once_and_so_is_its_end() {
+        let mut seen = Seen::default();
+        assert_eq!(
+            seen.note_stopped(Some(Reason::DiskFull), s(1)),
+            Some(Change::Stopped)
+        );
+        assert_eq!(seen.note_stopped(Some(Reason::DiskFull), s(2)), None);
+        assert_eq!(seen.stopped.map(|stopped| stopped.since), Some(s(1)));
+        assert_eq!(seen.note_stopped(None, s(3)), Some(Change::GoesOn));
+        assert_eq!(
+            seen.note_stopped(Some(Reason::Draining), s(4)),
+            None,
+            "declared"
+        );
+    }
+
+    #[test]
+    fn telemetry_that_was_dropped_is_told_for_a_minute() {
+        let mut seen = Seen::default();
+        for second in 0..200 {
+            let total = if second < 100 { 5 } else { 12 };
+            seen.note_dropped(total, s(second));
+            let expected = if (100..160).contains(&second) { 7 } else { 0 };
+            assert_eq!(seen.dropped_lately(), expected, "{second}");
+        }
+    }
+}
