@@ -23,7 +23,6 @@
 
 pub use atoll_node_host::config;
 mod couch;
-mod data;
 mod formation;
 mod handle;
 mod http;

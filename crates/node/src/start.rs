@@ -17,12 +17,12 @@ use atoll_store::engine::{Engine, Memory, OpenError, RocksEngine, Settings};
 use atoll_store::log::LogReader;
 use atoll_store::{Region, StoreError};
 
-use crate::data::{functions, restore};
 use crate::formation::{self, Entrances};
 use crate::handle::Node;
 use crate::http::{self, Bounds};
 use crate::serving::Protocols;
 use atoll_node_access::Door;
+use atoll_node_data::{functions, restore};
 use atoll_node_host::clock::Clock;
 use atoll_node_host::config::NodeConfig;
 use atoll_node_host::surroundings::{Listener, Surroundings};

@@ -11,7 +11,7 @@ use super::call::{Call, Params};
 use super::out::{self, Out};
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use super::{Result, server};
-use crate::data::Database;
+use atoll_node_data::Database;
 
 /// Live documents in order of ids or of a declared field. Each page is a snapshot of its own.
 #[derive(Clone, Default)]

@@ -14,7 +14,7 @@ use super::incoming::Incoming;
 use super::shown::{Extras, PAGE, PAGE_BYTES, Shown};
 use super::write::Outcome;
 use super::{Result, all_docs};
-use crate::data::Database;
+use atoll_node_data::Database;
 
 /// Who asks. There are no users.
 pub(super) fn user(database: &Database) -> Json {

@@ -14,7 +14,7 @@ use super::error::Error;
 use super::selector::Selector;
 use super::shown::Shown;
 use super::{Result, design};
-use crate::data::Database;
+use atoll_node_data::Database;
 
 pub(super) enum Filter {
     None,

@@ -17,7 +17,7 @@ use super::selector::{self, Selector};
 use super::shown::{Extras, PAGE};
 use super::view::{DOCUMENTS_MAX, HELD_BYTES_MAX};
 use super::{Result, out};
-use crate::data::Database;
+use atoll_node_data::Database;
 
 const LIMIT: usize = 25;
 /// Indexes sort longer strings by a hash.

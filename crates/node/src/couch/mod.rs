@@ -1,4 +1,4 @@
-//! CouchDB's protocol at `/couch/{collection}`, over [`crate::data`].
+//! CouchDB's protocol at `/couch/{collection}`, over `data`.
 //!
 //! | files | do |
 //! |---|---|

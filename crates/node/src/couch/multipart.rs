@@ -16,8 +16,8 @@ use super::incoming::{DOCUMENT_BYTES_MAX, Incoming, Source};
 use super::out::Out;
 use super::shown::Shown;
 use super::{Result, attachments, server};
-use crate::data::Batch;
-use crate::data::Database;
+use atoll_node_data::Batch;
+use atoll_node_data::Database;
 
 const HEADERS_BYTES_MAX: usize = 8 << 10;
 /// With its history and the names of its attachments.

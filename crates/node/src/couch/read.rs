@@ -16,7 +16,7 @@ use super::error::Error;
 use super::out::{self, Out};
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use super::{Result, incoming};
-use crate::data::{DataError, Database};
+use atoll_node_data::{DataError, Database};
 
 /// A revision, or all leaves.
 #[derive(Deserialize)]

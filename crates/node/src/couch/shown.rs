@@ -11,7 +11,7 @@ use atoll_store::revisions::{Document, Reader};
 use super::call::Params;
 use super::out::Out;
 use super::{Result, incoming};
-use crate::data::Database;
+use atoll_node_data::Database;
 
 /// Documents are read in pages of so many, or of about so many bytes.
 pub(super) const PAGE: usize = 100;

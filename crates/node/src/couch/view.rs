@@ -16,7 +16,7 @@ use super::error::Error;
 use super::json::collate;
 use super::shown::{Extras, PAGE};
 use super::{Result, design, out, server};
-use crate::data::{DataError, Database};
+use atoll_node_data::{DataError, Database};
 
 /// That a view, or a `_find` without index, looks at.
 pub(super) const DOCUMENTS_MAX: u64 = 10_000;

@@ -13,8 +13,8 @@ use super::call::{Call, REQUEST_BYTES_MAX};
 use super::error::{Error, outcome};
 use super::incoming::{Incoming, Source};
 use super::{Result, design, json, multipart, out};
-use crate::data::Batch;
-use crate::data::{DataError, Database};
+use atoll_node_data::Batch;
+use atoll_node_data::{DataError, Database};
 
 /// What became of a document; `None` while that is open.
 pub(super) type Outcome = Option<Result<Rev>>;

@@ -29,7 +29,7 @@ use axum::response::Response;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-use crate::data::Data;
+use atoll_node_data::Data;
 use atoll_node_host::tls::NodeTls;
 
 pub(crate) use self::body::UNCOUNTED_BYTES;

@@ -23,7 +23,7 @@ use super::authorize::matter_of;
 use super::problem::{Refused, write_problem};
 use super::server::Spare;
 use super::{Protocol, other_site, sending};
-use crate::data::DataError;
+use atoll_node_data::DataError;
 
 #[derive(Clone)]
 pub(super) struct Observe<P>(pub(super) P);

@@ -12,7 +12,7 @@ use atoll_core::Dot;
 use atoll_core::intent::Rejection;
 use atoll_core::token::InvalidToken;
 
-use crate::data::{DataError, WriteError, reason_of_rejection};
+use atoll_node_data::{DataError, WriteError, reason_of_rejection};
 
 /// A request that is refused. Boxed: most requests are not.
 #[derive(Debug, Clone)]

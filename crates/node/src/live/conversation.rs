@@ -16,10 +16,10 @@ use super::message::{Heard, Said};
 use super::outbox::{Told, Waiting};
 use super::room::{Event, Pending};
 use super::rooms::{Rooms, Seat};
-use crate::data::yjs::lib0::Reader;
-use crate::data::yjs::shape;
-use crate::data::yjs::updates::{self, Checked};
-use crate::data::{Data, Text};
+use atoll_node_data::yjs::lib0::Reader;
+use atoll_node_data::yjs::shape;
+use atoll_node_data::yjs::updates::{self, Checked};
+use atoll_node_data::{Data, Text};
 
 const TEXTS_MAX: usize = 256;
 /// What one connection may have waiting in rooms: so many messages, each of so many bytes. Then it is not read.

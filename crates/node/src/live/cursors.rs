@@ -13,7 +13,7 @@ use yrs::encoding::write::Write as _;
 
 use super::close::{Close, Code};
 use super::room::MemberId;
-use crate::data::yjs::lib0::{Malformed, Reader};
+use atoll_node_data::yjs::lib0::{Malformed, Reader};
 
 /// An awareness update without states.
 pub(super) const NONE: &[u8] = &[0];

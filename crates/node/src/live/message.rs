@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use yrs::encoding::write::Write as _;
 
-use crate::data::yjs::lib0::{Malformed, Reader};
+use atoll_node_data::yjs::lib0::{Malformed, Reader};
 
 const SYNC: u8 = 0;
 const CURSORS: u8 = 1;

@@ -1,4 +1,4 @@
-//! Live text: Yjs over WebSockets at `/live`, over [`crate::data`]. See docs/develop/texts.md.
+//! Live text: Yjs over WebSockets at `/live`, over `data`. See docs/develop/texts.md.
 //!
 //! | files | do |
 //! |---|---|

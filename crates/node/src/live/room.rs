@@ -18,10 +18,10 @@ use super::close::{Close, Code};
 use super::cursors::{self, Cursors, State};
 use super::outbox::{Outbox, Told};
 use super::rooms::{Rooms, Seat};
-use crate::data::yjs::shape::Typed;
-use crate::data::yjs::updates::{self, Checked, SMALL_BYTES};
-use crate::data::yjs::{check_size, folding};
-use crate::data::{DataError, Text};
+use atoll_node_data::yjs::shape::Typed;
+use atoll_node_data::yjs::updates::{self, Checked, SMALL_BYTES};
+use atoll_node_data::yjs::{check_size, folding};
+use atoll_node_data::{DataError, Text};
 
 /// An empty room waits so long for a client that only reconnects.
 const LINGERS: Duration = Duration::from_secs(2);

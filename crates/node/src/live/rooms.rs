@@ -11,7 +11,7 @@ use atoll_core::{CollectionName, Key};
 use super::close::{Close, Code};
 use super::outbox::Outbox;
 use super::room::{Event, MemberId, Room};
-use crate::data::Text;
+use atoll_node_data::Text;
 
 type Open = HashMap<(CollectionName, Key), mpsc::UnboundedSender<Event>>;
 

@@ -3,7 +3,7 @@
 //! | request | where |
 //! |---|---|
 //! | administration | [replayed](mod@super::replay) at the leader, once it has applied what earlier leaders acknowledged |
-//! | a write | here; [`crate::data`] has the leader commit it |
+//! | a write | here; `data` has the leader commit it |
 //! | a read with `Atoll-Consistency: leader` (the default without a session) | here, when this node has reached the leader's read index |
 //! | a read with `session` (the default with one) | here, when this node has what the session has seen |
 //! | a read with `any` | here, at once |
@@ -30,10 +30,10 @@ use atoll_api::openapi::{self, AnsweredBy};
 
 use super::V1;
 use super::replay::{FORWARDED, Lost, replay};
-use crate::data::DataError;
-use crate::data::leader::{LEADER_WITHIN, pause_before_retry};
 use crate::http::body;
 use crate::http::problem::Refused;
+use atoll_node_data::DataError;
+use atoll_node_data::leader::{LEADER_WITHIN, pause_before_retry};
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::member::RegionNode;
 use atoll_node_raft::watching::Changes as _;

@@ -12,7 +12,7 @@ use atoll_store::violations::Violation;
 use atoll_store::{Catalog, query};
 
 use super::shown::Shown;
-use crate::data::{Row, Versions};
+use atoll_node_data::{Row, Versions};
 
 pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
     match row {

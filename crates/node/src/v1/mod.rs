@@ -1,12 +1,10 @@
-//! HTTP v1, and the routes among nodes and regions: turns requests into core types, asks [`Data`] or the region, and turns
+//! HTTP v1, and the routes among nodes and regions: turns requests into core types, asks `Data` or the region, and turns
 //! their answers into responses.
 //!
 //! [`router`] → [`forward`] (here, or at the region's leader) → one file a subject. What they share: [`head`] reads headers,
 //! [`query`] the query, and [`session`] writes tokens.
 //!
 //! Everything is checked here, at the boundary, before it is proposed: nothing that is refused changes anything.
-//!
-//! [`Data`]: crate::data::Data
 
 mod admin;
 mod backups;

@@ -13,7 +13,7 @@ use atoll_api::http::{Problem, Reason, RequestTimeout};
 use atoll_client::{NodeAnswer, otlp};
 
 use super::{V1, head};
-use crate::data::leader::{ANSWER_WITHIN, WAITS};
+use atoll_node_data::leader::{ANSWER_WITHIN, WAITS};
 use atoll_node_host::telemetry::TRACEPARENT;
 use atoll_node_raft::member::RegionNode;
 use atoll_node_region::nodes::{JOIN_PATH, JOIN_WITHIN};

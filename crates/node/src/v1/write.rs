@@ -1,6 +1,6 @@
 //! Writes of one key: `PUT`, `PATCH`, `DELETE`, `POST …/ops` and `POST …/keys`.
 //!
-//! headers → key and collection → body → [`Action`], checked → [`Data::write`](crate::data::Data::write) → receipt.
+//! headers → key and collection → body → [`Action`], checked → `Data::write` → receipt.
 //! Nothing is proposed before everything that can be checked has been.
 
 use axum::body::Body;
@@ -17,12 +17,12 @@ use atoll_store::Catalog;
 
 use super::head::Head;
 use super::{Answer, V1, condition, reply, session, text};
-use crate::data::{self, Receipt, Text};
 use crate::http::bounds::JSON_DEPTH_MAX;
 use crate::http::media::Media;
 use crate::http::problem::Refused;
 use crate::http::{body, json, path};
 use atoll_node_access::Caller;
+use atoll_node_data::{self as data, Receipt, Text};
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
 pub(crate) async fn put_key(State(http): State<V1>, request: Request) -> Answer {

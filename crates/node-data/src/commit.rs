@@ -1,0 +1,164 @@
+//! A write at the leader: waits for what its caller has seen, commits it, and waits for its write concern.
+
+use std::time::Duration;
+
+use atoll_api::http::WriteConcern;
+use atoll_client::otlp;
+use atoll_core::intent::Intent;
+use atoll_core::{RegionName, VersionVector};
+use atoll_store::{Request, Written};
+
+use super::session::shown_regions;
+use super::{Data, DataError};
+use atoll_node_raft::write_error::WriteError;
+
+/// What is written, and what its caller has seen and wants.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Write {
+    pub request: Request,
+    /// What the caller has seen. The write waits until the region has it, and the contexts of the intents.
+    pub seen: Vec<VersionVector>,
+    /// Which regions are to have it before there is an answer.
+    pub concern: WriteConcern,
+    /// The timeout of each wait: for a vector, and for the concern.
+    pub within: Duration,
+    /// Another region has sent it here, so it is sent to no third one.
+    pub is_at_home: bool,
+}
+
+impl Write {
+    /// For a protocol that has neither sessions nor write concerns.
+    pub fn of(intents: Vec<Intent>) -> Write {
+        let request = Request {
+            intents,
+            trace: otlp::current(),
+            idempotency: None,
+            generates_key: false,
+            is_away: false,
+        };
+        Write {
+            request,
+            seen: Vec::new(),
+            concern: WriteConcern::Region,
+            within: Duration::from_secs(5),
+            is_at_home: false,
+        }
+    }
+}
+
+/// A committed write.
+#[derive(Debug)]
+pub struct Receipt {
+    pub written: Written,
+    /// The regions that have it, where a concern asked for them.
+    pub seen_by: Option<Vec<String>>,
+    /// The home that decided it.
+    pub home: Option<RegionName>,
+}
+
+/// How a write ended.
+pub struct WriteOutcome {
+    pub result: Result<Receipt, DataError>,
+    /// What the leader had applied when it answered, if that is another node. The caller's session has seen it, also
+    /// after an error: a write that missed its concern, or the version that failed a precondition.
+    pub leader_vector: Option<VersionVector>,
+}
+
+impl WriteOutcome {
+    /// Whether the node that was asked does not lead. Nothing was written then.
+    pub(super) fn found_no_leader(&self) -> bool {
+        matches!(
+            self.result,
+            Err(DataError::NoLeader | DataError::Write(WriteError::NoLeader))
+        )
+    }
+}
+
+impl From<Result<Receipt, DataError>> for WriteOutcome {
+    fn from(result: Result<Receipt, DataError>) -> WriteOutcome {
+        WriteOutcome {
+            result,
+            leader_vector: None,
+        }
+    }
+}
+
+impl Data {
+    /// Has a write decided where its collections want that.
+    pub(super) async fn commit(&self, write: Write) -> Result<Receipt, DataError> {
+        if !write.is_at_home && self.node().catalog().has_homes_for(&write.request) {
+            return Box::pin(self.commit_at_home(write)).await;
+        }
+        self.commit_here(write).await
+    }
+
+    /// Writes, once the region has what the caller has seen. A concern that can never be met is refused before.
+    pub(super) async fn commit_here(&self, write: Write) -> Result<Receipt, DataError> {
+        let Write {
+            request,
+            seen,
+            concern,
+            within,
+            is_at_home: _,
+        } = write;
+        self.check(concern)?;
+        for seen in seen.iter().chain(contexts(&request.intents)) {
+            self.reach(seen, within).await?;
+        }
+        let written = self.node().write(request).await?;
+        let seen_by = self.confirm(&written, concern, within).await?;
+        Ok(Receipt {
+            written,
+            seen_by,
+            home: None,
+        })
+    }
+
+    fn check(&self, concern: WriteConcern) -> Result<(), DataError> {
+        if concern == WriteConcern::Region {
+            return Ok(());
+        }
+        let regions = self.node().counted().regions();
+        if concern.regions_needed(regions) > regions {
+            return Err(DataError::ImpossibleConcern { concern, regions });
+        }
+        Ok(())
+    }
+
+    /// Waits until as many regions have a write as its concern demands; answers with who has it. The write
+    /// stands in any case.
+    async fn confirm(
+        &self,
+        written: &Written,
+        concern: WriteConcern,
+        within: Duration,
+    ) -> Result<Option<Vec<String>>, DataError> {
+        let Some((dot, _)) = written.entry.filter(|_| concern != WriteConcern::Region) else {
+            return Ok(None);
+        };
+        let (seen_by, is_met) = Box::pin(self.node().confirm(dot, concern, within)).await;
+        let seen_by = shown_regions(&self.node().catalog().regions, &seen_by);
+        if is_met {
+            return Ok(Some(seen_by));
+        }
+        Err(DataError::ConcernNotMet {
+            dot,
+            concern,
+            within,
+            seen_by,
+        })
+    }
+}
+
+/// What the intents' callers had seen; a run of equal contexts counts once.
+fn contexts(intents: &[Intent]) -> impl Iterator<Item = &VersionVector> {
+    let mut last = None;
+    intents
+        .iter()
+        .filter_map(|intent| intent.context.as_ref())
+        .filter(move |context| {
+            let is_new = last != Some(*context);
+            last = Some(*context);
+            is_new
+        })
+}

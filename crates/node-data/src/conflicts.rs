@@ -1,0 +1,360 @@
+//! The ledger: conflicts between versions, broken constraints and documents with branches, in order of detection.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+
+use atoll_core::merge::{self, Contest};
+use atoll_core::state::{ConflictId, LedgerRow};
+use atoll_core::{
+    CollectionName, CollectionSpec, Content, Key, Path, Timestamp, VersionVector, view,
+};
+use atoll_store::engine::Read;
+use atoll_store::query::{self, Conflict};
+use atoll_store::revisions::conflicts::{self as branches, Branches};
+use atoll_store::violations::{self, Violation};
+use atoll_store::{Catalog, StoreError};
+
+use super::functions::Merged;
+use super::read::slots_of;
+use super::{Data, DataError, lens};
+
+/// The kinds of rows.
+pub const KINDS: [&str; 6] = [
+    "write-write",
+    "create-create",
+    "update-delete",
+    "unique",
+    "reference",
+    branches::KIND,
+];
+
+/// Which rows to list.
+#[derive(Clone)]
+pub struct ConflictFilter {
+    pub collection: Option<CollectionName>,
+    pub kind: Option<String>,
+    pub is_open: Option<bool>,
+    pub from: Timestamp,
+    pub after: Option<ConflictId>,
+    pub limit: usize,
+    /// A page ends once its values have more.
+    pub bytes_max: usize,
+}
+
+/// Some rows, and the last of them when there are more.
+pub struct ConflictPage<T> {
+    pub rows: Vec<T>,
+    pub next: Option<(Timestamp, ConflictId)>,
+}
+
+/// A row of the ledger.
+pub enum Row {
+    Versions(Box<Versions>),
+    Broken(Violation),
+    Branches(Branches),
+}
+
+/// Two versions, and how their slot stands now.
+pub struct Versions {
+    pub conflict: Conflict,
+    /// Where the collection keeps ancestors, and the row is open or both still stand.
+    pub contest: Option<Contest>,
+    /// What its function makes of that.
+    pub merged: Option<Merged>,
+    /// Only looked up for a single row.
+    pub is_replaced: bool,
+}
+
+/// The contests of the keys that rows were read of: a key may have many rows.
+#[derive(Default)]
+struct Contests(HashMap<(CollectionName, Key), HashMap<Path, Contest>>);
+
+impl Row {
+    fn place(&self) -> (Timestamp, ConflictId) {
+        match self {
+            Row::Versions(row) => (row.conflict.detected, row.conflict.id),
+            Row::Broken(row) => (row.detected, row.id),
+            Row::Branches(row) => (row.detected, row.id),
+        }
+    }
+
+    fn bytes(&self) -> usize {
+        match self {
+            Row::Versions(row) => {
+                let arguments = row
+                    .contest
+                    .iter()
+                    .flat_map(|contest| &contest.arguments)
+                    .map(String::len);
+                row.conflict
+                    .contents
+                    .iter()
+                    .flatten()
+                    .map(Content::value_bytes)
+                    .chain(arguments)
+                    .sum()
+            }
+            Row::Branches(row) => row
+                .leaves
+                .iter()
+                .map(|(_, value)| 128 + value.data.len())
+                .sum(),
+            Row::Broken(row) => row
+                .holders
+                .iter()
+                .map(|(key, version)| 128 + key.as_bytes().len() + version.content.value_bytes())
+                .sum(),
+        }
+    }
+}
+
+impl Contests {
+    fn row(
+        &mut self,
+        read: &dyn Read,
+        catalog: &Catalog,
+        conflict: Conflict,
+        is_replaced: bool,
+    ) -> Result<Row, StoreError> {
+        let (
+            LedgerRow {
+                at, first, second, ..
+            },
+            mut contest,
+        ) = (&conflict.row, None);
+        if let Some(lens) = catalog
+            .lens(&at.collection)
+            .filter(|lens| lens.spec.keeps_ancestors())
+        {
+            let contests = match self.0.entry((at.collection.clone(), at.key.clone())) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(place) => {
+                    let slots = slots_of(read, &lens, &at.key)?;
+                    place.insert(
+                        merge::contests(&lens, &slots)
+                            .into_iter()
+                            .map(|contest| (slots[contest.slot].0.clone(), contest))
+                            .collect(),
+                    )
+                }
+            };
+            contest = contests
+                .get(&at.path)
+                .filter(|contest| {
+                    conflict.resolved.is_none()
+                        || [first.dot, second.dot]
+                            .iter()
+                            .all(|dot| contest.dots.contains(dot))
+                })
+                .cloned();
+        }
+        Ok(Row::Versions(Box::new(Versions {
+            conflict,
+            contest,
+            merged: None,
+            is_replaced,
+        })))
+    }
+}
+
+impl ConflictFilter {
+    fn has(&self, kind: &str, is_open: bool) -> bool {
+        self.kind.as_ref().is_none_or(|wanted| wanted == kind)
+            && self.is_open.is_none_or(|wanted| wanted == is_open)
+    }
+
+    pub(super) fn takes(&self, row: &Row) -> bool {
+        let (collection, kind, is_open) = match row {
+            Row::Versions(row) => (
+                &row.conflict.row.at.collection,
+                row.conflict.verdict.kind,
+                row.conflict.resolved.is_none(),
+            ),
+            Row::Broken(row) => (&row.collection, row.constraint.name(), true),
+            Row::Branches(row) => (&row.collection, branches::KIND, true),
+        };
+        self.has(kind, is_open)
+            && self
+                .collection
+                .as_ref()
+                .is_none_or(|wanted| wanted == collection)
+    }
+
+    /// Tells for each of a run of rows whether a page has room for it.
+    fn room(&self) -> impl FnMut(&Row) -> bool {
+        let (mut rows, mut bytes) = (0, 0);
+        move |row| {
+            let fits = rows < self.limit && bytes <= self.bytes_max;
+            (rows, bytes) = (rows + 1, bytes + row.bytes());
+            fits
+        }
+    }
+
+    /// Each source gives a page and one row more, so the first page of all is among them.
+    fn list(&self, read: &dyn Read, catalog: &Catalog) -> Result<ConflictPage<Row>, StoreError> {
+        let (mut rows, mut contests, mut fits) = (Vec::new(), Contests::default(), self.room());
+        let has_functions = catalog
+            .collections
+            .values()
+            .any(|spec| spec.rules.merge.is_some());
+        query::wanted_conflicts(
+            read,
+            catalog,
+            self.from,
+            self.after,
+            self.collection.as_ref(),
+            // A function may resolve a row that is stored as open.
+            &mut |verdict, resolved| {
+                self.has(verdict.kind, resolved.is_none())
+                    || (has_functions && self.has(verdict.kind, false))
+            },
+            &mut |conflict| {
+                let row = contests.row(read, catalog, conflict, false);
+                let goes_on = row.as_ref().is_ok_and(&mut fits);
+                rows.push(row);
+                goes_on
+            },
+        )?;
+        let mut rows = rows.into_iter().collect::<Result<Vec<_>, _>>()?;
+        let indexes = catalog.indexes.iter().filter(|index| {
+            self.collection
+                .as_ref()
+                .is_none_or(|wanted| *wanted == index.collection)
+        });
+        for index in indexes.filter(|index| {
+            index
+                .field
+                .constraints()
+                .any(|constraint| self.has(constraint.name(), true))
+        }) {
+            let mut fits = self.room();
+            violations::of_index(
+                read,
+                catalog,
+                index,
+                (self.from, self.after),
+                &mut |violation| {
+                    let row = Some(Row::Broken(violation)).filter(|row| self.takes(row));
+                    let goes_on = row.as_ref().is_none_or(&mut fits);
+                    rows.extend(row);
+                    goes_on
+                },
+            )?;
+        }
+        let is_wanted = |spec: &&CollectionSpec| {
+            self.has(branches::KIND, true)
+                && self
+                    .collection
+                    .as_ref()
+                    .is_none_or(|wanted| *wanted == spec.name)
+        };
+        for spec in catalog.of_revisions().filter(is_wanted) {
+            let mut fits = self.room();
+            branches::list(read, &spec.name, (self.from, self.after), &mut |row| {
+                rows.push(Row::Branches(row));
+                rows.last().is_some_and(&mut fits)
+            })?;
+        }
+        rows.sort_by_key(Row::place);
+        let mut fits = self.room();
+        let end = rows.iter().position(|row| !fits(row));
+        rows.truncate(end.unwrap_or(usize::MAX));
+        Ok(ConflictPage {
+            next: end.and(rows.last()).map(Row::place),
+            rows,
+        })
+    }
+}
+
+impl Data {
+    /// Reads a page of the ledger, which may be short or empty and have a next one. `show` makes an item of each row.
+    pub async fn conflicts<T: Send + 'static>(
+        &self,
+        wanted: ConflictFilter,
+        show: fn(&Catalog, &Row) -> T,
+    ) -> Result<(ConflictPage<T>, VersionVector), DataError> {
+        let catalog = self.node().catalog();
+        if let Some(collection) = &wanted.collection {
+            lens(&catalog, collection)?;
+        }
+        let (declared, listed) = (catalog.clone(), wanted.clone());
+        let (ConflictPage { mut rows, next }, vector) = self
+            .run(move |data| data.snapshot(|read| listed.list(read, &declared)))
+            .await?;
+        for row in &mut rows {
+            self.ask_function(&catalog, row).await?;
+        }
+        rows.retain(|row| wanted.takes(row));
+        let rows = self
+            .run(move |_| Ok(rows.iter().map(|row| show(&catalog, row)).collect()))
+            .await?;
+        Ok((ConflictPage { rows, next }, vector))
+    }
+
+    /// Reads one row; `None` when there is none of that id.
+    pub async fn conflict(
+        &self,
+        id: ConflictId,
+    ) -> Result<(Option<Row>, VersionVector), DataError> {
+        let catalog = self.node().catalog();
+        let read = move |read: &dyn Read| match query::conflict(read, &catalog, id)? {
+            Some(conflict) => {
+                let is_replaced = is_replaced(read, &catalog, &conflict.row)?;
+                Contests::default()
+                    .row(read, &catalog, conflict, is_replaced)
+                    .map(Some)
+            }
+            None => {
+                let mut found = catalog
+                    .of_revisions()
+                    .filter_map(|spec| branches::get(read, &spec.name, id).transpose());
+                match found.next() {
+                    Some(row) => Ok(Some(Row::Branches(row?))),
+                    None => Ok(violations::get(read, &catalog, id)?.map(Row::Broken)),
+                }
+            }
+        };
+        let (mut row, vector) = self.read_items(1, read, Ok).await?;
+        if let Some(row) = &mut row {
+            self.ask_function(&self.node().catalog(), row).await?;
+        }
+        Ok((row, vector))
+    }
+
+    async fn ask_function(&self, catalog: &Catalog, row: &mut Row) -> Result<(), DataError> {
+        if let Row::Versions(row) = row
+            && let Some(contest) = &row.contest
+            && let Some(spec) = catalog.collections.get(&row.conflict.row.at.collection)
+            && let Some(source) = &spec.rules.merge
+        {
+            row.merged = Some(self.merge_slot(&spec.name, source, contest).await?);
+            if let Some(Ok(Some(_))) = row.merged {
+                row.conflict.resolved.get_or_insert(row.conflict.detected);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Whether a later write has replaced one of a row's versions, or deleted what they lie in.
+fn is_replaced(
+    read: &dyn Read,
+    catalog: &Catalog,
+    LedgerRow {
+        at, first, second, ..
+    }: &LedgerRow,
+) -> Result<bool, StoreError> {
+    let Some(lens) = catalog.lens(&at.collection) else {
+        return Ok(false);
+    };
+    let (slots, above) = (slots_of(read, &lens, &at.key)?, at.path.above());
+    let stands = |dot| {
+        slots.iter().any(|(path, slot)| {
+            *path == at.path && slot.siblings.iter().any(|version| version.dot == dot)
+        })
+    };
+    let is_hidden = slots.iter().any(|(path, slot)| {
+        above.contains(path) && !slot.siblings.is_empty() && !view::shows_object(&lens, slot)
+    });
+    Ok(!stands(first.dot) || !stands(second.dot) || is_hidden)
+}

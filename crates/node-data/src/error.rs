@@ -1,0 +1,133 @@
+//! Everything that can go wrong with a read or a write. Each protocol has its own way to say it.
+
+use std::time::Duration;
+
+use atoll_api::http::{Reason, Vector, WriteConcern};
+use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::{CollectionName, Dot};
+use atoll_store::StoreError;
+
+use atoll_node_raft::write_error::WriteError;
+
+/// Why there is no answer.
+#[derive(Debug, thiserror::Error)]
+pub enum DataError {
+    #[error("there is no collection {:?}; declare it in the manifest", .0.as_str())]
+    UnknownCollection(CollectionName),
+    /// In CouchDB's words, which clients compare.
+    #[error("Database does not exist.")]
+    NoDatabase,
+    /// Nothing of it was written, except where said.
+    #[error(transparent)]
+    Write(#[from] WriteError),
+    #[error(
+        "after {within:?} this region still lacks what was written in {}; ask the region where it was written, or go on \
+         without the session",
+        named(missing)
+    )]
+    NotReached { missing: Vector, within: Duration },
+    #[error("{concern} can never be met: the store has {regions} regions")]
+    ImpossibleConcern {
+        concern: WriteConcern,
+        regions: usize,
+    },
+    #[error(
+        "the write stands, but {concern} was not met within {within:?}; it will reach the other regions later: do not \
+         repeat it"
+    )]
+    ConcernNotMet {
+        dot: Dot,
+        concern: WriteConcern,
+        within: Duration,
+        /// The regions that have it.
+        seen_by: Vec<String>,
+    },
+    #[error("the region has no leader that a majority of its nodes confirms; try again")]
+    NoLeader,
+    /// Nothing was written. The leader would answer the same request over HTTP.
+    #[error("the region's leader runs an older version; try again, or ask the leader")]
+    LeaderOutdated,
+    /// Nothing was written.
+    #[error("this node has not caught up with its region's leader; try again, or ask another node")]
+    Lagging,
+    #[error(
+        "the region's leader did not answer; whether the write stands is not known: read it again, or repeat \
+         it with the same Idempotency-Key"
+    )]
+    Unanswered,
+    #[error("the values are too much for one answer; read fewer keys at once")]
+    AnswerTooLarge { limit: usize },
+    #[error("the node has as many followers as it takes on; try again later, or poll")]
+    TooManyFollowers,
+    #[error("this region is joining the store, and does not have all data yet; ask another one")]
+    Recovering,
+    #[error(
+        "the cursor is older than the log, and a delete that it has not seen was forgotten: begin again without `since`, \
+         and drop the keys that are not named then"
+    )]
+    CursorExpired,
+    #[error("the merge functions are busy; try again")]
+    FunctionsBusy,
+    #[error("the updates of this text contradict each other, and cannot be merged")]
+    NotMerged,
+    #[error("the read ended early")]
+    EndedEarly,
+    #[error("the state could not be read; see the node's log, and ask another node")]
+    Storage(#[source] StoreError),
+}
+
+impl From<StoreError> for DataError {
+    fn from(error: StoreError) -> Self {
+        match error {
+            StoreError::Indexing => Refusal::IndexBuilding.because(error.to_string()).into(),
+            error => DataError::Storage(error),
+        }
+    }
+}
+
+impl From<Rejection> for DataError {
+    fn from(rejection: Rejection) -> Self {
+        DataError::Write(rejection.into())
+    }
+}
+
+impl DataError {
+    /// The reason that clients and jobs are given.
+    pub fn reason(&self) -> Reason {
+        match self {
+            DataError::Write(refusal) => refusal.reason(),
+            DataError::UnknownCollection(_) => Reason::UnknownCollection,
+            DataError::NoDatabase => Reason::NotFound,
+            DataError::NotReached { .. } => Reason::SessionNotReached,
+            DataError::ImpossibleConcern { .. } => Reason::InvalidHeader,
+            DataError::ConcernNotMet { .. } => Reason::WriteConcernTimeout,
+            DataError::AnswerTooLarge { .. } => Reason::TooLarge,
+            DataError::TooManyFollowers | DataError::FunctionsBusy => Reason::Overloaded,
+            DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
+                Reason::NoLeader
+            }
+            DataError::Recovering => Reason::Joining,
+            DataError::CursorExpired => Reason::CursorExpired,
+            DataError::Unanswered => Reason::OutcomeUnknown,
+            DataError::EndedEarly | DataError::NotMerged => Reason::Internal,
+            DataError::Storage(_) => Reason::StorageFailed,
+        }
+    }
+
+    /// The rule that has refused, if one has.
+    pub(super) fn refusal(&self) -> Option<Refusal> {
+        match self {
+            DataError::Write(WriteError::Rejected(Rejection::Rule { refusal, .. })) => {
+                Some(*refusal)
+            }
+            _ => None,
+        }
+    }
+}
+
+fn named(missing: &Vector) -> String {
+    let names = missing
+        .iter()
+        .map(|(region, seq)| format!("{region} up to {seq}"));
+    names.collect::<Vec<_>>().join(", ")
+}

@@ -1,0 +1,240 @@
+//! Has a write decided at its home, and has a read wait for what its homes have. [`super::home_call`] is the way there.
+//!
+//! ```text
+//!   follower ─▶ leader ─┬─ this region is the home ─▶ commit
+//!                       └─ a node of the home ─▶ its leader ─▶ commit ─▶ the entry comes back by a link
+//! ```
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use tokio::time::Instant;
+
+use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::{CollectionName, Key, RegionName};
+use atoll_store::placement::Placement;
+use atoll_store::{Request, query};
+
+use super::commit::{Receipt, Write};
+use super::leader::{CallError, pause_before_retry};
+use super::{Data, DataError, lens};
+use atoll_node_raft::write_error::WriteError;
+
+impl Data {
+    /// Tries until a home has decided the write, that home is away, or the write's time is over.
+    pub(super) async fn commit_at_home(&self, mut write: Write) -> Result<Receipt, DataError> {
+        let (until, mut is_first, mut may_stand) = (Instant::now() + write.within, true, false);
+        loop {
+            let home = self.home_of(&write.request, std::mem::take(&mut is_first));
+            let other = home
+                .as_ref()
+                .ok()
+                .cloned()
+                .flatten()
+                .filter(|home| *home != self.node().identity().region);
+            let decided = match (home, &other) {
+                (Err(error), _) => Err(error),
+                (Ok(home), None) => self
+                    .commit_here(write.clone())
+                    .await
+                    .map(|receipt| Receipt { home, ..receipt }),
+                (_, Some(home)) => Box::pin(self.commit_there(home, &write)).await,
+            };
+            let Err(error) = decided else {
+                return decided;
+            };
+            let is_lost =
+                matches!(error, DataError::Unanswered) && write.request.idempotency.is_some();
+            may_stand |= is_lost;
+            if !is_lost
+                && !matches!(
+                    error.refusal(),
+                    Some(Refusal::NotInForce | Refusal::HomeAway)
+                )
+            {
+                return Err(if may_stand && other.is_none() {
+                    DataError::Unanswered
+                } else {
+                    error
+                });
+            }
+            if !other.is_some_and(|home| self.node().is_away(&home))
+                && pause_before_retry(until).await
+            {
+                continue;
+            }
+            if write.request.is_away || !self.may_write_away(&write.request) {
+                return Err(if may_stand {
+                    DataError::Unanswered
+                } else {
+                    self.explained(error, &write.request)
+                });
+            }
+            write.request.is_away = true;
+        }
+    }
+
+    /// Waits until this node has all that the homes of these keys, or of whole collections, have acknowledged.
+    pub async fn reach_homes(
+        &self,
+        keys: &[(CollectionName, Option<Key>)],
+        within: Duration,
+    ) -> Result<(), DataError> {
+        let (node, catalog, mut homes) = (self.node(), self.node().catalog(), BTreeSet::new());
+        let placement = Placement {
+            catalog: &catalog,
+            me: node.replica(),
+            stable: &self.node().vector(),
+        };
+        for (collection, key) in keys {
+            homes.extend(placement.deciders(
+                &*node.engine,
+                &lens(&catalog, collection)?,
+                key.as_ref(),
+            )?);
+        }
+        homes.remove(&node.identity.region);
+        let reached = homes.into_iter().map(|home| async move {
+            if node.is_away(&home) {
+                return Err(away(&home));
+            }
+            let vector = self
+                .vector_at(&home, within)
+                .await
+                .ok_or_else(|| away(&home))?;
+            self.reach(&vector, within).await.map_err(|_| away(&home))
+        });
+        try_join_all(reached).await.map(drop)
+    }
+
+    /// At first it takes every claim for stable, which spares a read; apply does not.
+    pub(crate) fn home_of(
+        &self,
+        request: &Request,
+        is_first: bool,
+    ) -> Result<Option<RegionName>, DataError> {
+        let node = self.node();
+        let stable = if is_first {
+            self.node().vector()
+        } else {
+            query::applied(&*node.engine)?.stable.into()
+        };
+        let placement = Placement {
+            catalog: &self.node().catalog(),
+            me: node.replica(),
+            stable: &stable,
+        };
+        match placement.of(&*node.engine, request)? {
+            Ok(home) => Ok(home),
+            // A region that joins or leaves says that instead.
+            Err(rejection) => Err(node
+                .may_originate()
+                .err()
+                .unwrap_or(rejection.into())
+                .into()),
+        }
+    }
+
+    async fn commit_there(&self, home: &RegionName, write: &Write) -> Result<Receipt, DataError> {
+        let node = self.node();
+        node.may_write(&write.request)?;
+        // It comes after all that was written here, as a write in this region would.
+        let mut sent = Write {
+            is_at_home: true,
+            ..write.clone()
+        };
+        sent.seen.push(
+            [(node.replica(), self.node().vector().get(node.replica()))]
+                .into_iter()
+                .collect(),
+        );
+        let answer = if node.is_away(home) {
+            Err(CallError::NotTaken)
+        } else {
+            self.write_at(home, &sent).await
+        };
+        let (outcome, result) = match answer {
+            Ok(Ok(receipt)) => ("written", Ok(receipt)),
+            Err(CallError::Unanswered) | Ok(Err(DataError::Unanswered)) => {
+                ("unknown", Err(DataError::Unanswered))
+            }
+            Ok(Err(error)) if !is_not_ready(&error) => ("refused", Err(error)),
+            Ok(Err(error)) => (
+                "away",
+                Err(Refusal::HomeAway
+                    .because(format!(
+                        "the home, region {home}, cannot take the write: {error}"
+                    ))
+                    .into()),
+            ),
+            Err(_) => ("away", Err(away(home))),
+        };
+        node.metrics.write_sent(home.as_str(), outcome);
+        let receipt = result?;
+        // So that a read here sees it without a session. The write stands in any case.
+        let _ = self.reach(&receipt.written.session, write.within).await;
+        Ok(Receipt {
+            home: Some(home.clone()),
+            ..receipt
+        })
+    }
+
+    fn may_write_away(&self, request: &Request) -> bool {
+        let catalog = self.node().catalog();
+        request.intents.iter().any(|intent| {
+            catalog
+                .collections
+                .get(&intent.collection)
+                .is_some_and(|spec| spec.rules.writes_when_away)
+        })
+    }
+
+    /// Adds the regions that are waited for.
+    fn explained(&self, mut error: DataError, request: &Request) -> DataError {
+        let catalog = self.node().catalog();
+        if let DataError::Write(WriteError::Rejected(Rejection::Rule {
+            refusal: Refusal::NotInForce,
+            detail,
+            operation,
+        })) = &mut error
+            && let Some(spec) = request
+                .intents
+                .get(operation.unwrap_or(0))
+                .and_then(|intent| catalog.collections.get(&intent.collection))
+            && let Some(why) = self.node().unsettled_homes(&catalog, spec)
+        {
+            detail.push_str(&format!(" ({why})"));
+        }
+        error
+    }
+}
+
+fn away(home: &RegionName) -> DataError {
+    Refusal::HomeAway
+        .because(format!(
+            "the home, region {home}, cannot be reached; try again later"
+        ))
+        .into()
+}
+
+/// Whether a home has written nothing for a reason that is its own, and not the request's.
+fn is_not_ready(error: &DataError) -> bool {
+    use Rejection::{Joining, Leaving, Retired, RolledBack, UnknownCollection};
+    use WriteError::{Behind, ClockSkew, DiskFull, Draining, NoLeader, ReadOnly, Rejected};
+    matches!(
+        error,
+        DataError::NotReached { .. }
+            | DataError::Write(
+                Behind { .. }
+                    | ClockSkew { .. }
+                    | DiskFull(_)
+                    | Draining
+                    | NoLeader
+                    | ReadOnly { .. }
+            )
+            | DataError::Write(Rejected(
+                Joining | Leaving | Retired | RolledBack(_) | UnknownCollection(_)
+            ))
+    )
+}

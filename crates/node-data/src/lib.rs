@@ -1,0 +1,206 @@
+//! Reads and writes of data, for every protocol: typed arguments in, typed answers and one kind of error out.
+//!
+//! | file | does |
+//! |---|---|
+//! | [`read`] | one key, or several, as they are at one instant |
+//! | [`list`] | keys in order |
+//! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
+//! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
+//! | [`restore`] | writes an archive's keys back |
+//! | [`process`] | what a protocol needs of its node beside data |
+//! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
+//! | [`merging`] | merge functions and previews; [`functions`] runs them |
+//! | [`home`] | has a write decided in another region |
+//! | [`changes`] | what changes, in order of arrival; [`feed`] reads it from a [`cursor`] on |
+//! | [`mod@write`] | one atomic write, at any node; [`commit`] is the leader's part |
+//! | [`current`] | waits until this node has all that the region acknowledged |
+//! | [`leader`] | finds and calls the leader; [`message`] has the bytes |
+//! | [`session`] | waits until the region has what a caller has seen |
+//!
+//! A read is one snapshot, and says how far the state was then. What a protocol makes of it is made where it was read:
+//! large answers never hold up the threads that serve requests.
+#![allow(
+    missing_docs,
+    reason = "what is public here is for the other crates of a node"
+)]
+
+mod batch;
+mod changes;
+mod commit;
+mod conflicts;
+mod current;
+mod cursor;
+mod error;
+mod feed;
+pub mod functions;
+mod home;
+pub mod home_call;
+pub mod leader;
+mod list;
+mod merging;
+mod message;
+mod new_conflicts;
+mod process;
+mod read;
+pub mod restore;
+mod revisions;
+mod session;
+mod texts;
+mod write;
+pub mod yjs;
+
+use std::sync::{Arc, Mutex};
+
+use tokio::sync::Semaphore;
+
+use atoll_core::view::Lens;
+use atoll_core::{CollectionName, VersionVector};
+use atoll_store::engine::{Budgeted, Read};
+use atoll_store::{Catalog, StoreError};
+
+pub use self::batch::Batch;
+pub use self::changes::{ChangeFilter, Changes, More};
+pub use self::commit::{Receipt, Write};
+pub use self::conflicts::{ConflictFilter, KINDS, Row, Versions};
+pub use self::cursor::Cursor;
+pub use self::error::DataError;
+pub use self::feed::Change;
+use self::leader::CallError;
+pub use self::merging::Difference;
+pub use self::new_conflicts::NewConflicts;
+pub use self::read::{Found, Wanted};
+pub use self::revisions::Database;
+pub use self::texts::Text;
+use atoll_node_raft::group::Leader;
+use atoll_node_raft::rounds::Rounds;
+pub use atoll_node_raft::write_error::{WriteError, reason_of_rejection};
+use atoll_node_region::node::LocalRegion;
+
+/// Reads at once that may be as long as an answer; others wait.
+const READS_MAX: usize = 32;
+/// Keys that are read on a thread that serves requests.
+const FEW_ITEMS: usize = 128;
+/// Followers of changes at once.
+const FOLLOWERS_MAX: usize = 1024;
+
+/// Each holds a whole document.
+const FOLDS_AT_ONCE: usize = 2;
+
+/// The data of a node.
+#[derive(Clone)]
+pub struct Data(Arc<Shared>);
+
+struct Shared {
+    node: Arc<LocalRegion>,
+    reads: Semaphore,
+    followers: Arc<Semaphore>,
+    read_index: Rounds<Result<u64, CallError>>,
+    /// The last leader that lacked the calls of followers.
+    outdated: Mutex<Option<Leader>>,
+    home_clients: home_call::Clients,
+    functions: functions::Functions,
+    folds: Semaphore,
+}
+
+impl Data {
+    pub fn new(node: Arc<LocalRegion>) -> Data {
+        Data(Arc::new(Shared {
+            node,
+            reads: Semaphore::new(READS_MAX),
+            followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
+            read_index: Rounds::default(),
+            outdated: Mutex::default(),
+            home_clients: Mutex::default(),
+            functions: functions::Functions::default(),
+            folds: Semaphore::new(FOLDS_AT_ONCE),
+        }))
+    }
+
+    pub fn node(&self) -> &Arc<LocalRegion> {
+        &self.0.node
+    }
+
+    /// What `read` makes of one instant of the state, and how far the state was then.
+    fn snapshot<T>(
+        &self,
+        read: impl FnOnce(&dyn Read) -> Result<T, StoreError>,
+    ) -> Result<(T, VersionVector), DataError> {
+        self.check_whole()?;
+        self.node().engine().snapshot(|snapshot| {
+            // A replacement may have begun or ended while the snapshot was taken.
+            self.check_whole()?;
+            let vector = atoll_store::query::applied(snapshot)?.vector;
+            Ok((read(snapshot)?, vector))
+        })
+    }
+
+    /// The same for a short read, which seldom meets a commit. It is repeated if it does.
+    fn short_read<T>(
+        &self,
+        read: impl Fn(&dyn Read) -> Result<T, StoreError>,
+    ) -> Result<(T, Arc<VersionVector>), DataError> {
+        let node = self.node();
+        match node
+            .published
+            .if_unchanged(|| self.check_whole().map(|()| read(&*node.engine)))
+        {
+            Some((answer, vector)) => Ok((answer??, vector)),
+            None => self
+                .snapshot(read)
+                .map(|(answer, vector)| (answer, Arc::new(vector))),
+        }
+    }
+
+    /// What `show` makes of a snapshot's `items`. Few small ones are read here: going to another thread and back would
+    /// take as long.
+    async fn read_items<R, T: Send + 'static>(
+        &self,
+        items: usize,
+        read: impl Fn(&dyn Read) -> Result<R, StoreError> + Send + 'static,
+        show: impl FnOnce(R) -> Result<T, DataError> + Send + 'static,
+    ) -> Result<(T, VersionVector), DataError> {
+        let deadline = self.node().surroundings.work.deadline();
+        if items <= FEW_ITEMS
+            && let (Some(found), vector) =
+                self.snapshot(|all| Budgeted::attempt(all, deadline, &read).transpose())?
+        {
+            return Ok((show(found)?, vector));
+        }
+        self.run(move |data| {
+            let (found, vector) = data.snapshot(read)?;
+            Ok((show(found)?, vector))
+        })
+        .await
+    }
+
+    /// Refuses while this node's state is being replaced by the leader's, and while its region joins: keys would seem absent.
+    fn check_whole(&self) -> Result<(), DataError> {
+        if self.node().published.is_replacing() {
+            return Err(DataError::Lagging);
+        }
+        if self.node().published.lacks_data() {
+            return Err(DataError::Recovering);
+        }
+        Ok(())
+    }
+
+    /// Runs what may read much away from the threads that serve requests, some at once: each holds what it has read.
+    async fn run<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Data) -> Result<T, DataError> + Send + 'static,
+    ) -> Result<T, DataError> {
+        let _turn = self.0.reads.acquire().await;
+        let data = self.clone();
+        let run = self.node().surroundings.work.run(move || read(&data));
+        run.await.unwrap_or_else(|error| {
+            tracing::error!(%error, "a read ended early");
+            Err(DataError::EndedEarly)
+        })
+    }
+}
+
+/// How to look at a collection; one that is not declared is refused.
+pub fn lens<'a>(catalog: &'a Catalog, collection: &CollectionName) -> Result<Lens<'a>, DataError> {
+    let unknown = || DataError::UnknownCollection(collection.clone());
+    catalog.lens(collection).ok_or_else(unknown)
+}

@@ -1,0 +1,112 @@
+//! Keys in order, of themselves or of a declared field, from one snapshot.
+
+use std::sync::Arc;
+
+use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::view::Lens;
+use atoll_core::{CollectionName, Key, Path, VersionVector};
+use atoll_store::StoreError;
+use atoll_store::engine::Read;
+use atoll_store::lookup::{self, Lookup};
+use atoll_store::query::{self, PageBounds, Slots};
+
+use super::{Data, DataError, lens};
+
+type Keys = Vec<(Key, Slots)>;
+
+impl Data {
+    /// Reads a page of keys. `show` makes the answer of them, and of the key that the next page begins with.
+    pub async fn list<T: Send + 'static>(
+        &self,
+        collection: CollectionName,
+        mut bounds: PageBounds,
+        with_values: bool,
+        show: impl FnOnce(&Lens<'_>, Keys, Option<Key>) -> T + Send + 'static,
+    ) -> Result<(T, VersionVector), DataError> {
+        bounds.now_ms = self.node().expiry_time();
+        self.page(
+            collection,
+            bounds.limit,
+            with_values,
+            move |read, lens| query::page(read, lens, &bounds).map(Ok),
+            show,
+        )
+        .await
+    }
+
+    /// The same in order of a field.
+    pub async fn find<T: Send + 'static>(
+        &self,
+        collection: CollectionName,
+        field: &str,
+        mut lookup: Lookup,
+        show: impl FnOnce(&Lens<'_>, Keys, Option<Vec<u8>>) -> T + Send + 'static,
+    ) -> Result<(T, VersionVector), DataError> {
+        let (catalog, path) = (self.node().catalog(), Path::from_pointer(field));
+        let spec = lens(&catalog, &collection)?.spec;
+        if catalog.has_revisions(&collection) {
+            return Err(Rejection::TypeMismatch(format!(
+                "documents of {collection} are found by POST /couch/{collection}/DATABASE/_find"
+            ))
+            .into());
+        }
+        let Some(index) = catalog
+            .indexes
+            .iter()
+            .find(|index| {
+                index.collection == collection && Some(&index.field.path) == path.as_ref()
+            })
+            .cloned()
+        else {
+            let declared: Vec<_> = spec
+                .rules
+                .fields
+                .iter()
+                .map(|field| field.path.pointer())
+                .collect();
+            return Err(Rejection::InvalidValue(format!(
+                "{field:.100} is no declared field of {collection}; it has {declared:?}"
+            ))
+            .into());
+        };
+        lookup.now_ms = self.node().expiry_time();
+        let (limit, with_values) = (lookup.limit, lookup.bytes_max.is_some());
+        let read = move |read: &dyn Read, lens: &Lens<'_>| {
+            if !lookup::is_whole(read, &index)? {
+                return Ok(Err(Refusal::IndexBuilding.because(index.progress()).into()));
+            }
+            lookup
+                .read(read, lens, &index)
+                .map(|matches| Ok((matches.keys, matches.next)))
+        };
+        self.page(collection, limit, with_values, read, show).await
+    }
+
+    async fn page<N: Send + 'static, T: Send + 'static>(
+        &self,
+        collection: CollectionName,
+        limit: usize,
+        with_values: bool,
+        read: impl Fn(&dyn Read, &Lens<'_>) -> Result<Result<(Keys, N), DataError>, StoreError>
+        + Send
+        + 'static,
+        show: impl FnOnce(&Lens<'_>, Keys, N) -> T + Send + 'static,
+    ) -> Result<(T, VersionVector), DataError> {
+        let catalog = self.node().catalog();
+        let view = lens(&catalog, &collection)?;
+        let (declared, name) = (Arc::clone(&catalog), collection.clone());
+        let read = move |state: &dyn Read| {
+            lens(&declared, &name).map_or_else(|error| Ok(Err(error)), |lens| read(state, &lens))
+        };
+        let declared = Arc::clone(&catalog);
+        let show = move |(keys, next)| Ok(show(&lens(&declared, &collection)?, keys, next));
+        if !with_values || view.spec.rules.merge.is_none() {
+            return self.read_items(limit, read, |page| show(page?)).await;
+        }
+        let ((mut keys, next), vector) = self.read_items(limit, read, |page| page).await?;
+        for (_, slots) in &mut keys {
+            Box::pin(self.merge(&view, slots)).await?;
+        }
+        Ok((self.run(|_| show((keys, next))).await?, vector))
+    }
+}

@@ -1,0 +1,102 @@
+//! Puts what merge functions answer into slots that were read, and compares two policies.
+
+use bytes::Bytes;
+
+use atoll_core::view::Lens;
+use atoll_core::{CollectionSpec, Key, UpdateDelete, merge, types};
+use atoll_store::query::{self, PageBounds, Slots};
+
+use super::{Data, DataError, lens};
+
+/// What one page of a preview looks at.
+const PREVIEW_KEYS: usize = 5000;
+const PREVIEW_BYTES: usize = 4 << 20;
+/// And how many keys in conflict, each of which may run two functions.
+const PREVIEW_CONFLICTS: usize = 100;
+
+/// A key that another policy would show differently.
+pub struct Difference<T> {
+    pub key: Key,
+    pub before: T,
+    pub after: T,
+    pub failure: Option<String>,
+}
+
+impl Data {
+    /// Answers with the first failure of the function. The slots that it fails on stay as they are.
+    pub async fn merge(
+        &self,
+        lens: &Lens<'_>,
+        slots: &mut Slots,
+    ) -> Result<Option<String>, DataError> {
+        let (Some(source), mut failure) = (&lens.spec.rules.merge, None) else {
+            return Ok(None);
+        };
+        for contest in merge::contests(lens, slots) {
+            match self.merge_slot(&lens.spec.name, source, &contest).await? {
+                Ok(Some(merged)) => contest.settle(slots, &merged),
+                Ok(None) => {}
+                Err(why) => failure = failure.or(Some(why)),
+            }
+        }
+        Ok(failure)
+    }
+
+    /// Looks at some keys from `start` on, as they are shown now and as `new` would show them. Also answers where to go on.
+    pub async fn preview<T>(
+        &self,
+        new: &CollectionSpec,
+        start: Bytes,
+        show: fn(&Lens<'_>, &Key, &Slots) -> T,
+    ) -> Result<(Vec<Difference<T>>, Option<Key>), DataError> {
+        let catalog = self.node().catalog();
+        let old = lens(&catalog, &new.name)?;
+        let new = Lens { spec: new, ..old };
+        let (mut keys, mut next) = self.keys_with_siblings(old.spec.clone(), start).await?;
+        if let Some((key, _)) = keys.get(PREVIEW_CONFLICTS) {
+            next = Some(key.clone());
+            keys.truncate(PREVIEW_CONFLICTS);
+        }
+        let mut differences = Vec::new();
+        for (key, mut before) in keys {
+            let mut after = before.clone();
+            self.merge(&old, &mut before).await?;
+            let failure = self.merge(&new, &mut after).await?;
+            if failure.is_some() || types::answer(&old, &before) != types::answer(&new, &after) {
+                differences.push(Difference {
+                    before: show(&old, &key, &before),
+                    after: show(&new, &key, &after),
+                    key,
+                    failure,
+                });
+            }
+        }
+        Ok((differences, next))
+    }
+
+    async fn keys_with_siblings(
+        &self,
+        mut spec: CollectionSpec,
+        start: Bytes,
+    ) -> Result<query::Page, DataError> {
+        spec.update_delete = UpdateDelete::UpdateWins; // shows every key that any policy does
+        self.run(move |data| {
+            let catalog = data.node().catalog();
+            let lens = Lens {
+                spec: &spec,
+                ..lens(&catalog, &spec.name)?
+            };
+            let bounds = PageBounds {
+                start,
+                limit: PREVIEW_KEYS,
+                bytes_max: PREVIEW_BYTES,
+                now_ms: data.node().expiry_time(),
+                ..PageBounds::default()
+            };
+            let ((mut keys, next), _) = data.snapshot(|read| query::page(read, &lens, &bounds))?;
+            keys.retain(|(_, slots)| slots.iter().any(|(_, slot)| slot.siblings.len() > 1));
+            Ok((keys, next))
+        })
+        .await
+    }
+}

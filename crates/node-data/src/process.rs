@@ -1,0 +1,65 @@
+//! What a protocol needs of its node beside data. It never gets the region itself, so it cannot pass [`Data`] by.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use atoll_api::manifest::Origin;
+use atoll_store::{Catalog, Identity};
+
+use super::Data;
+use atoll_node_host::subscribers::Subscription;
+use atoll_node_host::surroundings::Work;
+use atoll_node_host::telemetry::Metrics;
+
+impl Data {
+    pub fn identity(&self) -> &Identity {
+        &self.node().identity
+    }
+
+    pub fn catalog(&self) -> Arc<Catalog> {
+        self.node().catalog()
+    }
+
+    pub fn metrics(&self) -> &Metrics {
+        &self.node().metrics
+    }
+
+    pub fn work(&self) -> Work {
+        self.node().surroundings.work
+    }
+
+    pub fn browser_origins(&self) -> Vec<Origin> {
+        self.node().group.levels().browser_origins()
+    }
+
+    /// Whether this node was told to stop.
+    pub fn is_leaving(&self) -> bool {
+        self.node().is_leaving()
+    }
+
+    /// Whether its region is yet to get the data that it begins with.
+    pub fn awaits_restore(&self) -> bool {
+        self.node().awaits_restore()
+    }
+
+    /// Whether it is its region's only node, and so never lags.
+    pub fn is_alone(&self) -> bool {
+        self.node().group.leads_alone()
+    }
+
+    /// The task ends with the node.
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.node().tasks.spawn_until_stopped(task);
+    }
+
+    /// To messages that are never stored.
+    pub fn listen(&self, channel: Bytes) -> Subscription<Bytes, Bytes> {
+        self.node().listen(channel)
+    }
+
+    /// One of those, to the listeners of all other nodes.
+    pub fn announce(&self, channel: Bytes, payload: Bytes) {
+        self.node().announce(channel, payload);
+    }
+}

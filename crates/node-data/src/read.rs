@@ -1,0 +1,225 @@
+//! Keys as they are at one instant.
+
+use std::sync::Arc;
+
+use atoll_core::view::Lens;
+use atoll_core::{CollectionName, Key, VersionVector, expiry};
+use atoll_store::engine::Read;
+use atoll_store::kinds;
+use atoll_store::query::{self, Slots};
+use atoll_store::records::slot_key;
+use atoll_store::{Catalog, StoreError};
+
+use super::{Data, DataError, lens};
+use atoll_node_region::comparing::message::Range;
+
+/// Slots that are read on the threads that serve requests: going to another one takes as long as reading some of them.
+const READ_AT_ONCE_BYTES: usize = 64 << 10;
+
+/// What there is of one key.
+pub struct Found<'a> {
+    pub lens: &'a Lens<'a>,
+    pub slots: &'a Slots,
+    /// How far the state was.
+    pub vector: &'a VersionVector,
+    /// Why the merge function has failed on it.
+    pub failure: Option<&'a str>,
+}
+
+/// What a reader wants beside the key's value.
+#[derive(Clone, Copy, Default, serde::Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Wanted {
+    /// All versions; those of a Register as they are stored.
+    pub siblings: bool,
+    /// Also a Document that is soft-deleted.
+    deleted: bool,
+}
+
+impl Data {
+    /// Reads one key. `show` makes the answer of it.
+    pub async fn read<T: Send + 'static>(
+        &self,
+        collection: CollectionName,
+        key: Key,
+        wanted: Wanted,
+        show: impl Fn(&Found<'_>) -> T + Send + 'static,
+    ) -> Result<T, DataError> {
+        let catalog = self.node().catalog();
+        let view = lens(&catalog, &collection)?;
+        if wanted.deleted
+            || (view.spec.rules.merge.is_some()
+                && !(wanted.siblings && view.spec.data_type.is_one_slot()))
+        {
+            return Box::pin(self.read_with_rules(collection, key, wanted, show)).await;
+        }
+        if let Some(answer) = self.read_at_once(&view, &key, &show)? {
+            return Ok(answer);
+        }
+        Box::pin(self.run(move |data| {
+            let lens = lens(&catalog, &collection)?;
+            let (mut slots, vector) = data
+                .snapshot(|read| slots_of(read, &lens, &key))
+                .inspect_err(|error| data.suspect(error, &collection, &key))?;
+            data.hide_expired(&mut slots);
+            Ok(show(&Found {
+                lens: &lens,
+                slots: &slots,
+                vector: &vector,
+                failure: None,
+            }))
+        }))
+        .await
+    }
+
+    /// For slots that are changed before they are shown.
+    async fn read_with_rules<T: Send + 'static>(
+        &self,
+        collection: CollectionName,
+        key: Key,
+        wanted: Wanted,
+        show: impl Fn(&Found<'_>) -> T + Send + 'static,
+    ) -> Result<T, DataError> {
+        let (catalog, name) = (self.node().catalog(), collection.clone());
+        let (mut slots, vector) = self
+            .read_items(
+                1,
+                move |read| {
+                    catalog
+                        .lens(&name)
+                        .map_or(Ok(Vec::new()), |lens| slots_of(read, &lens, &key))
+                },
+                Ok,
+            )
+            .await?;
+        self.hide_expired(&mut slots);
+        if let Some((_, root)) = slots.first_mut().filter(|_| wanted.deleted) {
+            root.reveal();
+        }
+        let catalog = self.node().catalog();
+        let failure = self
+            .merge(&lens(&catalog, &collection)?, &mut slots)
+            .await?;
+        let is_small = query::size_of(&slots) <= READ_AT_ONCE_BYTES;
+        let answer = move |_: &Data| {
+            Ok(show(&Found {
+                lens: &lens(&catalog, &collection)?,
+                slots: &slots,
+                vector: &vector,
+                failure: failure.as_deref(),
+            }))
+        };
+        if is_small {
+            answer(self)
+        } else {
+            self.run(answer).await
+        }
+    }
+
+    pub(super) fn hide_expired(&self, slots: &mut Slots) {
+        expiry::hide(slots, || self.node().expiry_time());
+    }
+
+    /// Has a key repaired soon that could not be read.
+    fn suspect(&self, error: &DataError, collection: &CollectionName, key: &Key) {
+        if matches!(error, DataError::Storage(StoreError::Record(_))) {
+            self.node()
+                .published
+                .suspects
+                .add(Range::below(slot_key::key_prefix(collection, key)));
+        }
+    }
+
+    /// `None` when there is much to read.
+    fn read_at_once<T>(
+        &self,
+        lens: &Lens<'_>,
+        key: &Key,
+        show: &impl Fn(&Found<'_>) -> T,
+    ) -> Result<Option<T>, DataError> {
+        let (slots, vector) = self
+            .short_read(|read| {
+                kinds::of(lens.spec.data_type).slots(read, lens, key, READ_AT_ONCE_BYTES)
+            })
+            .inspect_err(|error| self.suspect(error, &lens.spec.name, key))?;
+        let answer = slots.map(|mut slots| {
+            self.hide_expired(&mut slots);
+            show(&Found {
+                lens,
+                slots: &slots,
+                vector: &vector,
+                failure: None,
+            })
+        });
+        Ok(answer)
+    }
+
+    /// Reads several keys at one instant, of any collections. `show` makes an item of each, and says how many bytes it
+    /// has; beyond `bytes_max` of them there is no answer.
+    pub async fn read_many<T: Send + 'static>(
+        &self,
+        keys: Vec<(CollectionName, Key)>,
+        bytes_max: usize,
+        show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
+    ) -> Result<(Vec<T>, VersionVector), DataError> {
+        let (catalog, mut merges) = (self.node().catalog(), false);
+        for (collection, _) in &keys {
+            merges |= lens(&catalog, collection)?.spec.rules.merge.is_some();
+        }
+        if !merges {
+            return self.read_all(catalog, keys, bytes_max, show).await;
+        }
+        let stored = |_: &Lens<'_>, _: &Key, slots: &Slots| (slots.clone(), query::size_of(slots));
+        let (mut all, vector) = self
+            .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, stored)
+            .await?;
+        for ((collection, _), slots) in keys.iter().zip(&mut all) {
+            Box::pin(self.merge(&lens(&catalog, collection)?, slots)).await?;
+        }
+        let items = self.run(move |_| {
+            keys.iter()
+                .zip(&all)
+                .map(|((collection, key), slots)| {
+                    Ok(show(&lens(&catalog, collection)?, key, slots).0)
+                })
+                .collect()
+        });
+        Ok((items.await?, vector))
+    }
+
+    async fn read_all<T: Send + 'static>(
+        &self,
+        catalog: Arc<Catalog>,
+        keys: Vec<(CollectionName, Key)>,
+        bytes_max: usize,
+        show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
+    ) -> Result<(Vec<T>, VersionVector), DataError> {
+        let (count, data) = (keys.len(), self.clone());
+        let read_all = move |read: &dyn Read| {
+            let (mut items, mut bytes) = (Vec::with_capacity(keys.len()), 0);
+            for (collection, key) in &keys {
+                let Some(lens) = catalog.lens(collection) else {
+                    continue;
+                };
+                let mut slots = slots_of(read, &lens, key)?;
+                data.hide_expired(&mut slots);
+                let (item, size) = show(&lens, key, &slots);
+                bytes += size;
+                if bytes > bytes_max {
+                    return Ok(None);
+                }
+                items.push(item);
+            }
+            Ok(Some(items))
+        };
+        let too_large = DataError::AnswerTooLarge { limit: bytes_max };
+        self.read_items(count, read_all, |items| items.ok_or(too_large))
+            .await
+    }
+}
+
+/// The slots that make up a key.
+pub(super) fn slots_of(read: &dyn Read, lens: &Lens<'_>, key: &Key) -> Result<Slots, StoreError> {
+    let slots = kinds::of(lens.spec.data_type).slots(read, lens, key, usize::MAX)?;
+    Ok(slots.unwrap_or_default())
+}

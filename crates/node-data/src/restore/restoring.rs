@@ -1,0 +1,383 @@
+//! Writes keys of a moment into the running store, as a client would: each only if it is still as it was read.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use atoll_api::http::{Job, JobOptions, Reason, RestoreMode, RestoreRequest, Restored};
+use atoll_api::manifest::{ArchiveUrl, Moment};
+use atoll_archive::{Archive, ArchiveError, KeysWritten, Wanted};
+use atoll_core::view::{self, Lens};
+use atoll_core::{CollectionName, DataType, Key, expiry};
+use atoll_store::engine::Read;
+use atoll_store::query::{self, PageBounds, Slots};
+use atoll_store::{Catalog, StoreError, restore};
+
+use super::reverting::{self, Change, Newer, Shown};
+use super::scratch::Scratch;
+use super::writing_back::{KeyWrite, WritingBack};
+use crate::Data;
+use atoll_node_region::backup::jobs::{Failure, Kind, Progress};
+
+/// Keys of each side that are compared at once. What differs among them is one write.
+pub(super) const PAGE_KEYS: usize = 500;
+pub(super) const PAGE_BYTES: usize = 1 << 20;
+
+pub(super) struct Restore {
+    pub(super) data: Data,
+    pub(super) request: RestoreRequest,
+    options: JobOptions,
+    collections: Vec<CollectionName>,
+    pub(super) newer: Newer,
+    pub(super) job: Arc<Progress>,
+}
+
+/// The moment, and what is known of the time since.
+pub(super) struct Past {
+    pub(super) scratch: Arc<Scratch>,
+    /// The regions of which it may lack writes. A key that it lacks may have been there then.
+    lacks: String,
+    /// The keys that were written after `keepAfter`.
+    pub(super) later: KeysWritten,
+}
+
+/// Each key's slots then and now, and where the next page starts.
+type Page = (BTreeMap<Key, (Slots, Slots)>, Option<Key>);
+
+/// Refuses what needs no archive to be refused, and begins the job.
+pub fn begin(data: &Data, request: RestoreRequest, options: JobOptions) -> Result<Job, Failure> {
+    let inner = data.node();
+    inner.job(
+        Kind::Restore,
+        request.name.clone(),
+        format!("{request:?} {options:?}"),
+        |job| {
+            if request.at.is_some() == request.backup.is_some() {
+                return Err(Failure::new(
+                    Reason::InvalidValue,
+                    "give either at or backup",
+                ));
+            }
+            let (url, collections) = (
+                inner.archive_url(request.archive.clone())?,
+                in_order(&inner.published.catalog(), &request)?,
+            );
+            if !request.plan {
+                inner.may_originate()?;
+            }
+            let newer = Newer {
+                than: (*inner.published.vector()).clone(),
+                after_ms: request.keep_after.map_or(u64::MAX, Moment::as_millis),
+            };
+            Ok(Restore {
+                data: data.clone(),
+                request,
+                options,
+                collections,
+                newer,
+                job,
+            }
+            .run(url))
+        },
+    )
+}
+
+/// The collections; those that others refer to come first.
+fn in_order(catalog: &Catalog, request: &RestoreRequest) -> Result<Vec<CollectionName>, Failure> {
+    let mut left: Vec<CollectionName> = request
+        .collections
+        .iter()
+        .cloned()
+        .map(Into::into)
+        .collect();
+    left.sort_unstable();
+    left.dedup();
+    let can_be = Vec::from_iter(catalog.collections.keys().map(CollectionName::as_str));
+    let can_be = format!("these can be restored: {}", can_be.join(", "));
+    if let Some(name) = left
+        .iter()
+        .find(|name| !catalog.collections.contains_key(*name))
+    {
+        return Err(Failure::new(
+            Reason::UnknownCollection,
+            format!("collection {name} is not declared; {can_be}"),
+        ));
+    }
+    let mut ordered = Vec::new();
+    while !left.is_empty() {
+        let targets = |name: &CollectionName| {
+            catalog.collections[name]
+                .rules
+                .fields
+                .iter()
+                .filter_map(|field| field.references.as_ref())
+        };
+        let free = left
+            .iter()
+            .position(|name| targets(name).all(|target| target == name || !left.contains(target)));
+        ordered.push(left.remove(free.unwrap_or(0)));
+    }
+    if ordered.is_empty() {
+        return Err(Failure::new(
+            Reason::InvalidValue,
+            format!("name a collection; {can_be}"),
+        ));
+    }
+    Ok(ordered)
+}
+
+impl Restore {
+    async fn run(self, url: ArchiveUrl) -> Result<String, Failure> {
+        let inner = self.data.node();
+        let mut archive = inner.open_archive(&url).await?;
+        archive.count_in(Arc::clone(&self.job.traffic));
+        let once = self.options.once.as_ref().filter(|_| !self.request.plan);
+        if let Some(once) = once
+            && let Some(note) = archive.restore_note(once).await?
+        {
+            let restored: Vec<Restored> = serde_json::from_str(&note).unwrap_or_default();
+            let told = self.tell(&restored);
+            return Ok(format!(
+                "nothing was written now; it has run before: {told}"
+            ));
+        }
+        let past = Box::pin(self.read_past(&archive)).await?;
+        let lacks = past.lacks.clone();
+        let mut writing = WritingBack::new(self.data.clone(), &self.collections);
+        for collection in &self.collections {
+            if self.data.node().catalog().has_revisions(collection) {
+                Box::pin(self.restore_databases(&past, collection, &mut writing)).await?;
+                continue;
+            }
+            let mut start = Some(Bytes::new());
+            while let Some(from) = start {
+                let page = self.restore_page(&past, collection, from, &mut writing);
+                start = Box::pin(page).await?.map(|next| next.bytes());
+                self.job.note(&writing.restored[collection]);
+            }
+        }
+        writing.finish().await?;
+        let _ = inner.surroundings.work.run(move || drop(past)).await;
+        let in_order = self.collections.iter();
+        let restored = Vec::from_iter(in_order.filter_map(|name| writing.restored.remove(name)));
+        if let Some(once) = once {
+            let note = serde_json::json!(restored).to_string();
+            archive.note_restore(once, note).await?;
+        }
+        let mut told = self.tell(&restored);
+        if !lacks.is_empty() {
+            told = format!("{told}; the moment may lack writes of {lacks}, so no key is deleted");
+        }
+        Ok(match self.request.plan {
+            true => format!("nothing was written; the plan is {told}"),
+            false => told,
+        })
+    }
+
+    fn tell(&self, restored: &[Restored]) -> String {
+        restored.iter().for_each(|one| self.job.note(one));
+        Vec::from_iter(restored.iter().map(ToString::to_string)).join("; ")
+    }
+
+    async fn read_past(&self, archive: &Archive) -> Result<Past, Failure> {
+        let wanted = Wanted::of(self.request.at, self.request.backup.clone());
+        let mut replay = archive.replay(&wanted).await?;
+        let lacks = replay.lacks().join(", ");
+        if !lacks.is_empty() && self.options.partial != Some(true) {
+            let detail = format!(
+                "that moment may lack writes of {lacks}, which had not reached the archive. Take one that `atoll backup list` shows as complete, or accept this one with --partial"
+            );
+            return Err(Failure::new(Reason::BackupUnusable, detail));
+        }
+        let later = self.written_later(archive).await?;
+        let scratch = Scratch::build(self.data.node(), &mut replay, &self.collections).await?;
+        self.check_types(replay.collections())?;
+        Ok(Past {
+            scratch: Arc::new(scratch),
+            lacks,
+            later,
+        })
+    }
+
+    /// The store knows of deletes for `retention.changes`. Its archive has to know of those before.
+    async fn written_later(&self, source: &Archive) -> Result<KeysWritten, Failure> {
+        let (inner, Some(after)) = (self.data.node(), self.request.keep_after) else {
+            return Ok(KeysWritten::default());
+        };
+        let changes_ms = inner.retention().changes.as_millis();
+        let known_from = Moment::from_millis(inner.expiry_time().saturating_sub(changes_ms));
+        let is_known = after >= known_from;
+        let later = match (&self.request.archive, inner.backup_settings()) {
+            (None, _) => match source.written_after(after, &self.collections).await {
+                // A damaged end must not keep an older moment from being restored.
+                Err(ArchiveError::Object { .. }) if is_known => KeysWritten::default(),
+                later => later?,
+            },
+            (Some(_), Some(own)) if !is_known => {
+                let own = inner.open_archive(&own.to).await?;
+                own.written_after(after, &self.collections).await?
+            }
+            (Some(_), _) => KeysWritten::default(),
+        };
+        if is_known || later.until.is_some_and(|until| until >= known_from) {
+            return Ok(later);
+        }
+        let detail = format!(
+            "the store's archive does not have all that was written after {after}, so keys that were deleted since would come back. Run `atoll backup create`, or give a keepAfter from {known_from} on"
+        );
+        Err(Failure::new(Reason::BackupUnusable, detail))
+    }
+
+    fn check_types(&self, declared: Bytes) -> Result<(), Failure> {
+        let (then, catalog) = (restore::collections(declared)?, self.data.node().catalog());
+        for name in &self.collections {
+            let now = crate::lens(&catalog, name)?.spec.data_type;
+            if then
+                .iter()
+                .all(|spec| spec.name != *name || spec.data_type != now)
+            {
+                let had: Vec<_> = then
+                    .iter()
+                    .map(|spec| format!("{} ({})", spec.name, spec.data_type.name()))
+                    .collect();
+                return Err(Failure::new(
+                    Reason::TypeMismatch,
+                    format!(
+                        "the archive has no {} named {name} at that moment; it has {}",
+                        now.name(),
+                        had.join(", ")
+                    ),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// What becomes of a key that is not as it was.
+    pub(super) fn allowed(&self, past: &Past, change: Change, is_newer: bool) -> Change {
+        let is_meant = self.request.mode == RestoreMode::AsOf || change == Change::BringBack;
+        let may_have_been_there = change == Change::Delete && !past.lacks.is_empty();
+        match is_meant && !is_newer && !may_have_been_there {
+            true => change,
+            false => Change::Keep,
+        }
+    }
+
+    pub(super) fn check_leads(&self) -> Result<(), Failure> {
+        let inner = self.data.node();
+        if !inner.group.leads() || inner.published.is_recovering() {
+            return Err(Failure::new(
+                Reason::NoLeader,
+                "this node no longer leads its region; ask again, and the new leader goes on",
+            ));
+        }
+        Ok(())
+    }
+
+    async fn restore_page(
+        &self,
+        past: &Past,
+        collection: &CollectionName,
+        start: Bytes,
+        writing: &mut WritingBack,
+    ) -> Result<Option<Key>, Failure> {
+        let (inner, catalog) = (self.data.node(), self.data.node().catalog());
+        self.check_leads()?;
+        let (scratch, now) = (&past.scratch, crate::lens(&catalog, collection)?);
+        let then = Lens {
+            regions: &scratch.region().catalog().regions,
+            ..now
+        };
+        let prefix = self.request.prefix.clone().unwrap_or_default().into();
+        let bounds = PageBounds {
+            prefix,
+            start,
+            limit: PAGE_KEYS,
+            bytes_max: PAGE_BYTES,
+            now_ms: inner.expiry_time(),
+            with_soft_deleted: now.spec.rules.has_soft_deletes,
+            ..PageBounds::default()
+        };
+        let (old, declared, name) = (
+            Arc::clone(scratch),
+            Arc::clone(&catalog),
+            collection.clone(),
+        );
+        let read = inner.read_aside(move |engine| {
+            declared.lens(&name).map_or(Ok(Page::default()), |lens| {
+                engine.snapshot(|live| page(&old, live, &lens, &bounds))
+            })
+        });
+        let (keys, next) = read
+            .await
+            .map_err(|why| Failure::new(Reason::StorageFailed, why))?;
+        let mut writes = Vec::new();
+        for (key, (mut old, mut live)) in keys {
+            let seen = view::fingerprint(&live);
+            let is_newer = self.newer.is_in(&live) || past.later.contains(collection, &key);
+            if now.spec.data_type == DataType::Text {
+                Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;
+                continue;
+            }
+            self.data.merge(&then, &mut old).await?;
+            self.data.merge(&now, &mut live).await?;
+            let (old, live) = (Shown::of(&then, old), Shown::of(&now, live));
+            let Some(change) = reverting::decide(old.as_ref(), live.as_ref()) else {
+                continue;
+            };
+            let change = self.allowed(past, change, is_newer);
+            if change == Change::Keep || self.request.plan {
+                writing.count(collection, &key, Ok(change));
+                continue;
+            }
+            match reverting::intents(&now, &key, old.as_ref(), seen) {
+                Ok(intents) => writes.push(KeyWrite {
+                    collection: collection.clone(),
+                    key,
+                    change,
+                    intents,
+                }),
+                Err(error) => writing.count(collection, &key, Err(error.to_string())),
+            }
+        }
+        match now.spec.data_type {
+            DataType::Counter | DataType::Map => writing.write_sums(writes).await?,
+            _ => writing.write_all(writes).await?,
+        }
+        Ok(next)
+    }
+}
+
+/// The keys that are present on either side, as far as both pages go.
+fn page(
+    scratch: &Scratch,
+    live: &dyn Read,
+    lens: &Lens<'_>,
+    bounds: &PageBounds,
+) -> Result<Page, StoreError> {
+    let region = scratch.region();
+    let then = Lens {
+        regions: &region.catalog().regions,
+        ..*lens
+    };
+    let ((old, old_next), (new, new_next)) = (
+        query::page(&**region.engine(), &then, bounds)?,
+        query::page(live, lens, bounds)?,
+    );
+    let next = old_next.into_iter().chain(new_next).min();
+    let mut keys: BTreeMap<Key, (Slots, Slots)> = old
+        .into_iter()
+        .map(|(key, slots)| (key, (slots, Vec::new())))
+        .collect();
+    for (key, slots) in new {
+        keys.entry(key).or_default().1 = slots;
+    }
+    keys.retain(|key, _| next.as_ref().is_none_or(|next| key < next));
+    // A key that is absent has its tombstones.
+    for (key, (_, now)) in keys.iter_mut().filter(|(_, (_, now))| now.is_empty()) {
+        *now = query::slots(live, &lens.spec.name, key)?;
+        expiry::hide(now, || bounds.now_ms);
+    }
+    Ok((keys, next))
+}

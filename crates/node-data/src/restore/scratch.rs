@@ -1,0 +1,115 @@
+//! Some collections as they were at a moment, in a folder of the data directory for as long as a restore needs them.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use atoll_api::http::Reason;
+use atoll_archive::Replay;
+use atoll_core::{CollectionName, ReplicaId};
+use atoll_store::engine::{Engine, Memory, RocksEngine, Settings};
+use atoll_store::restore::Step;
+use atoll_store::{Command, Identity, Outcome, Region, StoreError, Upkeep};
+
+use atoll_node_region::backup::jobs::Failure;
+use atoll_node_region::node::LocalRegion;
+
+const FOLDER: &str = "scratch";
+const MEMORY_BYTES: usize = 16 << 20;
+
+/// The folder goes with it.
+pub(super) struct Scratch {
+    region: Region,
+    _folder: Folder,
+}
+
+struct Folder(PathBuf);
+
+impl Drop for Folder {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
+/// Removes what a restore has left when its node died.
+pub fn clear(data: &Path) {
+    drop(Folder(data.join(FOLDER)));
+}
+
+impl Scratch {
+    /// Reads all of a moment. So nothing is restored from an archive that fails half-way.
+    pub(super) async fn build(
+        inner: &LocalRegion,
+        replay: &mut Replay,
+        collections: &[CollectionName],
+    ) -> Result<Scratch, Failure> {
+        let (work, path) = (inner.surroundings.work, inner.config.data.join(FOLDER));
+        let identity = Identity {
+            replica: ReplicaId(0),
+            ..inner.identity.clone()
+        };
+        let mut scratch = work
+            .run(move || Scratch::open(Folder(path), &identity))
+            .await
+            .map_err(failed)??;
+        let mut next = Some(Step::Begin(()));
+        while let Some(mut step) = next {
+            if let Step::Chunk(chunk) = &mut step {
+                chunk.keep_only(collections);
+            }
+            scratch = work
+                .run(move || scratch.apply(step))
+                .await
+                .map_err(failed)??;
+            next = replay.next().await?;
+        }
+        Ok(scratch)
+    }
+
+    pub(super) fn region(&self) -> &Region {
+        &self.region
+    }
+
+    fn open(folder: Folder, identity: &Identity) -> Result<Scratch, Failure> {
+        let settings = Settings {
+            memory: Memory::new(MEMORY_BYTES, MEMORY_BYTES),
+            ..Settings::default()
+        };
+        let engine: Arc<dyn Engine> =
+            Arc::new(RocksEngine::open(&folder.0, &settings).map_err(failed)?);
+        Region::form(&*engine, identity)?;
+        let region = Region::open(engine)?.ok_or(StoreError::BeingReplaced)?;
+        Ok(Scratch {
+            region,
+            _folder: folder,
+        })
+    }
+
+    fn apply(mut self, step: Step) -> Result<Scratch, Failure> {
+        // The store needs the room that is left more than the restore does.
+        self.region
+            .engine()
+            .writable()
+            .map_err(|full| Failure::new(Reason::DiskFull, full.to_string()))?;
+        let group = self.region.apply(
+            &[Command::Upkeep(Upkeep::Restore { attempt: 0, step })],
+            Bytes::new(),
+        )?;
+        match group.outcomes[..] {
+            [Outcome::Unfinished] => Ok(self),
+            _ => Err(Failure::new(
+                Reason::BackupUnusable,
+                "an entry of the archive lacks one that it depends on",
+            )),
+        }
+    }
+}
+
+#[allow(
+    clippy::needless_pass_by_value,
+    reason = "the shape that map_err needs"
+)]
+fn failed(error: impl ToString) -> Failure {
+    Failure::new(Reason::StorageFailed, error.to_string())
+}

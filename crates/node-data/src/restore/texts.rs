@@ -1,0 +1,110 @@
+//! What a restore does to one text. Editors hold what it has now, so it gets one more update, which undoes the later ones.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use atoll_core::intent::{Action, Intent, Precondition};
+use atoll_core::text::Change as TextChange;
+use atoll_core::{CollectionName, Key, view};
+use atoll_store::texts::Reader;
+
+use super::restoring::{Past, Restore};
+use super::reverting::Change;
+use super::writing_back::{KeyWrite, WritingBack};
+use crate::yjs::{self, undo, updates};
+use crate::{DataError, Text};
+use atoll_node_region::backup::jobs::Failure;
+
+/// How a text differs from what it was.
+struct Difference {
+    change: Change,
+    actions: Vec<Action>,
+    /// The fingerprint of its slots.
+    seen: u128,
+}
+
+impl Restore {
+    pub(super) async fn restore_text(
+        &self,
+        past: &Past,
+        collection: &CollectionName,
+        key: Key,
+        is_newer: bool,
+        writing: &mut WritingBack,
+    ) -> Result<(), Failure> {
+        let text = Text {
+            data: self.data.clone(),
+            collection: collection.clone(),
+            key: key.clone(),
+        };
+        let (scratch, name) = (Arc::clone(&past.scratch), text.name());
+        let read = text.read(move |now| {
+            let then = Reader::open(&**scratch.region().engine(), &name.0, &name.1)?;
+            difference(&then, now)
+        });
+        let Difference {
+            change,
+            actions,
+            seen,
+        } = match read.await {
+            Ok((None, _)) => return Ok(()),
+            Ok((Some(difference), _)) => difference,
+            Err(error @ (DataError::NotMerged | DataError::Write(_))) => {
+                writing.count(collection, &key, Err(error.to_string()));
+                return Ok(());
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let change = self.allowed(past, change, is_newer);
+        if change == Change::Keep || self.request.plan {
+            writing.count(collection, &key, Ok(change));
+            return Ok(());
+        }
+        let intent = |(place, action)| Intent {
+            action,
+            precondition: (place == 0).then_some(Precondition::Matches(seen)),
+            ..TextChange::Restore(()).intent(collection.clone(), key.clone())
+        };
+        let intents = actions.into_iter().enumerate().map(intent).collect();
+        let write = KeyWrite {
+            collection: collection.clone(),
+            key,
+            change,
+            intents,
+        };
+        writing.write_all(vec![write]).await
+    }
+}
+
+fn difference(then: &Reader<'_>, now: &Reader<'_>) -> Result<Option<Difference>, DataError> {
+    let merged = |reader: &Reader<'_>| updates::merge(&reader.updates(reader.text.parts())?);
+    let mut actions = Vec::new();
+    let change = match (then.text.is_present(), now.text.is_present()) {
+        (false, false) => return Ok(None),
+        (false, true) => Change::Delete,
+        (true, false) => Change::BringBack,
+        (true, true) => Change::Revert,
+    };
+    if change == Change::Delete {
+        actions.push(Action::Delete);
+    } else {
+        let update: Option<Bytes> = match now.text.parts().is_empty() {
+            true => Some(merged(then)?),
+            false => undo::back_to(&merged(then)?, &merged(now)?)?,
+        };
+        let bytes = update.as_ref().map_or(0, Bytes::len);
+        yjs::check_room(now.text.bytes(), bytes)?;
+        actions.extend(
+            now.text
+                .is_deleted()
+                .then(|| TextChange::Restore(()).action()),
+        );
+        actions.extend(update.map(|update| TextChange::Update(update).action()));
+    }
+    Ok((!actions.is_empty()).then(|| Difference {
+        change,
+        actions,
+        seen: view::fingerprint(&now.slots),
+    }))
+}

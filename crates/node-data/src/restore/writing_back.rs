@@ -1,0 +1,223 @@
+//! Writes the keys of a restore. Those that a constraint refuses wait until the end, when they are tried together: what they
+//! refer to may come later, or refer to them.
+
+use std::collections::BTreeMap;
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
+use atoll_api::http::Restored;
+use atoll_core::idempotency::{IdempotencyKey, request_hash};
+use atoll_core::intent::{Action, Intent, PARTS_MAX, Refusal, Rejection};
+use atoll_core::{CollectionName, Key};
+
+use super::reverting::Change;
+use crate::{Data, DataError, Write};
+use atoll_node_raft::write_error::WriteError;
+use atoll_node_region::backup::jobs::Failure;
+
+/// Keys that are named for each kind of change.
+const EXAMPLES_MAX: u64 = 5;
+/// Of the keys that wait; and of those that are tried in one write.
+const WAITING_BYTES_MAX: usize = 64 << 20;
+const TOGETHER_BYTES_MAX: usize = 8 << 20;
+/// What a key costs beside its values.
+const KEY_BYTES: usize = 256;
+const PASSES_MAX: usize = 32;
+/// Writes of one key each that are on their way at once.
+const AT_ONCE: usize = 64;
+
+/// What makes one key as it was.
+pub(super) struct KeyWrite {
+    pub(super) collection: CollectionName,
+    pub(super) key: Key,
+    pub(super) change: Change,
+    pub(super) intents: Vec<Intent>,
+}
+
+pub(super) struct WritingBack {
+    data: Data,
+    waiting: Vec<(KeyWrite, Rejection)>,
+    waiting_bytes: usize,
+    pub(super) restored: BTreeMap<CollectionName, Restored>,
+}
+
+impl WritingBack {
+    pub(super) fn new(data: Data, collections: &[CollectionName]) -> WritingBack {
+        let restored = collections.iter().map(|name| {
+            let restored = Restored {
+                collection: name.to_string(),
+                ..Restored::default()
+            };
+            (name.clone(), restored)
+        });
+        WritingBack {
+            data,
+            waiting: Vec::new(),
+            waiting_bytes: 0,
+            restored: restored.collect(),
+        }
+    }
+
+    /// At once; else those of each home at once; else one by one.
+    pub(super) async fn write_all(&mut self, writes: Vec<KeyWrite>) -> Result<(), Failure> {
+        let mut homes = BTreeMap::<_, Vec<KeyWrite>>::new();
+        for write in self.write_together(writes).await? {
+            let home = self
+                .data
+                .home_of(&Write::of(write.intents.clone()).request, true);
+            homes.entry(home.ok().flatten()).or_default().push(write);
+        }
+        let has_several = homes.len() > 1;
+        for mut writes in homes.into_values() {
+            if has_several {
+                writes = self.write_together(writes).await?;
+            }
+            for write in writes {
+                let sent = send(&self.data, Write::of(write.intents.clone())).await?;
+                self.note(write, sent);
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives them back if they are refused, or too many.
+    async fn write_together(&mut self, writes: Vec<KeyWrite>) -> Result<Vec<KeyWrite>, Failure> {
+        let fits = writes.iter().map(|one| one.intents.len()).sum::<usize>() <= PARTS_MAX
+            && writes.iter().map(KeyWrite::bytes).sum::<usize>() <= TOGETHER_BYTES_MAX;
+        if writes.len() < 2 || !fits {
+            return Ok(writes);
+        }
+        let together = writes.iter().flat_map(|one| one.intents.clone()).collect();
+        if !matches!(send(&self.data, Write::of(together)).await?, Sent::Done) {
+            return Ok(writes);
+        }
+        for write in writes {
+            self.note(write, Sent::Done);
+        }
+        Ok(Vec::new())
+    }
+
+    /// Each under an idempotency key, so that sums count once when two regions restore them while they are cut off.
+    pub(super) async fn write_sums(&mut self, writes: Vec<KeyWrite>) -> Result<(), Failure> {
+        let data = self.data.clone();
+        let sending = stream::iter(writes).map(move |write| send_once(data.clone(), write));
+        let mut sent = sending.buffered(AT_ONCE).boxed();
+        while let Some((write, sent)) = sent.try_next().await? {
+            self.note(write, sent);
+        }
+        Ok(())
+    }
+
+    /// Tries the keys that wait, in both directions, for as long as that helps.
+    pub(super) async fn finish(&mut self) -> Result<(), Failure> {
+        for _ in 0..PASSES_MAX {
+            let waiting = std::mem::take(&mut self.waiting);
+            let before = waiting.len();
+            self.waiting_bytes = 0;
+            let writes = waiting.into_iter().rev().map(|(write, _)| write);
+            self.write_all(writes.collect()).await?;
+            if self.waiting.len() == before {
+                break;
+            }
+        }
+        for (write, why) in std::mem::take(&mut self.waiting) {
+            self.count(&write.collection, &write.key, Err(why.to_string()));
+        }
+        Ok(())
+    }
+
+    pub(super) fn count(
+        &mut self,
+        collection: &CollectionName,
+        key: &Key,
+        outcome: Result<Change, String>,
+    ) {
+        let Some(restored) = self.restored.get_mut(collection) else {
+            return;
+        };
+        let (number, what) = match outcome {
+            Ok(Change::BringBack) => (&mut restored.brought_back, "brought back".to_owned()),
+            Ok(Change::Revert) => (&mut restored.reverted, "reverted".to_owned()),
+            Ok(Change::Delete) => (&mut restored.deleted, "deleted".to_owned()),
+            Ok(Change::Keep) => (&mut restored.kept, "kept".to_owned()),
+            Err(why) => (&mut restored.refused, format!("refused: {why}")),
+        };
+        *number += 1;
+        if *number <= EXAMPLES_MAX {
+            restored.examples.push(format!("{:?} {what}", key.as_str()));
+        }
+    }
+
+    fn note(&mut self, write: KeyWrite, sent: Sent) {
+        let outcome = match sent {
+            Sent::Done | Sent::Repeated => Ok(write.change),
+            Sent::Refused(Rejection::PreconditionFailed(_)) => Ok(Change::Keep),
+            Sent::Refused(why) if may_wait(&why) && self.waiting_bytes < WAITING_BYTES_MAX => {
+                self.waiting_bytes += write.bytes();
+                return self.waiting.push((write, why));
+            }
+            Sent::Refused(why) => Err(why.to_string()),
+        };
+        self.count(&write.collection, &write.key, outcome);
+    }
+}
+
+impl KeyWrite {
+    fn texts(&self) -> impl Iterator<Item = &[u8]> {
+        self.intents.iter().map(|intent| match &intent.action {
+            Action::Put(value) => &value.data[..],
+            Action::Ops(text) | Action::Patch(text) => &text[..],
+            Action::Delete => &[],
+        })
+    }
+
+    fn bytes(&self) -> usize {
+        self.texts().map(|text| KEY_BYTES + text.len()).sum()
+    }
+}
+
+enum Sent {
+    Done,
+    /// Its idempotency key was known: nothing was written.
+    Repeated,
+    Refused(Rejection),
+}
+
+fn may_wait(why: &Rejection) -> bool {
+    matches!(
+        why,
+        Rejection::Rule {
+            refusal: Refusal::NotUnique | Refusal::MissingReference | Refusal::StillReferenced,
+            ..
+        }
+    )
+}
+
+async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
+    match Box::pin(data.write(write)).await.result {
+        Ok(receipt) if receipt.written.repeats => Ok(Sent::Repeated),
+        Ok(_) => Ok(Sent::Done),
+        Err(DataError::Write(WriteError::Rejected(rejection)))
+            if data.node().may_originate().is_ok() =>
+        {
+            Ok(Sent::Refused(rejection))
+        }
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// A key may have been restored, and have come back to the same state since: a repeat is sent again, on its condition alone.
+async fn send_once(data: Data, write: KeyWrite) -> Result<(KeyWrite, Sent), Failure> {
+    let condition = write.intents.first().map(|intent| intent.precondition);
+    let place = format!("{} {:?} {condition:?}", write.collection, write.key);
+    let hash = request_hash([place.as_bytes()].into_iter().chain(write.texts()));
+    let mut named = Write::of(write.intents.clone());
+    named.request.idempotency = IdempotencyKey::new(format!("restore-{hash:x}").into()).ok();
+    let sent = match send(&data, named).await? {
+        Sent::Repeated | Sent::Refused(Rejection::IdempotencyKeyReused(_)) => {
+            send(&data, Write::of(write.intents.clone())).await?
+        }
+        sent => sent,
+    };
+    Ok((write, sent))
+}

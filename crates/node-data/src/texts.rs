@@ -1,0 +1,72 @@
+//! The texts of a collection of type Text.
+
+use atoll_core::intent::Rejection;
+use atoll_core::text::{Change, Notice};
+use atoll_core::{CollectionName, DataType, Key, VersionVector};
+use atoll_store::texts::Reader;
+
+use super::{Data, DataError, Write, lens};
+use atoll_node_host::subscribers::Subscription;
+
+/// A text, which need not exist.
+#[derive(Clone)]
+pub struct Text {
+    pub data: Data,
+    pub collection: CollectionName,
+    pub key: Key,
+}
+
+impl Data {
+    /// Refuses a collection of another type, by what the region's leader knows.
+    pub async fn check_has_texts(&self, collection: &CollectionName) -> Result<(), DataError> {
+        if !self.node().catalog().has_texts(collection) {
+            self.catch_up().await?;
+            self.check_whole()?;
+        }
+        match lens(&self.node().catalog(), collection)?.spec.data_type {
+            DataType::Text => Ok(()),
+            other => Err(Rejection::TypeMismatch(format!(
+                "collection {collection} is of type {}, not Text",
+                other.name()
+            ))
+            .into()),
+        }
+    }
+}
+
+impl Text {
+    pub fn name(&self) -> (CollectionName, Key) {
+        (self.collection.clone(), self.key.clone())
+    }
+
+    /// Reads one snapshot, away from the threads that serve requests.
+    pub async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Reader<'_>) -> Result<T, DataError> + Send + 'static,
+    ) -> Result<(T, VersionVector), DataError> {
+        let (collection, key) = self.name();
+        Box::pin(self.data.run(move |data| {
+            let (answer, vector) =
+                data.snapshot(|state| Ok(read(&Reader::open(state, &collection, &key)?)))?;
+            Ok((answer?, vector))
+        }))
+        .await
+    }
+
+    /// Commits one entry.
+    pub async fn write(&self, changes: Vec<(Key, Change)>) -> Result<(), DataError> {
+        let intents = changes
+            .into_iter()
+            .map(|(key, change)| change.intent(self.collection.clone(), key));
+        self.data
+            .write(Write::of(intents.collect()))
+            .await
+            .result
+            .map(drop)
+    }
+
+    /// Ends when updates may have come without a notice: too many at once, or with a whole state.
+    pub fn subscribe(&self) -> Subscription<(CollectionName, Key), Notice> {
+        self.data.node().published.texts.subscribe(self.name())
+    }
+}

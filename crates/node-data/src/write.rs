@@ -1,0 +1,126 @@
+//! One atomic write, at any node: checked here, then committed here or at the leader.
+//!
+//! ```text
+//!   protocol ─▶ prepare ─▶ write ─┬─ this node leads ──────────────────────────▶ commit
+//!                                 └─ store::Request ─▶ the leader: serve_write ─▶ commit
+//! ```
+//!
+//! A write that certainly had no effect is tried again until a leader takes it. One whose answer was lost is tried again
+//! only under an idempotency key. The node that is sent a write never sends it on.
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use atoll_client::otlp::Within;
+use atoll_core::intent::{Intent, Precondition};
+use atoll_core::{CollectionName, Level};
+use atoll_store::Catalog;
+
+use super::commit::{Receipt, Write, WriteOutcome};
+use super::leader::{
+    ANSWER_WITHIN, CallError, LEADER_WITHIN, WAITS, WRITE_PATH, pause_before_retry,
+};
+use super::{Data, DataError, lens, message};
+use atoll_node_raft::group::Leader;
+use atoll_node_raft::write_error::WriteError;
+
+impl Data {
+    /// Writes, whichever node leads.
+    pub async fn write(&self, write: Write) -> WriteOutcome {
+        if self.node().group.leads_alone() {
+            return self.commit(write).await.into();
+        }
+        let sent = Box::pin(self.write_at_leader(&write)).await;
+        sent.unwrap_or_else(|error| Err(error).into())
+    }
+
+    async fn write_at_leader(&self, write: &Write) -> Result<WriteOutcome, DataError> {
+        let until = Instant::now() + LEADER_WITHIN;
+        let mut may_stand = false;
+        let error = loop {
+            let attempt = match self.other_leader(until).await {
+                Ok(None) => Ok(self.commit(write.clone()).await.into()),
+                Ok(Some(leader)) => self.send(&leader, write).await,
+                Err(error) => break error,
+            };
+            match attempt {
+                Ok(outcome) if !outcome.found_no_leader() => return Ok(outcome),
+                Ok(_) | Err(CallError::NotTaken) => {}
+                Err(CallError::Unanswered) if write.request.idempotency.is_some() => {
+                    may_stand = true;
+                }
+                Err(CallError::Unanswered) => break DataError::Unanswered,
+                Err(CallError::Unsupported) => break DataError::LeaderOutdated,
+                Err(CallError::Overloaded) => break WriteError::Overloaded.into(),
+            }
+            if !pause_before_retry(until).await {
+                break DataError::NoLeader;
+            }
+        };
+        Err(if may_stand {
+            DataError::Unanswered
+        } else {
+            error
+        })
+    }
+
+    async fn send(&self, leader: &Leader, write: &Write) -> Result<WriteOutcome, CallError> {
+        let within = ANSWER_WITHIN + write.within * WAITS;
+        let answer = self.call(leader, WRITE_PATH, message::encode_write(write), within);
+        message::decode_outcome(answer.await?, write).ok_or(CallError::Unanswered)
+    }
+
+    /// The leader's answer to a write that a follower sent; `None` when the message cannot be read.
+    pub async fn serve_write(&self, message: Bytes) -> Option<Bytes> {
+        let write = message::decode_write(message)?;
+        let result = Within::new(write.request.trace, Box::pin(self.write_here(write))).await;
+        Some(message::encode_outcome(&result, &self.node().vector()))
+    }
+
+    /// Writes only if this node leads: for a write that another node sent here.
+    pub async fn write_here(&self, write: Write) -> Result<Receipt, DataError> {
+        let until = Instant::now() + LEADER_WITHIN;
+        if !self.node().group.leads() || self.other_leader(until).await?.is_some() {
+            return Err(DataError::NoLeader);
+        }
+        self.commit(write).await
+    }
+
+    /// Makes the intents of a write by the collections as they are declared.
+    ///
+    /// A follower may lack the latest declaration. It catches up where that could change the answer: before it refuses,
+    /// and for a version tag, which depends on the collection's policy. The rest is checked again when it is applied.
+    pub async fn prepare<E: From<DataError>>(
+        &self,
+        make: impl Fn(&Catalog) -> Result<Vec<Intent>, E>,
+    ) -> Result<Vec<Intent>, E> {
+        let known = self.node().catalog();
+        let make = |catalog: &Catalog| {
+            let intents = make(catalog)?;
+            // A node of an older version would drop the expiry.
+            if catalog.level < Level::EXPIRY && intents.iter().any(|intent| intent.expiry.is_some())
+            {
+                self.node()
+                    .check_level(Level::EXPIRY, "keys that expire")
+                    .map_err(DataError::from)?;
+            }
+            Ok(intents)
+        };
+        let made = make(&known);
+        let has_tag =
+            |intent: &Intent| matches!(intent.precondition, Some(Precondition::Matches(_)));
+        if made.as_ref().is_ok_and(|all| !all.iter().any(has_tag)) {
+            return made;
+        }
+        match self.newer_catalog(&known).await? {
+            Some(current) => make(&current),
+            None => made,
+        }
+    }
+
+    /// Refuses a collection that the leader does not know either, before a value for it is received.
+    pub async fn check_writable(&self, collection: &CollectionName) -> Result<(), DataError> {
+        let checked = self.prepare(|catalog| lens(catalog, collection).map(|_| Vec::new()));
+        checked.await.map(drop)
+    }
+}
