@@ -25,7 +25,6 @@ pub use atoll_node_host::config;
 mod couch;
 mod formation;
 mod handle;
-mod http;
 pub use atoll_node_host::limits;
 mod live;
 #[doc(hidden)]

@@ -16,11 +16,11 @@ use atoll_api::http::NodeList;
 use atoll_core::VersionVector;
 
 use crate::Node;
-pub use crate::http::Bounds;
 use crate::serving::Protocols;
 use atoll_node_access::Door;
 use atoll_node_host::chores;
 use atoll_node_host::surroundings::Listener;
+pub use atoll_node_http::Bounds;
 use atoll_node_raft::changing::Change;
 use atoll_node_raft::member::RegionNode;
 
@@ -118,7 +118,7 @@ impl<'a> Probe<'a> {
             takes_region_nodes: true,
         };
         let entrance = protocols.at(Listener::Tcp(listener), door, false);
-        Box::pin(crate::http::serve(protocols.http, entrance, stop))
+        Box::pin(atoll_node_http::serve(protocols.http, entrance, stop))
     }
 }
 

@@ -19,7 +19,6 @@ use atoll_store::{Region, StoreError};
 
 use crate::formation::{self, Entrances};
 use crate::handle::Node;
-use crate::http::{self, Bounds};
 use crate::serving::Protocols;
 use atoll_node_access::Door;
 use atoll_node_data::{functions, restore};
@@ -28,6 +27,7 @@ use atoll_node_host::config::NodeConfig;
 use atoll_node_host::surroundings::{Listener, Surroundings};
 use atoll_node_host::tasks::Tasks;
 use atoll_node_host::tls::{self, NodeTls};
+use atoll_node_http::{self as http, Bounds};
 use atoll_node_raft::Group;
 use atoll_node_raft::proposer::Proposer;
 use atoll_node_raft::published::Published;

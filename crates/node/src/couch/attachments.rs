@@ -20,9 +20,9 @@ use super::error::Error;
 use super::incoming::{self, Incoming, Source};
 use super::out::{self, Out};
 use super::{Result, write};
-use crate::http::BODY_TIMEOUT;
 use atoll_node_data::Batch;
 use atoll_node_data::Database;
+use atoll_node_http::BODY_TIMEOUT;
 
 const BYTES_MAX: u64 = 256 << 20;
 /// So much is unpacked at once: it can grow a thousandfold.

@@ -13,8 +13,8 @@ use atoll_core::revisions::Rev;
 
 use super::error::Error;
 use super::{Result, incoming, json};
-use crate::http::{self as v1, Http};
 use atoll_node_data::{DataError, Database};
+use atoll_node_http::{self as v1, Http};
 
 pub(super) const REQUEST_BYTES_MAX: usize = 64 << 20;
 /// Of a body without documents.

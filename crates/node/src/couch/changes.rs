@@ -19,8 +19,8 @@ use super::filter::Filter;
 use super::out::{self, Out};
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use super::{Result, server};
-use crate::http::Http;
 use atoll_node_data::{DataError, Database};
+use atoll_node_http::Http;
 
 /// The default and the most of `timeout` and `heartbeat`.
 const WAIT_MS: usize = 60_000;

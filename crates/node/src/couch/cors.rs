@@ -5,7 +5,7 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 
 use super::Result;
 use super::error::Error;
-use crate::http::other_site::NOT_ALLOWED;
+use atoll_node_http::other_site::NOT_ALLOWED;
 
 pub(super) fn preflight(is_allowed: bool, asked: &HeaderMap) -> Result<Response> {
     if !is_allowed {

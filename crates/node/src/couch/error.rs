@@ -9,8 +9,8 @@ use atoll_api::http::Reason;
 use atoll_core::revisions::{Answer, Rev};
 
 use super::{Result, out};
-use crate::http::Refused;
 use atoll_node_data::DataError;
+use atoll_node_http::Refused;
 
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{name}: {reason}")]

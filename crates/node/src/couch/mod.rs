@@ -38,8 +38,8 @@ use http::Method;
 
 use atoll_api::openapi::Matter;
 
-use crate::http::{Http, Mounted, Protocol, Refused, mount, other_site};
 use atoll_node_access::Door;
+use atoll_node_http::{Http, Mounted, Protocol, Refused, mount, other_site};
 
 type Result<T, E = error::Error> = std::result::Result<T, E>;
 

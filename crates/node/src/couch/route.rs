@@ -17,8 +17,8 @@ use atoll_core::{CollectionName, DataType};
 use super::call::{Call, Params};
 use super::error::Error;
 use super::{Result, all_docs, attachments, changes, find, incoming, read, server, view, write};
-use crate::http::Http;
 use atoll_node_data::{DataError, Database, lens};
+use atoll_node_http::Http;
 
 /// Each is boxed alone, so that a request is no larger than its own handler.
 type Handler = BoxFuture<'static, Result<Response>>;

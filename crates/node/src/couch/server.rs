@@ -11,8 +11,8 @@ use atoll_store::revisions::{Counts, Span};
 use super::call::{Call, Params};
 use super::error::{Error, outcome};
 use super::{Result, incoming, out, route};
-use crate::http::Http;
 use atoll_node_data::Database;
+use atoll_node_http::Http;
 
 /// Whose protocol this is. Clients choose their requests by it.
 const COUCHDB_VERSION: &str = "3.5.0";

@@ -17,11 +17,11 @@ use tokio::task::JoinSet;
 
 use atoll_api::http::{Health, Problem, Progress, Readiness, Reason};
 
-use crate::http::{Refused, answer_while_starting};
 use atoll_api::openapi::Matter;
 use atoll_node_access::{Caller, Door};
 use atoll_node_host::surroundings::Listener;
 use atoll_node_host::tls::NodeTls;
+use atoll_node_http::{Refused, answer_while_starting};
 use atoll_node_region::introduction::{Introduction, PATH};
 
 const ADMIT_WITHIN: Duration = Duration::from_secs(2);

@@ -5,10 +5,10 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use atoll_api::http::Reason;
 use atoll_core::intent::Rejection;
 
-use crate::http::Refused;
 use atoll_node_data::DataError;
 use atoll_node_data::WriteError;
 use atoll_node_data::yjs::lib0::Malformed;
+use atoll_node_http::Refused;
 
 /// What a close frame has room for.
 const REASON_BYTES_MAX: usize = 123;

@@ -18,9 +18,9 @@ use super::Live;
 use super::close::{Close, Code};
 use super::conversation::{self, Conversation};
 use super::socket::Socket;
-use crate::http::{Http, Refused, Upgrade, other_site, path};
 use atoll_node_data::DataError;
 use atoll_node_data::WriteError;
+use atoll_node_http::{Http, Refused, Upgrade, other_site, path};
 
 /// A text's key is absent for Hocuspocus.
 type Address = (CollectionName, Option<Key>);

@@ -24,8 +24,8 @@ use http::Method;
 use atoll_api::openapi::Matter;
 
 use self::rooms::Rooms;
-use crate::http::{Http, Mounted, Protocol, mount};
 use atoll_node_access::Door;
+use atoll_node_http::{Http, Mounted, Protocol, mount};
 
 #[derive(Clone)]
 pub(crate) struct Live {

@@ -20,8 +20,8 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 
 use super::close::{Close, Code};
 use super::conversation::Conversation;
-use crate::http::{Http, UNCOUNTED_BYTES};
 use atoll_node_data::yjs::TEXT_BYTES_MAX;
+use atoll_node_http::{Http, UNCOUNTED_BYTES};
 
 /// With the name of its text.
 const MESSAGE_BYTES_MAX: usize = TEXT_BYTES_MAX + (4 << 10);

@@ -14,9 +14,9 @@ use atoll_api::manifest::{
 use super::head::Head;
 use super::query::invalid;
 use super::{Answer, V1, query, reply};
-use crate::http::bounds::JSON_DEPTH_MAX;
-use crate::http::problem::Refused;
-use crate::http::{body, json, path};
+use atoll_node_http::bounds::JSON_DEPTH_MAX;
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{body, json, path};
 
 pub(crate) async fn pause_link(State(http): State<V1>, request: Request) -> Answer {
     set_paused(&http, &request, true)

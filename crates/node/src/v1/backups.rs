@@ -6,8 +6,8 @@ use http::StatusCode;
 use atoll_api::http::{BackupQuery, JobList};
 
 use super::{Answer, V1, admin, query, reply};
-use crate::http::problem::Refused;
 use atoll_node_data::restore::restoring;
+use atoll_node_http::problem::Refused;
 use atoll_node_region::backup::creating;
 use atoll_node_region::backup::jobs::{Failure, Kind};
 

@@ -18,11 +18,11 @@ use atoll_store::Catalog;
 
 use super::head::Head;
 use super::{Answer, V1, condition, write};
-use crate::http::bounds::{BATCH_OPERATIONS_MAX, JSON_DEPTH_MAX};
-use crate::http::media::Media;
-use crate::http::problem::Refused;
-use crate::http::{body, json, path};
 use atoll_node_data::{self as data, Receipt};
+use atoll_node_http::bounds::{BATCH_OPERATIONS_MAX, JSON_DEPTH_MAX};
+use atoll_node_http::media::Media;
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{body, json, path};
 
 /// A value lies in an object, in a list, in an object.
 const DEPTH_OF_VALUES: usize = 3;

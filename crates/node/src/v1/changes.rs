@@ -14,9 +14,9 @@ use atoll_api::http::{ChangeLine, ChangesQuery, media_type};
 
 use super::head::Head;
 use super::{Answer, V1, session};
-use crate::http::path;
-use crate::http::problem::Refused;
 use atoll_node_data::{Change, ChangeFilter, Changes, Cursor, More};
+use atoll_node_http::path;
+use atoll_node_http::problem::Refused;
 
 /// A follower that there is nothing for gets an empty line this often: each side learns that the other one is gone.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(20);

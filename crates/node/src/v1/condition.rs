@@ -11,7 +11,7 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionSpec, Policy};
 use atoll_store::query::Slots;
 
-use crate::http::problem::Refused;
+use atoll_node_http::problem::Refused;
 
 /// The tag of what `slots` show.
 pub(crate) fn tag(lens: &Lens<'_>, slots: &Slots) -> u128 {

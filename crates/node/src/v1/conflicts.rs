@@ -18,10 +18,10 @@ use super::head::Head;
 use super::ledger_row::shown;
 use super::query::invalid;
 use super::{Answer, V1, reply, session};
-use crate::http::bounds::ANSWER_BYTES_MAX;
-use crate::http::path;
-use crate::http::problem::Refused;
 use atoll_node_data::{ConflictFilter, KINDS, NewConflicts};
+use atoll_node_http::bounds::ANSWER_BYTES_MAX;
+use atoll_node_http::path;
+use atoll_node_http::problem::Refused;
 
 /// [`atoll_api::http::ConflictQuery`], and whether to follow.
 #[derive(Default, Deserialize)]

@@ -18,8 +18,8 @@ use atoll_store::records::{slot, slot_key};
 
 use super::query::invalid;
 use super::{Answer, V1, admin, query, reply, shown};
-use crate::http::path;
-use crate::http::problem::Refused;
+use atoll_node_http::path;
+use atoll_node_http::problem::Refused;
 use atoll_node_region::comparing::message::Range;
 
 /// One request compares for about so long.

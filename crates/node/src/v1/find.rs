@@ -14,9 +14,9 @@ use atoll_store::query::Slots;
 use super::head::Head;
 use super::query::{self, invalid};
 use super::{Answer, V1, page, reply, session};
-use crate::http::bounds::ANSWER_BYTES_MAX;
-use crate::http::path;
-use crate::http::problem::Refused;
+use atoll_node_http::bounds::ANSWER_BYTES_MAX;
+use atoll_node_http::path;
+use atoll_node_http::problem::Refused;
 
 /// Keys that one request counts.
 const COUNTED_MAX: usize = 100_000;

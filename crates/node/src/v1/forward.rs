@@ -30,10 +30,10 @@ use atoll_api::openapi::{self, AnsweredBy};
 
 use super::V1;
 use super::replay::{FORWARDED, Lost, replay};
-use crate::http::body;
-use crate::http::problem::Refused;
 use atoll_node_data::DataError;
 use atoll_node_data::leader::{LEADER_WITHIN, pause_before_retry};
+use atoll_node_http::body;
+use atoll_node_http::problem::Refused;
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::member::RegionNode;
 use atoll_node_raft::watching::Changes as _;

@@ -12,10 +12,10 @@ use atoll_core::token::{self, TokenKind};
 use atoll_core::{IdempotencyKey, StoreId, VersionVector};
 use atoll_store::Request;
 
-use crate::http::bounds::HEADERS_BYTES_MAX;
-use crate::http::media::Media;
-use crate::http::problem::Refused;
 use atoll_node_data::Write;
+use atoll_node_http::bounds::HEADERS_BYTES_MAX;
+use atoll_node_http::media::Media;
+use atoll_node_http::problem::Refused;
 
 const CONTENT_ENCODING: &str = "content-encoding";
 /// What the names of our own headers begin with.

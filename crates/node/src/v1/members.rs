@@ -9,9 +9,9 @@ use atoll_store::region::NotChanged;
 
 use super::head::Head;
 use super::{Answer, V1, query, reply};
-use crate::http::bounds::JSON_DEPTH_MAX;
-use crate::http::problem::Refused;
-use crate::http::{body, json, path};
+use atoll_node_http::bounds::JSON_DEPTH_MAX;
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{body, json, path};
 use atoll_node_region::members::{MembersRefused, topology};
 
 pub(crate) async fn list_regions(State(http): State<V1>, request: Request) -> Answer {

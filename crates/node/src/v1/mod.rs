@@ -41,7 +41,7 @@ use std::sync::Arc;
 
 use axum::response::Response;
 
-use crate::http::{Http, Refused};
+use atoll_node_http::{Http, Refused};
 use atoll_node_region::node::LocalRegion;
 
 /// What a handler ends in.

@@ -15,9 +15,9 @@ use atoll_store::query::{PageBounds, Slots};
 use super::head::Head;
 use super::shown::{self, Shown};
 use super::{Answer, V1, find, reply, session};
-use crate::http::bounds::ANSWER_BYTES_MAX;
-use crate::http::path;
-use crate::http::problem::Refused;
+use atoll_node_http::bounds::ANSWER_BYTES_MAX;
+use atoll_node_http::path;
+use atoll_node_http::problem::Refused;
 
 pub(crate) async fn list_keys(State(http): State<V1>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();

@@ -11,10 +11,10 @@ use atoll_store::query::Slots;
 
 use super::head::Head;
 use super::{Answer, V1, admin, page, query, reply};
-use crate::http::bounds::JSON_DEPTH_MAX;
-use crate::http::problem::Refused;
-use crate::http::{body, json, path};
 use atoll_node_data::{self as data, Difference};
+use atoll_node_http::bounds::JSON_DEPTH_MAX;
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{body, json, path};
 
 pub(crate) async fn preview(State(http): State<V1>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();

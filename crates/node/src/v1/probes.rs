@@ -11,7 +11,7 @@ use atoll_api::http::{Health, Reason, media_type};
 use atoll_api::openapi;
 
 use super::{Answer, V1, reply};
-use crate::http::problem::Refused;
+use atoll_node_http::problem::Refused;
 
 pub(crate) async fn health() -> Answer {
     reply::json(StatusCode::OK, &Health { alive: true })

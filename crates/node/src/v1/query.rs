@@ -7,8 +7,8 @@ use serde::de::DeserializeOwned;
 use atoll_api::http::{LIMIT_DEFAULT, LIMIT_MAX, Reason};
 use atoll_api::manifest::Moment;
 
-use crate::http::path;
-use crate::http::problem::Refused;
+use atoll_node_http::path;
+use atoll_node_http::problem::Refused;
 
 /// The parameters as `T`, which refuses those that it does not know.
 pub(crate) fn read<T: DeserializeOwned + Default>(uri: &Uri) -> Result<T, Refused> {

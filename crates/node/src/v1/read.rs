@@ -13,9 +13,9 @@ use atoll_store::query::Slots;
 
 use super::head::Head;
 use super::{Answer, V1, condition, reply, session, shown, text};
-use crate::http::path;
-use crate::http::problem::Refused;
 use atoll_node_data::{Found, Text, Wanted};
+use atoll_node_http::path;
+use atoll_node_http::problem::Refused;
 
 pub(crate) async fn get_key(State(http): State<V1>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();

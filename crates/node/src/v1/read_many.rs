@@ -13,9 +13,9 @@ use atoll_store::query::Slots;
 
 use super::head::Head;
 use super::{Answer, V1, condition, page, reply, session};
-use crate::http::bounds::{ANSWER_BYTES_MAX, JSON_DEPTH_MAX};
-use crate::http::problem::Refused;
-use crate::http::{body, json, path};
+use atoll_node_http::bounds::{ANSWER_BYTES_MAX, JSON_DEPTH_MAX};
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{body, json, path};
 
 pub(crate) async fn read_keys(State(http): State<V1>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();

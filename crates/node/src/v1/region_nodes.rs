@@ -15,10 +15,10 @@ use atoll_api::http::{NodeAddress, REQUEST_BYTES_MAX, Reason};
 
 use super::head::Head;
 use super::{Answer, V1, query, reply};
-use crate::http::bounds::JSON_DEPTH_MAX;
-use crate::http::problem::Refused;
-use crate::http::{body, json};
 use atoll_node_data::leader::{READ_INDEX_PATH, WRITE_PATH};
+use atoll_node_http::bounds::JSON_DEPTH_MAX;
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{body, json};
 use atoll_node_raft::append_stream;
 use atoll_node_raft::network::{self, MESSAGE_BYTES_MAX};
 use atoll_node_raft::serve::{self, Unanswered};

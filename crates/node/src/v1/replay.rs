@@ -170,7 +170,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::http::{activity::Activity, sending};
+    use atoll_node_http::{activity::Activity, sending};
 
     /// Caught: a write that was to wait for five minutes, given up after 90 seconds.
     #[test]

@@ -13,7 +13,7 @@ use atoll_api::http::{Reason, header, media_type};
 use atoll_core::VersionVector;
 
 use super::{Answer, V1, condition, session};
-use crate::http::problem::Refused;
+use atoll_node_http::problem::Refused;
 
 pub(crate) const SESSION: HeaderName = HeaderName::from_static(header::SESSION);
 pub(crate) const CONTEXT: HeaderName = HeaderName::from_static(header::CONTEXT);

@@ -19,11 +19,11 @@ use super::{
     Answer, V1, admin, backups, batch, changes, conflicts, differences, members, page, preview,
     probes, read, read_many, region_nodes, reply, session, state, status, write,
 };
-use crate::http::path;
-use crate::http::problem::Refused;
-use crate::http::{Http, Mounted, Protocol, mount};
 use atoll_node_access::{Caller, Door};
 use atoll_node_data::home_call;
+use atoll_node_http::path;
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{Http, Mounted, Protocol, mount};
 use atoll_node_region::link::serve::serve;
 use atoll_node_region::recovery;
 

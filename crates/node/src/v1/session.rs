@@ -9,7 +9,7 @@ use atoll_core::{CollectionName, Key, VersionVector};
 
 use super::V1;
 use super::head::Head;
-use crate::http::problem::Refused;
+use atoll_node_http::problem::Refused;
 
 /// Waits until the region has all that the request's session and context have seen.
 pub(crate) async fn reach(http: &V1, head: &Head) -> Result<(), Refused> {

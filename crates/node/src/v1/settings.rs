@@ -11,8 +11,8 @@ use atoll_api::http::{REQUEST_BYTES_MAX, RegionSettings};
 use super::head::Head;
 use super::query::invalid;
 use super::{Answer, V1, admin, query, reply};
-use crate::http::bounds::JSON_DEPTH_MAX;
-use crate::http::{body, json};
+use atoll_node_http::bounds::JSON_DEPTH_MAX;
+use atoll_node_http::{body, json};
 use atoll_node_raft::levels::Dropping;
 use atoll_node_raft::write_error::WriteError;
 

@@ -6,9 +6,9 @@ use axum::response::Response;
 use atoll_api::http::{REQUEST_BYTES_MAX, Reason};
 
 use super::{Answer, V1};
-use crate::http::body;
-use crate::http::problem::Refused;
 use atoll_node_access::Caller;
+use atoll_node_http::body;
+use atoll_node_http::problem::Refused;
 use atoll_node_region::members::visitors::TurnedAway;
 use atoll_node_region::recovery::give::NotGiven;
 

@@ -17,13 +17,13 @@ use atoll_store::texts::Reader;
 
 use super::head::Head;
 use super::{Answer, V1, condition, query, reply};
-use crate::http::bounds::JSON_DEPTH_MAX;
-use crate::http::media::Media;
-use crate::http::problem::Refused;
-use crate::http::{body, json};
 use atoll_node_data::yjs::updates::{self, Checked};
 use atoll_node_data::yjs::{self, TEXT_BYTES_MAX, folding, shown};
 use atoll_node_data::{self as data, DataError, Text};
+use atoll_node_http::bounds::JSON_DEPTH_MAX;
+use atoll_node_http::media::Media;
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{body, json};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

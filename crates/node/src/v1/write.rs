@@ -17,12 +17,12 @@ use atoll_store::Catalog;
 
 use super::head::Head;
 use super::{Answer, V1, condition, reply, session, text};
-use crate::http::bounds::JSON_DEPTH_MAX;
-use crate::http::media::Media;
-use crate::http::problem::Refused;
-use crate::http::{body, json, path};
 use atoll_node_access::Caller;
 use atoll_node_data::{self as data, Receipt, Text};
+use atoll_node_http::bounds::JSON_DEPTH_MAX;
+use atoll_node_http::media::Media;
+use atoll_node_http::problem::Refused;
+use atoll_node_http::{body, json, path};
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
 pub(crate) async fn put_key(State(http): State<V1>, request: Request) -> Answer {

@@ -20,7 +20,7 @@ const NO_HEAD: u64 = u64::MAX;
 
 /// What one connection is doing.
 #[derive(Debug)]
-pub(crate) struct Activity {
+pub struct Activity {
     epoch: Instant,
     under_way: AtomicUsize,
     /// When a byte last moved or a request ended, in milliseconds since `epoch`.
@@ -34,13 +34,14 @@ pub(crate) struct Activity {
 
 /// A request under way, until its answer is sent.
 #[derive(Debug)]
-pub(crate) struct UnderWay {
+pub struct UnderWay {
     activity: Arc<Activity>,
     offered_ms: Option<u64>,
 }
 
 impl Activity {
-    pub(crate) fn new() -> Activity {
+    #[allow(clippy::new_without_default, reason = "it reads the clock")]
+    pub fn new() -> Activity {
         Activity {
             epoch: Instant::now(),
             under_way: AtomicUsize::new(0),
@@ -52,7 +53,7 @@ impl Activity {
     }
 
     /// A request's headers are complete.
-    pub(crate) fn begin(self: &Arc<Self>, version: Version) -> UnderWay {
+    pub fn begin(self: &Arc<Self>, version: Version) -> UnderWay {
         self.under_way.fetch_add(1, Ordering::Relaxed);
         self.head_ms.store(NO_HEAD, Ordering::Relaxed);
         if version == Version::HTTP_2 {
@@ -65,7 +66,7 @@ impl Activity {
     }
 
     /// Whether the connection has outstayed.
-    pub(crate) fn is_overdue(&self, header_timeout: Duration, idle_timeout: Duration) -> bool {
+    pub fn is_overdue(&self, header_timeout: Duration, idle_timeout: Duration) -> bool {
         let now = self.now_ms();
         let exceeds = |since: u64, timeout: Duration| {
             Duration::from_millis(now.saturating_sub(since)) >= timeout
@@ -151,8 +152,8 @@ impl Drop for UnderWay {
 
 /// A stream whose movements are noted.
 pub(crate) struct Watched<S> {
-    pub(crate) stream: S,
-    pub(crate) activity: Arc<Activity>,
+    pub stream: S,
+    pub activity: Arc<Activity>,
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {

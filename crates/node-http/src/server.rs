@@ -41,12 +41,12 @@ const SPARE_MAX: usize = 256;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// A listener, and what is served there.
-pub(crate) struct Entrance {
-    pub(crate) listener: Listener,
-    pub(crate) door: Door,
-    pub(crate) protocols: Vec<Mounted>,
+pub struct Entrance {
+    pub listener: Listener,
+    pub door: Door,
+    pub protocols: Vec<Mounted>,
     /// Whether only nodes are meant to come here. It has [spare](Spare) connections then.
-    pub(crate) is_for_nodes: bool,
+    pub is_for_nodes: bool,
 }
 
 /// On the requests of a connection beyond the node's limit, which keeps it in its region while clients hold all others. It gets no data.
@@ -54,7 +54,7 @@ pub(crate) struct Entrance {
 pub(super) struct Spare;
 
 /// Serves those who come until `shutdown` is done, then lets what is under way end, for at most [`DRAIN_TIMEOUT`].
-pub(crate) async fn serve(http: Http, entrance: Entrance, shutdown: CancellationToken) {
+pub async fn serve(http: Http, entrance: Entrance, shutdown: CancellationToken) {
     let Entrance {
         listener,
         door,
@@ -326,7 +326,7 @@ impl hyper::service::Service<http::Request<Incoming>> for Requests {
 }
 
 /// One request to a node that is still starting. As later on, its body is read to the end and no cache keeps the answer.
-pub(crate) async fn answer_while_starting(
+pub async fn answer_while_starting(
     mut router: Router,
     request: http::Request<Incoming>,
 ) -> Result<axum::response::Response, Infallible> {

@@ -6,23 +6,23 @@ use std::time::Duration;
 use atoll_node_host::config::NodeConfig;
 
 /// Most operations of one batch.
-pub(crate) const BATCH_OPERATIONS_MAX: usize = 10_000;
+pub const BATCH_OPERATIONS_MAX: usize = 10_000;
 /// Deepest nesting of a JSON value.
-pub(crate) const JSON_DEPTH_MAX: usize = 64;
+pub const JSON_DEPTH_MAX: usize = 64;
 /// Longest media type.
 pub(crate) const MEDIA_TYPE_BYTES_MAX: usize = 255;
 /// Names and values of all headers of a request.
-pub(crate) const HEADERS_BYTES_MAX: usize = 32 << 10;
+pub const HEADERS_BYTES_MAX: usize = 32 << 10;
 /// Most headers of a request.
 pub(crate) const HEADERS_MAX: usize = 100;
 /// What hyper buffers of a request's head before it answers 431 by itself.
 pub(crate) const HEAD_BUFFER_BYTES: usize = 128 << 10;
 /// Values in one answer: a page stops before, a read of many keys is refused beyond.
-pub(crate) const ANSWER_BYTES_MAX: usize = 16 << 20;
+pub const ANSWER_BYTES_MAX: usize = 16 << 20;
 /// HTTP/2 streams of one connection at once.
 pub(crate) const STREAMS_MAX: u32 = 512;
 /// From the end of a request's headers to the end of its body.
-pub(crate) const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+pub const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long requests may take to end once the node is about to stop.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(8);
 
@@ -61,7 +61,7 @@ impl Bounds {
     }
 
     /// How often a connection looks whether it has outstayed.
-    pub(crate) fn tick(&self) -> Duration {
+    pub fn tick(&self) -> Duration {
         let shortest = self.header_timeout.min(self.idle_timeout);
         (shortest / 4).clamp(Duration::from_millis(20), Duration::from_secs(5))
     }

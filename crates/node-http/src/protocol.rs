@@ -18,7 +18,7 @@ use super::{Answer, Http, authorize};
 use atoll_node_access::Door;
 
 /// A protocol over HTTP, and the state of its handlers. `matched` is a route as it was given to the router.
-pub(crate) trait Protocol: Clone + Send + Sync + 'static {
+pub trait Protocol: Clone + Send + Sync + 'static {
     fn http(&self) -> &Http;
 
     /// What metrics and spans call a request; `None` where there is no such route.
@@ -50,10 +50,10 @@ pub(crate) trait Protocol: Clone + Send + Sync + 'static {
 }
 
 /// Routes behind admission, metrics and the check of their callers. The server takes no others.
-pub(crate) struct Mounted(pub(super) Router);
+pub struct Mounted(pub(super) Router);
 
 /// `inner` is a layer of the protocol's own, or `()`.
-pub(crate) fn mount<P, L>(protocol: P, routes: Router<P>, door: &Door, inner: L) -> Mounted
+pub fn mount<P, L>(protocol: P, routes: Router<P>, door: &Door, inner: L) -> Mounted
 where
     P: Protocol,
     L: Layer<Route> + Clone + Send + Sync + 'static,

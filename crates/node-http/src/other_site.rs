@@ -25,7 +25,7 @@ use super::{Http, Protocol};
 /// `cross-site`, `same-site`, `same-origin` or `none`; browsers send it to trustworthy addresses.
 const SEC_FETCH_SITE: &str = "sec-fetch-site";
 
-pub(crate) const NOT_ALLOWED: &str =
+pub const NOT_ALLOWED: &str =
     "this page's origin is not among the store's browserOrigins; add it there";
 
 /// Refuses what a page of another site may not ask for.
@@ -49,7 +49,7 @@ pub(super) fn check<P: Protocol>(request: &Request) -> Result<(), Refused> {
 }
 
 /// The origin of the page that asks, if it is one of `browserOrigins`.
-pub(crate) fn allowed_origin(http: &Http, headers: &HeaderMap) -> Option<HeaderValue> {
+pub fn allowed_origin(http: &Http, headers: &HeaderMap) -> Option<HeaderValue> {
     let origin = headers.get(header::ORIGIN)?;
     let (page, allowed) = (origin.to_str().ok()?, http.data().browser_origins());
     allowed
@@ -58,7 +58,7 @@ pub(crate) fn allowed_origin(http: &Http, headers: &HeaderMap) -> Option<HeaderV
         .then(|| origin.clone())
 }
 
-pub(crate) fn is_of_other_site(request: &Request) -> bool {
+pub fn is_of_other_site(request: &Request) -> bool {
     let headers = request.headers();
     if let Some(site) = headers.get(SEC_FETCH_SITE) {
         return matches!(site.as_bytes(), b"cross-site" | b"same-site");

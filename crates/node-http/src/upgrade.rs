@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 
 /// Comes with each request that asks for an upgrade.
 #[derive(Clone)]
-pub(crate) struct Upgrade {
+pub struct Upgrade {
     next: Arc<Mutex<Option<BoxFuture<'static, ()>>>>,
     ending: CancellationToken,
 }
@@ -21,7 +21,7 @@ impl Upgrade {
     }
 
     /// Says what runs once the answer is sent. It is to end in order when the token is cancelled.
-    pub(crate) fn go_on(&self, next: impl FnOnce(CancellationToken) -> BoxFuture<'static, ()>) {
+    pub fn go_on(&self, next: impl FnOnce(CancellationToken) -> BoxFuture<'static, ()>) {
         *self.next.lock().unwrap_or_else(PoisonError::into_inner) = Some(next(self.ending.clone()));
     }
 

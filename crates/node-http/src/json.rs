@@ -13,7 +13,7 @@ use super::problem::Refused;
 const MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The text of a body that is JSON: UTF-8 without a mark in front, and not nested too deeply.
-pub(crate) fn text(mut body: Bytes, depth_max: usize) -> Result<Bytes, Refused> {
+pub fn text(mut body: Bytes, depth_max: usize) -> Result<Bytes, Refused> {
     if body.starts_with(MARK) {
         body.advance(MARK.len());
     }
@@ -32,7 +32,7 @@ pub(crate) fn text(mut body: Bytes, depth_max: usize) -> Result<Bytes, Refused> 
 }
 
 /// A body as a shape that is promised.
-pub(crate) fn shape<T: DeserializeOwned>(body: &Bytes) -> Result<T, Refused> {
+pub fn shape<T: DeserializeOwned>(body: &Bytes) -> Result<T, Refused> {
     serde_json::from_slice(body).map_err(|error| {
         Refused::new(
             Reason::InvalidValue,
@@ -42,7 +42,7 @@ pub(crate) fn shape<T: DeserializeOwned>(body: &Bytes) -> Result<T, Refused> {
 }
 
 /// Whether a text is one JSON value.
-pub(crate) fn is_whole(text: &[u8]) -> bool {
+pub fn is_whole(text: &[u8]) -> bool {
     serde_json::from_slice::<IgnoredAny>(text).is_ok()
 }
 

@@ -5,20 +5,24 @@
 //! client has it.
 //!
 //! Between clients and nodes stand proxies, caches and browsers: [`unread`], [`other_site`] and [`sending`] are for them.
+#![allow(
+    missing_docs,
+    reason = "what is public here is for the other crates of a node"
+)]
 
-pub(crate) mod activity;
+pub mod activity;
 mod authorize;
-pub(crate) mod body;
-pub(crate) mod bounds;
+pub mod body;
+pub mod bounds;
 mod depth;
-pub(crate) mod json;
-pub(crate) mod media;
+pub mod json;
+pub mod media;
 mod observe;
-pub(crate) mod other_site;
-pub(crate) mod path;
-pub(crate) mod problem;
+pub mod other_site;
+pub mod path;
+pub mod problem;
 mod protocol;
-pub(crate) mod sending;
+pub mod sending;
 mod server;
 mod unread;
 mod upgrade;
@@ -32,20 +36,20 @@ use tokio_util::sync::CancellationToken;
 use atoll_node_data::Data;
 use atoll_node_host::tls::NodeTls;
 
-pub(crate) use self::body::UNCOUNTED_BYTES;
-pub(crate) use self::bounds::BODY_TIMEOUT;
+pub use self::body::UNCOUNTED_BYTES;
+pub use self::bounds::BODY_TIMEOUT;
 pub use self::bounds::Bounds;
-pub(crate) use self::problem::Refused;
-pub(crate) use self::protocol::{Mounted, Protocol, mount};
-pub(crate) use self::server::{Entrance, answer_while_starting, serve};
-pub(crate) use self::upgrade::Upgrade;
+pub use self::problem::Refused;
+pub use self::protocol::{Mounted, Protocol, mount};
+pub use self::server::{Entrance, answer_while_starting, serve};
+pub use self::upgrade::Upgrade;
 
 /// What a handler ends in.
 type Answer = Result<Response, Refused>;
 
 /// What all requests of a node share, by whichever listener they come.
 #[derive(Clone)]
-pub(crate) struct Http(Arc<Shared>);
+pub struct Http(Arc<Shared>);
 
 struct Shared {
     data: Data,
@@ -61,7 +65,7 @@ struct Shared {
 }
 
 impl Http {
-    pub(crate) fn new(data: Data, tls: Option<NodeTls>, bounds: Bounds) -> Http {
+    pub fn new(data: Data, tls: Option<NodeTls>, bounds: Bounds) -> Http {
         let bodies = Arc::new(Semaphore::new(bounds.body_memory_bytes / 1024));
         let answers = Arc::new(Semaphore::new(bounds.answer_memory_bytes / 1024));
         Http(Arc::new(Shared {
@@ -75,12 +79,12 @@ impl Http {
         }))
     }
 
-    pub(crate) fn data(&self) -> &Data {
+    pub fn data(&self) -> &Data {
         &self.0.data
     }
 
     /// Cancelled when the node is about to stop.
-    pub(crate) fn stopping(&self) -> &CancellationToken {
+    pub fn stopping(&self) -> &CancellationToken {
         &self.0.stopping
     }
 

@@ -18,7 +18,7 @@ const REGIONS: &str = "/v1/regions/";
 const CONFLICTS: &str = "/v1/conflicts/";
 
 /// The collection and key of `/v1/collections/{collection}/keys/{key}`.
-pub(crate) fn key(path: &str) -> Result<(CollectionName, Key), Refused> {
+pub fn key(path: &str) -> Result<(CollectionName, Key), Refused> {
     let (collection, key) = path
         .strip_prefix(COLLECTIONS)
         .and_then(|rest| rest.split_once('/'))
@@ -28,12 +28,12 @@ pub(crate) fn key(path: &str) -> Result<(CollectionName, Key), Refused> {
 }
 
 /// The same for `…/keys/{key}/ops`.
-pub(crate) fn key_of_operations(path: &str) -> Result<(CollectionName, Key), Refused> {
+pub fn key_of_operations(path: &str) -> Result<(CollectionName, Key), Refused> {
     key(path.strip_suffix("/ops").unwrap_or(path))
 }
 
 /// The collection of `/v1/collections/{collection}/keys` and `…/preview`.
-pub(crate) fn collection(path: &str) -> Result<CollectionName, Refused> {
+pub fn collection(path: &str) -> Result<CollectionName, Refused> {
     let name = path
         .strip_prefix(COLLECTIONS)
         .and_then(|rest| rest.strip_suffix("/keys").or(rest.strip_suffix("/preview")))
@@ -42,7 +42,7 @@ pub(crate) fn collection(path: &str) -> Result<CollectionName, Refused> {
 }
 
 /// The link of `/v1/links/{name}/{action}`.
-pub(crate) fn link(path: &str) -> Result<String, Refused> {
+pub fn link(path: &str) -> Result<String, Refused> {
     let name = path
         .strip_prefix(LINKS)
         .and_then(|rest| rest.rsplit_once('/'));
@@ -52,7 +52,7 @@ pub(crate) fn link(path: &str) -> Result<String, Refused> {
 }
 
 /// The region of `/v1/regions/{name}` and `/v1/regions/{name}/drain`.
-pub(crate) fn region(path: &str) -> Result<String, Refused> {
+pub fn region(path: &str) -> Result<String, Refused> {
     let name = path.strip_prefix(REGIONS).ok_or_else(|| nothing_at(path))?;
     let name = name.strip_suffix("/drain").unwrap_or(name);
     let name = decode(name).ok_or_else(|| nothing_at(path))?;
@@ -60,12 +60,12 @@ pub(crate) fn region(path: &str) -> Result<String, Refused> {
 }
 
 /// The id of `/v1/conflicts/{id}`.
-pub(crate) fn conflict(path: &str) -> &str {
+pub fn conflict(path: &str) -> &str {
     path.strip_prefix(CONFLICTS).unwrap_or_default()
 }
 
 /// A collection by its name; one that cannot exist is unknown.
-pub(crate) fn collection_name(text: &str) -> Result<CollectionName, Refused> {
+pub fn collection_name(text: &str) -> Result<CollectionName, Refused> {
     let unknown = |error| Refused::new(Reason::UnknownCollection, format!("{error}"));
     text.parse().map_err(unknown)
 }
@@ -75,12 +75,12 @@ fn collection_in_path(text: &str) -> Result<CollectionName, Refused> {
 }
 
 /// A key as JSON has it.
-pub(crate) fn key_in_body(text: String) -> Result<Key, Refused> {
+pub fn key_in_body(text: String) -> Result<Key, Refused> {
     Key::new(text.into()).map_err(|_| invalid_key("a key has 1 to 1,024 bytes"))
 }
 
 /// Why there is no route at `path`: a key that is written wrongly is the likeliest reason.
-pub(crate) fn nothing_at(path: &str) -> Refused {
+pub fn nothing_at(path: &str) -> Refused {
     let keys = path
         .strip_prefix(COLLECTIONS)
         .and_then(|rest| rest.split_once("/keys/"));
@@ -111,7 +111,7 @@ fn invalid_key(detail: &str) -> Refused {
 }
 
 /// `None` when a percent sign is not followed by two hexadecimal digits, or the result is not UTF-8.
-pub(crate) fn decode(text: &str) -> Option<Cow<'_, str>> {
+pub fn decode(text: &str) -> Option<Cow<'_, str>> {
     if !text.contains('%') {
         return Some(Cow::Borrowed(text));
     }

@@ -16,35 +16,35 @@ use atoll_node_data::{DataError, WriteError, reason_of_rejection};
 
 /// A request that is refused. Boxed: most requests are not.
 #[derive(Debug, Clone)]
-pub(crate) struct Refused(pub(crate) Box<Problem>);
+pub struct Refused(pub Box<Problem>);
 
 impl Refused {
-    pub(crate) fn new(reason: Reason, detail: impl Into<String>) -> Refused {
+    pub fn new(reason: Reason, detail: impl Into<String>) -> Refused {
         let mut problem = Problem::new(reason, detail);
         problem.retry_after = reason.is_retryable().then_some(1);
         Refused(Box::new(problem))
     }
 
     /// Names the limit that was exceeded.
-    pub(crate) fn limit(mut self, limit: usize) -> Refused {
+    pub fn limit(mut self, limit: usize) -> Refused {
         self.0.limit = u64::try_from(limit).ok();
         self
     }
 
     /// Names the operation of a batch, or the key of a read, that is at fault.
-    pub(crate) fn operation(mut self, index: usize) -> Refused {
+    pub fn operation(mut self, index: usize) -> Refused {
         self.0.operation = Some(index);
         self
     }
 
     /// Names the node that leads the region.
-    pub(crate) fn leader(mut self, address: Option<String>) -> Refused {
+    pub fn leader(mut self, address: Option<String>) -> Refused {
         self.0.leader = address;
         self
     }
 
     /// Names what the region still lacks.
-    pub(crate) fn missing(mut self, missing: Vector) -> Refused {
+    pub fn missing(mut self, missing: Vector) -> Refused {
         self.0.missing = Some(missing);
         self
     }
@@ -57,7 +57,7 @@ impl Refused {
     }
 
     /// The whole answer, where no [`super::observe`] stands behind the router.
-    pub(crate) fn whole(self, path: &str) -> Response {
+    pub fn whole(self, path: &str) -> Response {
         let mut response = self.clone().into_response();
         response.extensions_mut().remove::<Refused>();
         write_problem(&mut response, self, path);

@@ -13,7 +13,7 @@ const FORM: &str = "application/x-www-form-urlencoded";
 
 /// What a body is said to be.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) enum Media {
+pub enum Media {
     /// Nothing is said.
     #[default]
     Absent,
@@ -27,13 +27,13 @@ pub(crate) enum Media {
 
 impl Media {
     /// Reads a `Content-Type`.
-    pub(crate) fn read(value: &HeaderValue) -> Result<Media, Refused> {
+    pub fn read(value: &HeaderValue) -> Result<Media, Refused> {
         let text = value.to_str().map_err(|_| invalid())?;
         Media::parse(text)
     }
 
     /// Reads a media type.
-    pub(crate) fn parse(text: &str) -> Result<Media, Refused> {
+    pub fn parse(text: &str) -> Result<Media, Refused> {
         if text == media_type::JSON {
             return Ok(Media::Json);
         }
@@ -56,7 +56,7 @@ impl Media {
 
     /// Whether this is what `curl -d` calls every body that is given no type. A body that is JSON is none: forms write
     /// braces and quotes as percent signs, and `=` behind every name.
-    pub(crate) fn is_form(&self) -> bool {
+    pub fn is_form(&self) -> bool {
         let Media::Other(media) = self else {
             return false;
         };
@@ -65,7 +65,7 @@ impl Media {
     }
 
     /// Demands JSON where nothing else is taken; saying nothing will do, and so will a form that turns out to be JSON.
-    pub(crate) fn json_only(&self) -> Result<(), Refused> {
+    pub fn json_only(&self) -> Result<(), Refused> {
         match self {
             Media::Absent | Media::Json => Ok(()),
             Media::Other(_) if self.is_form() => Ok(()),
@@ -74,7 +74,7 @@ impl Media {
     }
 
     /// Demands a JSON Merge Patch, or JSON.
-    pub(crate) fn patch_only(&self) -> Result<(), Refused> {
+    pub fn patch_only(&self) -> Result<(), Refused> {
         match self {
             Media::Absent | Media::Json | Media::MergePatch => Ok(()),
             Media::Other(_) if self.is_form() => Ok(()),

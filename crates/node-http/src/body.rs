@@ -16,10 +16,10 @@ use super::problem::Refused;
 use super::{Http, json, media};
 
 /// Bodies up to this size are not counted: many small ones are bounded by the number of requests.
-pub(crate) const UNCOUNTED_BYTES: usize = 64 << 10;
+pub const UNCOUNTED_BYTES: usize = 64 << 10;
 
 /// A body, and its share of the memory while it is held.
-pub(crate) struct Held {
+pub struct Held {
     bytes: Bytes,
     _share: Option<OwnedSemaphorePermit>,
 }
@@ -32,7 +32,7 @@ impl Deref for Held {
 }
 
 /// Reads a body of at most `bytes_max` bytes.
-pub(crate) async fn read(http: &Http, body: Body, bytes_max: usize) -> Result<Held, Refused> {
+pub async fn read(http: &Http, body: Body, bytes_max: usize) -> Result<Held, Refused> {
     let timeout = http.bounds().body_timeout;
     let mut reading = Reading::new(http, body, bytes_max);
     let read = tokio::time::timeout(timeout, reading.run()).await;
@@ -45,7 +45,7 @@ pub(crate) async fn read(http: &Http, body: Body, bytes_max: usize) -> Result<He
 }
 
 /// Reads a body that has to be JSON. What it means is the caller's to find out.
-pub(crate) async fn read_json(
+pub async fn read_json(
     http: &Http,
     media: &Media,
     body: Body,
@@ -58,7 +58,7 @@ pub(crate) async fn read_json(
 }
 
 /// The text of a body that was read, and has to be JSON.
-pub(crate) fn as_json(media: &Media, body: Bytes, depth_max: usize) -> Result<Bytes, Refused> {
+pub fn as_json(media: &Media, body: Bytes, depth_max: usize) -> Result<Bytes, Refused> {
     let text = json::text(body, depth_max)?;
     if media.is_form() && !json::is_whole(&text) {
         return Err(media::unsupported(media_type::JSON));
@@ -68,7 +68,7 @@ pub(crate) fn as_json(media: &Media, body: Bytes, depth_max: usize) -> Result<By
 
 impl Http {
     /// A share of the same memory, for what is held of a body that is streamed.
-    pub(crate) fn body_share(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refused> {
+    pub fn body_share(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refused> {
         share(&self.0.bodies, bytes.div_ceil(1024))
     }
 }
