@@ -22,7 +22,6 @@
 //! - `probe`: the inside of a node, for integration tests
 
 pub use atoll_node_host::config;
-mod couch;
 mod formation;
 mod handle;
 pub use atoll_node_host::limits;

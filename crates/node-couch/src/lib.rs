@@ -9,6 +9,10 @@
 //! | [`attachments`], [`multipart`] | stream files |
 //! | [`changes`], [`filter`] | `_changes` |
 //! | [`design`], [`view`], [`find`], [`selector`] | functions and queries |
+#![allow(
+    missing_docs,
+    reason = "what is public here is for the other crates of a node"
+)]
 
 mod all_docs;
 mod attachments;
@@ -44,10 +48,10 @@ use atoll_node_http::{Http, Mounted, Protocol, Refused, mount, other_site};
 type Result<T, E = error::Error> = std::result::Result<T, E>;
 
 #[derive(Clone)]
-pub(crate) struct Couch(pub(crate) Http);
+pub struct Couch(pub Http);
 
 impl Couch {
-    pub(crate) fn mount(&self, door: &Door) -> Mounted {
+    pub fn mount(&self, door: &Door) -> Mounted {
         let routes = Router::new().route("/couch/{*rest}", routing::any(serve));
         mount(self.clone(), routes, door, ())
     }
