@@ -25,7 +25,6 @@ pub use atoll_node_host::config;
 mod formation;
 mod handle;
 pub use atoll_node_host::limits;
-mod live;
 #[doc(hidden)]
 pub mod probe;
 mod serving;

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::live::Live;
 use crate::v1::V1;
 use atoll_node_access::Door;
 use atoll_node_couch::Couch;
 use atoll_node_data::Data;
 use atoll_node_host::surroundings::Listener;
 use atoll_node_http::{Bounds, Entrance, Http};
+use atoll_node_live::Live;
 use atoll_node_region::node::LocalRegion;
 
 /// All share one [`Data`] and one set of bounds.

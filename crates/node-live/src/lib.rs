@@ -5,6 +5,10 @@
 //! | [`handshake`], [`socket`], [`close`] | one connection: frames, bounds, why it ends |
 //! | [`conversation`], [`message`] | what y-websocket and Hocuspocus say on it |
 //! | [`rooms`], [`room`], [`outbox`], [`cursors`] | one open text: its writes, and who hears what |
+#![allow(
+    missing_docs,
+    reason = "what is public here is for the other crates of a node"
+)]
 
 mod close;
 mod conversation;
@@ -28,13 +32,13 @@ use atoll_node_access::Door;
 use atoll_node_http::{Http, Mounted, Protocol, mount};
 
 #[derive(Clone)]
-pub(crate) struct Live {
+pub struct Live {
     http: Http,
     rooms: Arc<Rooms>,
 }
 
 impl Live {
-    pub(crate) fn new(http: Http) -> Live {
+    pub fn new(http: Http) -> Live {
         let rooms = Arc::<Rooms>::default();
         let counted = Arc::downgrade(&rooms);
         http.data().metrics().add_observer(Arc::new(move |gauges| {
@@ -45,7 +49,7 @@ impl Live {
         Live { http, rooms }
     }
 
-    pub(crate) fn mount(&self, door: &Door) -> Mounted {
+    pub fn mount(&self, door: &Door) -> Mounted {
         let routes = Router::new().route("/live/{*rest}", routing::get(handshake::serve));
         mount(self.clone(), routes, door, ())
     }
