@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use crate::v1::V1;
 use atoll_node_access::Door;
 use atoll_node_couch::Couch;
 use atoll_node_data::Data;
@@ -10,6 +9,7 @@ use atoll_node_host::surroundings::Listener;
 use atoll_node_http::{Bounds, Entrance, Http};
 use atoll_node_live::Live;
 use atoll_node_region::node::LocalRegion;
+use atoll_node_v1::V1;
 
 /// All share one [`Data`] and one set of bounds.
 pub(crate) struct Protocols {

@@ -5,6 +5,10 @@
 //! [`query`] the query, and [`session`] writes tokens.
 //!
 //! Everything is checked here, at the boundary, before it is proposed: nothing that is refused changes anything.
+#![allow(
+    missing_docs,
+    reason = "what is public here is for the other crates of a node"
+)]
 
 mod admin;
 mod backups;
@@ -49,7 +53,7 @@ type Answer = Result<Response, Refused>;
 
 /// What its handlers share. It alone of the protocols has the region, which it administers.
 #[derive(Clone)]
-pub(crate) struct V1(Arc<Shared>);
+pub struct V1(Arc<Shared>);
 
 struct Shared {
     http: Http,
@@ -58,7 +62,7 @@ struct Shared {
 }
 
 impl V1 {
-    pub(crate) fn new(http: Http, node: Arc<LocalRegion>) -> V1 {
+    pub fn new(http: Http, node: Arc<LocalRegion>) -> V1 {
         let last_read = session::LastRead::default();
         V1(Arc::new(Shared {
             http,

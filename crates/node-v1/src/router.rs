@@ -32,7 +32,7 @@ pub(crate) const LINK_PATH: &str = "/internal/v1/link";
 
 impl V1 {
     /// The routes among nodes are there when they come by this door. It also answers where no protocol has a route.
-    pub(crate) fn mount(&self, door: &Door) -> Mounted {
+    pub fn mount(&self, door: &Door) -> Mounted {
         let mut routes = Router::new()
             .route(recovery::message::PATH, routing::post(state::give))
             .route(home_call::PATH, routing::post(write::at_home));
