@@ -146,7 +146,7 @@ fn unknown() -> Denied {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Denied {
     pub reason: Reason,
-    pub kind: TlsFaultKind,
+    pub(crate) kind: TlsFaultKind,
     pub detail: String,
 }
 

@@ -28,7 +28,7 @@ pub struct Write {
 
 impl Write {
     /// For a protocol that has neither sessions nor write concerns.
-    pub fn of(intents: Vec<Intent>) -> Write {
+    pub(crate) fn of(intents: Vec<Intent>) -> Write {
         let request = Request {
             intents,
             trace: otlp::current(),

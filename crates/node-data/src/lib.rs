@@ -116,7 +116,7 @@ impl Data {
         }))
     }
 
-    pub fn node(&self) -> &Arc<LocalRegion> {
+    pub(crate) fn node(&self) -> &Arc<LocalRegion> {
         &self.0.node
     }
 

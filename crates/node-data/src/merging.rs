@@ -24,7 +24,7 @@ pub struct Difference<T> {
 
 impl Data {
     /// Answers with the first failure of the function. The slots that it fails on stay as they are.
-    pub async fn merge(
+    pub(crate) async fn merge(
         &self,
         lens: &Lens<'_>,
         slots: &mut Slots,

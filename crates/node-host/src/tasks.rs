@@ -16,7 +16,7 @@ pub struct Tasks {
 }
 
 impl Tasks {
-    pub fn token(&self) -> CancellationToken {
+    pub(crate) fn token(&self) -> CancellationToken {
         self.token.clone()
     }
 

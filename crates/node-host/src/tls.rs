@@ -39,7 +39,7 @@ pub enum Side {
 }
 
 impl Side {
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Side::Accepting => "accepting",
             Side::Dialing => "dialing",

@@ -41,7 +41,7 @@ pub struct UnderWay {
 
 impl Activity {
     #[allow(clippy::new_without_default, reason = "it reads the clock")]
-    pub fn new() -> Activity {
+    pub(crate) fn new() -> Activity {
         Activity {
             epoch: Instant::now(),
             under_way: AtomicUsize::new(0),
@@ -53,7 +53,7 @@ impl Activity {
     }
 
     /// A request's headers are complete.
-    pub fn begin(self: &Arc<Self>, version: Version) -> UnderWay {
+    pub(crate) fn begin(self: &Arc<Self>, version: Version) -> UnderWay {
         self.under_way.fetch_add(1, Ordering::Relaxed);
         self.head_ms.store(NO_HEAD, Ordering::Relaxed);
         if version == Version::HTTP_2 {
@@ -66,7 +66,7 @@ impl Activity {
     }
 
     /// Whether the connection has outstayed.
-    pub fn is_overdue(&self, header_timeout: Duration, idle_timeout: Duration) -> bool {
+    pub(crate) fn is_overdue(&self, header_timeout: Duration, idle_timeout: Duration) -> bool {
         let now = self.now_ms();
         let exceeds = |since: u64, timeout: Duration| {
             Duration::from_millis(now.saturating_sub(since)) >= timeout
@@ -152,8 +152,8 @@ impl Drop for UnderWay {
 
 /// A stream whose movements are noted.
 pub(crate) struct Watched<S> {
-    pub stream: S,
-    pub activity: Arc<Activity>,
+    pub(crate) stream: S,
+    pub(crate) activity: Arc<Activity>,
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {

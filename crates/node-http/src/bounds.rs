@@ -61,7 +61,7 @@ impl Bounds {
     }
 
     /// How often a connection looks whether it has outstayed.
-    pub fn tick(&self) -> Duration {
+    pub(crate) fn tick(&self) -> Duration {
         let shortest = self.header_timeout.min(self.idle_timeout);
         (shortest / 4).clamp(Duration::from_millis(20), Duration::from_secs(5))
     }

@@ -44,7 +44,7 @@ impl Refused {
     }
 
     /// Names what the region still lacks.
-    pub fn missing(mut self, missing: Vector) -> Refused {
+    pub(crate) fn missing(mut self, missing: Vector) -> Refused {
         self.0.missing = Some(missing);
         self
     }

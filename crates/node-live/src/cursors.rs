@@ -9,11 +9,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::de::IgnoredAny;
 use tokio::time::Instant;
-use yrs::encoding::write::Write as _;
 
 use super::close::{Close, Code};
 use super::room::MemberId;
-use atoll_node_data::yjs::lib0::{Malformed, Reader};
+use atoll_node_data::yjs::lib0::{Malformed, Reader, Write as _};
 
 /// An awareness update without states.
 pub(super) const NONE: &[u8] = &[0];

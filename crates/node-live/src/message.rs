@@ -1,9 +1,8 @@
 //! The messages of y-websocket, and those of Hocuspocus, which begin with the name of their text.
 
 use bytes::Bytes;
-use yrs::encoding::write::Write as _;
 
-use atoll_node_data::yjs::lib0::{Malformed, Reader};
+use atoll_node_data::yjs::lib0::{Malformed, Reader, Write as _};
 
 const SYNC: u8 = 0;
 const CURSORS: u8 = 1;

@@ -105,7 +105,7 @@ impl Network {
     }
 
     /// Where this node reaches another one.
-    pub fn address_of(&self, node: &RegionNode) -> String {
+    pub(crate) fn address_of(&self, node: &RegionNode) -> String {
         let reached_at = self.reach.get(&node.name);
         reached_at.unwrap_or(&node.address).clone()
     }

@@ -41,11 +41,11 @@ pub struct Progress {
     /// The entries in it.
     pub vector: Arc<VersionVector>,
     /// The greatest time of an entry.
-    pub time: Timestamp,
+    pub(crate) time: Timestamp,
     /// The last arrival index.
-    pub arrival: u64,
+    pub(crate) arrival: u64,
     /// Whether the region was found to be behind its own past.
-    pub rolled_back: Option<RolledBack>,
+    pub(crate) rolled_back: Option<RolledBack>,
     incarnation: Incarnation,
     retained: Arc<Retained>,
     recovery: Arc<Recovery>,
@@ -234,7 +234,7 @@ impl Published {
     }
 
     /// Makes a state known that was taken over from another node.
-    pub fn replace(&self, region: &Region) {
+    pub(crate) fn replace(&self, region: &Region) {
         *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
             Arc::clone(region.catalog());
         *self.tail.lock().unwrap_or_else(PoisonError::into_inner) = Tail::default();

@@ -212,7 +212,7 @@ impl LocalRegion {
     }
 
     /// Answers another node, once this one has the entries that the other has.
-    pub async fn answer(&self, question: Question) -> Result<Bytes, NotGiven> {
+    pub(crate) async fn answer(&self, question: Question) -> Result<Bytes, NotGiven> {
         let Question {
             range,
             vector,

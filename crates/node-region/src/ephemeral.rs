@@ -43,7 +43,7 @@ struct Exchange {
 
 impl Ephemeral {
     /// Changes with each new message.
-    pub fn news(&self) -> watch::Receiver<()> {
+    pub(crate) fn news(&self) -> watch::Receiver<()> {
         self.news.subscribe()
     }
 

@@ -394,7 +394,7 @@ impl LocalRegion {
 }
 
 /// A member that is changing at this moment, in words.
-pub fn changing(catalog: &Catalog) -> Option<String> {
+pub(crate) fn changing(catalog: &Catalog) -> Option<String> {
     let regions = &catalog.regions;
     regions.present().find_map(|member| match member.state {
         MemberState::Joining => Some(format!("{} is joining", regions.shown(member.replica))),

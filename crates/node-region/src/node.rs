@@ -339,7 +339,7 @@ impl LocalRegion {
     }
 
     /// The topology to go by: the log's, once it has one that knows this region; the file's until then.
-    pub fn declared(&self) -> Declared {
+    pub(crate) fn declared(&self) -> Declared {
         let catalog = self.published.catalog();
         let declared_topology = catalog
             .declared_topology
@@ -386,7 +386,7 @@ impl LocalRegion {
 
     /// Below this no concurrent version can arrive any more; `None` until every configured region has
     /// announced itself, while this one joins, and when it is behind its own past.
-    pub fn stable(&self) -> Option<VersionVector> {
+    pub(crate) fn stable(&self) -> Option<VersionVector> {
         if self.may_have_forked() {
             return None;
         }

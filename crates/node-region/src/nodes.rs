@@ -41,8 +41,8 @@ const HEARD_WITHIN: Duration = Duration::from_secs(1);
 /// A node that asks to join.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Applicant {
-    pub id: u64,
-    pub member: RegionNode,
+    pub(crate) id: u64,
+    pub(crate) member: RegionNode,
 }
 
 /// Why the nodes were not changed.
@@ -318,7 +318,7 @@ impl LocalRegion {
 
 /// Asks the region's nodes, one after the other, until its leader says that this one is a voter. Also tells them a new
 /// address. What this node knows itself does not count unless it leads: one that was removed never hears of it.
-pub async fn join(inner: Arc<LocalRegion>, others: Vec<String>) {
+pub(crate) async fn join(inner: Arc<LocalRegion>, others: Vec<String>) {
     let applicant = Applicant {
         id: inner.group.me,
         member: inner.me.clone(),

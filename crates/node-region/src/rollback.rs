@@ -265,7 +265,7 @@ impl LocalRegion {
 }
 
 /// Looks again while the node runs: a peer that was away may know more than those that were asked.
-pub async fn watch(inner: std::sync::Arc<LocalRegion>) {
+pub(crate) async fn watch(inner: std::sync::Arc<LocalRegion>) {
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
         let leads = inner.group.leads();

@@ -42,7 +42,7 @@ impl LocalRegion {
 }
 
 /// The status now.
-pub fn of(inner: &LocalRegion) -> Status {
+pub(crate) fn of(inner: &LocalRegion) -> Status {
     let catalog = inner.published.catalog();
     let regions = &catalog.regions;
     let mine = inner.published.vector();

@@ -89,7 +89,7 @@ impl Wellbeing {
 }
 
 /// Looks, until the node stops.
-pub async fn watch(inner: Arc<LocalRegion>) {
+pub(crate) async fn watch(inner: Arc<LocalRegion>) {
     loop {
         inner.look_at_itself();
         // With a leader, they take the place of those that they were.

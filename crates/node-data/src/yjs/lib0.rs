@@ -1,5 +1,7 @@
 //! Numbers, bytes and strings as Yjs writes them. Stricter than `yrs`, which wraps a number that JavaScript refuses.
 
+pub use yrs::encoding::write::Write;
+
 use atoll_core::intent::Rejection;
 
 /// What is wrong with a message or an update.
@@ -19,7 +21,7 @@ impl From<Malformed> for Rejection {
 pub struct Reader<'a>(pub &'a [u8]);
 
 impl<'a> Reader<'a> {
-    pub fn take(&mut self, count: u64) -> Result<&'a [u8], Malformed> {
+    pub(crate) fn take(&mut self, count: u64) -> Result<&'a [u8], Malformed> {
         let taken = usize::try_from(count)
             .ok()
             .and_then(|count| self.0.split_off(..count));

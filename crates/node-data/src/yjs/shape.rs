@@ -24,10 +24,10 @@ const HAS_KEY: u8 = 0x20;
 #[derive(Debug, Default)]
 pub(crate) struct Shape {
     pub(crate) inserted: Clocks,
-    pub deleted: Clocks,
+    pub(crate) deleted: Clocks,
     /// Its maps, arrays and elements; none lies deeper than this.
-    pub types: usize,
-    pub first: Option<Typed>,
+    pub(crate) types: usize,
+    pub(crate) first: Option<Typed>,
 }
 
 /// The first character that an update inserts. Two different ones at one place show that two clients have one id.

@@ -86,7 +86,7 @@ pub fn bundle(updates: &[Bytes]) -> Result<Bytes, DataError> {
 }
 
 /// A bundle without what was deleted in it. Updates that rest on missing ones may stay a bundle.
-pub fn whole(updates: &[Bytes]) -> Result<Bytes, DataError> {
+pub(crate) fn whole(updates: &[Bytes]) -> Result<Bytes, DataError> {
     let merged = bundle(updates)?;
     let written = with_document(&merged, |doc| {
         Bytes::from(
@@ -122,7 +122,7 @@ pub fn difference(updates: &[Bytes], state_vector: &[u8]) -> Result<Bytes, DataE
 }
 
 /// Loads an update into a document, on a thread whose stack is deep enough for it.
-pub fn with_document<T: Send>(
+pub(crate) fn with_document<T: Send>(
     update: &[u8],
     look: impl FnOnce(&Doc) -> T + Send,
 ) -> Result<T, DataError> {

@@ -94,7 +94,7 @@ struct Sort {
 pub struct Application(Arc<OnceLock<(UnixNanos, UnixNanos)>>);
 
 impl Application {
-    pub fn times(&self) -> Option<(UnixNanos, UnixNanos)> {
+    pub(crate) fn times(&self) -> Option<(UnixNanos, UnixNanos)> {
         self.0.get().copied()
     }
 
@@ -105,7 +105,7 @@ impl Application {
 }
 
 impl Traces {
-    pub fn new(spans: Spans) -> Traces {
+    pub(crate) fn new(spans: Spans) -> Traces {
         Traces(Some(spans))
     }
 

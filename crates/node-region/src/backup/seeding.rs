@@ -52,7 +52,7 @@ impl LocalRegion {
     }
 
     /// Tries until the region has the state that it begins with. Answers whether it joins; `None` when this node no longer leads.
-    pub async fn begin(&self) -> Option<bool> {
+    pub(crate) async fn begin(&self) -> Option<bool> {
         let (mut since, mut last) = (self.clock.elapsed(), None::<Obstacle>);
         while self.awaits_restore() {
             if !self.group.leads() {

@@ -62,14 +62,14 @@ enum Ended {
 
 /// One link's task.
 pub(crate) struct Dial {
-    pub node: Arc<LocalRegion>,
-    pub from: RegionName,
-    pub events: mpsc::Sender<Event>,
-    pub wanted: watch::Receiver<bool>,
+    pub(crate) node: Arc<LocalRegion>,
+    pub(crate) from: RegionName,
+    pub(crate) events: mpsc::Sender<Event>,
+    pub(crate) wanted: watch::Receiver<bool>,
     pub(crate) seed: u64,
     /// The node that leads the region, as one that does not has just said. Caught by whole nodes in the simulator
     /// (seeds 6 and 7) while it was not asked for: a leader that was added later was never found.
-    pub leader: Option<String>,
+    pub(crate) leader: Option<String>,
 }
 
 impl Dial {

@@ -52,9 +52,9 @@ pub struct Peers {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Proved {
     /// Since when those that are pulled from are known to be equal.
-    pub since: BTreeMap<ReplicaId, Duration>,
+    pub(crate) since: BTreeMap<ReplicaId, Duration>,
     /// What this region had so long ago that whoever lacks some of it is behind: what came later may be on its way.
-    pub due: VersionVector,
+    pub(crate) due: VersionVector,
 }
 
 /// What a peer's clock was last seen to say.
@@ -105,7 +105,7 @@ impl Peers {
     }
 
     /// Has all links send what they are collecting.
-    pub fn flush(&self) {
+    pub(crate) fn flush(&self) {
         self.flushes.send_replace(());
     }
 
@@ -125,7 +125,7 @@ impl Peers {
             .insert(replica, now);
     }
 
-    pub fn heard_at(&self, replica: ReplicaId) -> Option<Duration> {
+    pub(crate) fn heard_at(&self, replica: ReplicaId) -> Option<Duration> {
         self.heard
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

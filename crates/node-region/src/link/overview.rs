@@ -28,7 +28,7 @@ pub struct Trouble {
     /// In a word, where there is one (`atoll_api::http::fault`).
     pub(crate) fault: Option<&'static str>,
     /// What is wrong, and what to do.
-    pub detail: String,
+    pub(crate) detail: String,
 }
 
 impl From<String> for Trouble {
@@ -47,7 +47,7 @@ pub(crate) struct Gauge {
     pub(crate) lag_seconds: Option<f64>,
     pub(crate) lag_entries: u64,
     /// Of the origins of which something is missing.
-    pub origins: Vec<OriginLag>,
+    pub(crate) origins: Vec<OriginLag>,
     pub(crate) queue_entries: u64,
     pub(crate) queue_bytes: u64,
     pub(crate) rtt_seconds: Option<f64>,
@@ -121,7 +121,7 @@ impl LinkBoard {
     }
 
     /// A link is there, and why. Answers whether it is to be open.
-    pub fn show(&self, pull: &Pull, now: Duration) -> watch::Receiver<bool> {
+    pub(crate) fn show(&self, pull: &Pull, now: Duration) -> watch::Receiver<bool> {
         let mut inner = self.inner();
         let is_wanted = !inner.paused.contains(&pull.from);
         let card = inner
@@ -142,7 +142,7 @@ impl LinkBoard {
     }
 
     /// A link is gone.
-    pub fn remove(&self, from: &RegionName) {
+    pub(crate) fn remove(&self, from: &RegionName) {
         self.inner().cards.remove(from);
     }
 
@@ -150,11 +150,11 @@ impl LinkBoard {
         self.inner().topology = topology;
     }
 
-    pub fn topology(&self) -> Option<Connectivity> {
+    pub(crate) fn topology(&self) -> Option<Connectivity> {
         self.inner().topology.clone()
     }
 
-    pub fn name(&self, from: &RegionName) -> String {
+    pub(crate) fn name(&self, from: &RegionName) -> String {
         format!("{from}:{}", self.to)
     }
 
@@ -171,7 +171,7 @@ impl LinkBoard {
     }
 
     /// Stops the link until a person resumes it.
-    pub fn stop(&self, from: &RegionName, why: String) {
+    pub(crate) fn stop(&self, from: &RegionName, why: String) {
         self.with(from, |card| {
             card.phase = Phase::Stopped;
             card.trouble = Some(Trouble {
@@ -183,7 +183,7 @@ impl LinkBoard {
     }
 
     /// What answered at the region's endpoint is not the region: another may answer later.
-    pub fn refuse(&self, from: &RegionName, why: Trouble) {
+    pub(crate) fn refuse(&self, from: &RegionName, why: Trouble) {
         self.with(from, |card| card.refused = Some(why));
     }
 
@@ -219,7 +219,7 @@ impl LinkBoard {
         self.with(from, |card| card.measured_at = now);
     }
 
-    pub fn gauges(&self, now: Duration) -> Vec<Measured> {
+    pub(crate) fn gauges(&self, now: Duration) -> Vec<Measured> {
         let inner = self.inner();
         let measured = |(from, card): (&RegionName, &Card)| Measured {
             pull: card.pull.clone(),
@@ -253,7 +253,7 @@ impl LinkBoard {
     }
 
     /// The links that are there, and those that are not to be.
-    pub fn list(&self, now: Duration) -> Vec<LinkStatus> {
+    pub(crate) fn list(&self, now: Duration) -> Vec<LinkStatus> {
         let inner = self.inner();
         let there = inner.cards.iter();
         let there = there.map(|(from, card)| self.status(card, inner.paused.contains(from), now));

@@ -38,7 +38,7 @@ pub(crate) struct Changes {
     /// Links that carry something else from now on.
     pub(crate) carry: Vec<(RegionName, Carries)>,
     /// Links that are gone.
-    pub ended: Vec<RegionName>,
+    pub(crate) ended: Vec<RegionName>,
 }
 
 impl Pulls {

@@ -63,11 +63,11 @@ impl OtherStores {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.all().is_empty()
     }
 
-    pub fn ending(&self, region: &RegionName) -> Option<Ending> {
+    pub(crate) fn ending(&self, region: &RegionName) -> Option<Ending> {
         self.all().get(region).cloned()
     }
 

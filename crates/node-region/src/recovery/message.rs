@@ -70,7 +70,7 @@ pub(super) struct ReportPb {
 
 /// Another region. The node that answered last is asked first.
 pub(crate) struct Peer {
-    pub region: RegionName,
+    pub(crate) region: RegionName,
     client: NodeClient,
     addresses: Vec<String>,
 }
