@@ -226,18 +226,20 @@ impl LocalRegion {
         (self.next_state() == Some(MemberState::Active)).then_some(retired)
     }
 
-    /// Those that are heard. A region that has written on an old copy has no link, and asks all members, and the
-    /// peers of its file: the copy may be older than they are.
+    /// Those that are heard, and then all others if those may not do. A region that has written on an old copy has no link. One
+    /// that joins may hear only regions that join too, and wait for it. The peers of its file count: a copy may be older than they are.
     fn regions_to_doubt_with(&self) -> Vec<RegionName> {
-        let mut regions = self.heard_regions();
-        if self.rolled_back().is_some() {
-            let catalog = self.published.catalog();
+        let (mut regions, catalog) = (self.heard_regions(), self.published.catalog());
+        let is_rolled_back = self.rolled_back().is_some();
+        let joins = catalog.regions.state(self.replica()) == Some(MemberState::Joining);
+        if is_rolled_back || (joins && !regions.is_empty()) {
             let members = catalog
                 .regions
                 .present()
                 .map(|member| member.region.clone());
             for region in members.chain(self.configured_peers()) {
-                if region != self.identity.region && !regions.contains(&region) {
+                let may_ask = is_rolled_back || !self.board.is_paused(&region);
+                if may_ask && region != self.identity.region && !regions.contains(&region) {
                     regions.push(region);
                 }
             }

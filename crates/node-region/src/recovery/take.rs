@@ -28,8 +28,14 @@ impl LocalRegion {
             return Ok(());
         }
         // In turn, beginning behind the one that has failed.
-        let mut regions = self.heard_regions();
-        regions.sort_by_key(|region| (Some(region) <= source.as_ref(), region.clone()));
+        let (mut regions, heard) = (self.regions_to_doubt_with(), self.heard_regions());
+        regions.sort_by_key(|region| {
+            (
+                !heard.contains(region),
+                Some(region) <= source.as_ref(),
+                region.clone(),
+            )
+        });
         let mut problems = vec!["no region gives its state".to_owned()];
         for region in regions {
             match Peer::new(self, region)

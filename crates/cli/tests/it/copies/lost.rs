@@ -145,11 +145,13 @@ async fn no_region_begins_beside_an_archive_that_it_cannot_take_unless_it_is_tol
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_local_store_comes_back_from_its_manifest() {
+async fn a_local_star_comes_back_from_its_manifest_through_a_leaf() {
     let bucket = Bucket::start("file").unwrap();
     let (url, mut directory) = (bucket.url("crm"), tempfile::tempdir().unwrap());
     let backup = format!("backup: {{to: '{url}'}}");
     let text = manifest(&backup, &[("pages", "type: Register")]);
+    assert!(text.contains("AllToAll"));
+    let text = text.replace("AllToAll", "Star, hub: eu");
     fs::write(directory.path().join("shop.yaml"), text).unwrap();
     for (key, before) in [("a", &[][..]), ("b", &["a"]), ("c", &["a", "b"])] {
         let dev = Dev::start(directory);
