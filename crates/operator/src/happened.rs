@@ -109,7 +109,7 @@ pub(crate) fn not_restored(
     let has_begun = observed.regions.values().any(RegionSeen::is_active);
     (has_begun && !observed.is_empty() && at_first != Some(&from)).then(|| {
         let note = format!(
-            "restoreFrom has no effect on a store that has data: {from} is not restored. Use a StoreRestore, or a new store"
+            "restoreFrom has no effect on a store that has data: {from} is not restored now. Use a StoreRestore, or a new store"
         );
         warning("RestoreFromIgnored", note, [from])
     })

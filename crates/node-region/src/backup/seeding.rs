@@ -37,7 +37,7 @@ impl LocalRegion {
             has_begun.store(true, Ordering::Relaxed);
             return false;
         }
-        !config.join || self.published.recovery().restoring.is_some()
+        !config.join || looked_at(config).is_some() || self.published.recovery().restoring.is_some()
     }
 
     /// Whether its links rest: what it has is not the store's yet.
@@ -89,8 +89,11 @@ impl LocalRegion {
     async fn try_to_begin(&self) -> Result<bool, Obstacle> {
         let reread = self.surroundings.reread.as_ref().and_then(|read| read());
         let config = reread.as_ref().unwrap_or(&self.config);
-        let mut joins = config.join || self.published.is_salvaging();
-        if let Some(own) = looked_at(config).filter(|_| !joins) {
+        // One that is told to join looks, too, when there is nobody to join: all regions may have lost their disks.
+        let finds_store = self.published.is_salvaging()
+            || (config.join && self.ask_others(config).await.have_begun);
+        let mut joins = config.join || finds_store;
+        if let Some(own) = looked_at(config).filter(|_| !finds_store) {
             let (found, archive) = self.look_at(own).await;
             let others = match found {
                 Found::Nothing => Others::default(),
@@ -103,7 +106,7 @@ impl LocalRegion {
                 (Beginning::Restore, Some(archive)) => {
                     return self.go_on_from(own, archive).await.map(|()| false);
                 }
-                (beginning, _) => joins = beginning == Beginning::Join,
+                (beginning, _) => joins |= beginning == Beginning::Join,
             }
         }
         let has_read_some = self.published.recovery().restoring.is_some();

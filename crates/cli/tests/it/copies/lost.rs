@@ -93,6 +93,10 @@ async fn the_same_files_bring_the_same_store_back_twice() {
         eu.reconfigure(|config| config["archive"]["whenEmpty"] = json!(word));
     };
     when_empty(&store, "Wait");
+    // As the operator has the files of all who have been members.
+    for region in &store.regions {
+        region.reconfigure(|config| config["join"] = json!(true));
+    }
     store.regions.iter_mut().for_each(Process::start);
     says(
         store.region("eu"),
