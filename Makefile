@@ -61,13 +61,16 @@ demo: build ## run a three-region store here and check every claim; DEMO_ARGS="â
 	"$(CARGO_TARGET_DIR)/debug/atoll" demo $(DEMO_ARGS)
 
 # Tests of these packages run real nodes, sockets or deadlines, and fail when they get no CPU for seconds.
-WAITING := atoll atoll-node atoll-client atoll-archive atoll-testkit atoll-operator atoll-functions atoll-telemetry
+WAITING := atoll $(addprefix atoll-,$(notdir $(wildcard crates/node*))) atoll-client atoll-archive atoll-testkit atoll-operator atoll-functions atoll-telemetry
 
 PACKAGE = $(shell sed -n 's/^name = "\(.*\)"/\1/p' crates/$(CRATE)/Cargo.toml 2>/dev/null | head -n 1)
+# Tests that start a node are in crates/node, in a module that is named after the crate.
+NODE_TESTS = $(filter $(patsubst node-%,%,$(CRATE)),$(basename $(notdir $(wildcard crates/node/tests/it/*))))
 check: setup ## lints and tests of one crate, with a tenth of the property tests' cases; CRATE=store ONLY=name
 	$(if $(PACKAGE),,$(error say CRATE=â€¦, one of: $(notdir $(wildcard crates/*))))
 	cargo clippy --locked --package $(PACKAGE) --package atoll-features --all-targets -- -D warnings
 	ATOLL_CASES_PERCENT=10 $(CARGO_TEST) --package $(PACKAGE) --package atoll-features -- $(ONLY)
+	$(if $(NODE_TESTS),$(CARGO_TEST) --package atoll-node --package atoll-features --test it -- $(or $(ONLY),$(NODE_TESTS)::))
 
 test: test-programs ## all tests, stock clients and simulated schedules, in two lanes at once
 	@python3 scripts/lanes.py $(MAKE) lane-waits lane-computes

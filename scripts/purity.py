@@ -15,6 +15,9 @@ import re
 import subprocess
 import sys
 
+# A protocol has neither the region nor Raft, so it cannot pass `Data` by.
+PROTOCOL = {"core", "api", "node-access", "node-data", "node-http"}
+
 # a: what a may use. A new arrow is a design decision: draw it in ARCHITECTURE.md in the same commit.
 ARROWS = {
     "core": set(),
@@ -24,7 +27,17 @@ ARROWS = {
     "telemetry": {"core"},
     "client": {"core", "api", "telemetry"},
     "archive": {"core", "store", "api", "client"},
-    "node": {"core", "replication", "store", "api", "client", "archive", "functions"},
+    "node-host": {"core", "replication", "store", "api", "client"},
+    "node-raft": {"core", "replication", "store", "api", "client", "node-host"},
+    "node-access": {"core", "api", "client", "node-host"},
+    "node-region": {"core", "replication", "store", "api", "client", "archive", "node-host", "node-raft"},
+    "node-data": {"core", "store", "api", "client", "archive", "functions", "node-host", "node-raft", "node-region"},
+    "node-http": {"core", "api", "client", "node-host", "node-access", "node-data"},
+    "node-couch": PROTOCOL | {"store", "functions"},
+    "node-live": PROTOCOL,
+    # It administers the region, and has the routes among nodes.
+    "node-v1": PROTOCOL | {"store", "client", "node-host", "node-raft", "node-region"},
+    "node": PROTOCOL | {"store", "client", "node-host", "node-raft", "node-region", "node-couch", "node-live", "node-v1"},
     "operator": {"api", "client"},
     "cli": {"api", "client", "archive", "node", "operator"},
     "sim": {"core", "replication", "store", "api", "node", "client", "archive", "dice"},
@@ -40,10 +53,10 @@ OWNERS = {
     "rocksdb": {"store"},
     "reqwest": {"client"},
     "object_store": {"archive"},
-    "axum": {"node"},
-    "openraft": {"node"},
+    "axum": {"node", "node-raft", "node-region", "node-http", "node-couch", "node-live", "node-v1"},
+    "openraft": {"node-raft"},
     "rquickjs": {"functions"},
-    "yrs": {"node"},
+    "yrs": {"node-data"},
     # Its client speaks to the API server and to nobody else.
     "kube": {"api", "operator"},
 }

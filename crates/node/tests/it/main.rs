@@ -3,6 +3,7 @@
 mod checkpoints;
 mod chores;
 mod clock_jump;
+mod couch;
 mod disk;
 mod followers;
 mod http;

@@ -41,7 +41,7 @@ pub(crate) fn request(collection: &str, key: &str, action: Action) -> Request {
 pub(crate) async fn alone(more: &str) -> Running {
     let text = format!(
         "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: 127.0.0.1:0\ndata: /nowhere\n\
-         collections: [{{name: pages, type: Register}}, {{name: pads, type: Text}}]\n{more}"
+         collections: [{{name: pages, type: Register}}, {{name: pads, type: Text}}, {{name: notes, type: Revisions}}]\n{more}"
     );
     let surroundings = Surroundings {
         engine: Some(Arc::new(MemoryEngine::new())),
