@@ -19,7 +19,7 @@ pub(crate) fn change(data_type: DataType, n: u64, dice: &mut Dice) -> Action {
         DataType::Counter => counter(dice),
         DataType::Set => set(dice),
         DataType::Map => map(n, dice),
-        DataType::Revisions | DataType::Text => unreachable!("they have schedules of their own"),
+        _ => unreachable!("the other types have schedules of their own"),
     }
 }
 

@@ -110,6 +110,40 @@ pub enum DataType {
     Text,
 }
 
+impl From<DataType> for atoll_core::DataType {
+    fn from(data_type: DataType) -> Self {
+        data_type.in_core()
+    }
+}
+
+impl DataType {
+    pub(super) const fn in_core(self) -> atoll_core::DataType {
+        match self {
+            DataType::Register => atoll_core::DataType::Register,
+            DataType::Document => atoll_core::DataType::Document,
+            DataType::Counter => atoll_core::DataType::Counter,
+            DataType::Set => atoll_core::DataType::Set,
+            DataType::Map => atoll_core::DataType::Map,
+            DataType::Revisions => atoll_core::DataType::Revisions,
+            DataType::Text => atoll_core::DataType::Text,
+        }
+    }
+}
+
+impl From<atoll_core::DataType> for DataType {
+    fn from(data_type: atoll_core::DataType) -> Self {
+        match data_type {
+            atoll_core::DataType::Register => DataType::Register,
+            atoll_core::DataType::Document => DataType::Document,
+            atoll_core::DataType::Counter => DataType::Counter,
+            atoll_core::DataType::Set => DataType::Set,
+            atoll_core::DataType::Map => DataType::Map,
+            atoll_core::DataType::Revisions => DataType::Revisions,
+            atoll_core::DataType::Text => DataType::Text,
+        }
+    }
+}
+
 impl DataType {
     /// All types.
     pub const ALL: [DataType; 7] = [

@@ -48,7 +48,7 @@ pub(crate) fn all() -> Value {
             "at",
             "at",
             text(),
-            "Of a Text: as it was at this time, in UTC.",
+            "Of a Text: as it was at this time (RFC 3339).",
         ),
         (
             "versions",
