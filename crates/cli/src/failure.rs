@@ -8,6 +8,8 @@ use atoll_api::http::Reason;
 use atoll_client::{ClientError, WrongScheme};
 use miette::{Diagnostic, MietteHandlerOpts};
 
+use crate::wording;
+
 /// A command's failure. Exit code 1: it could not be done; 2: it was asked for wrongly.
 #[derive(Debug)]
 pub(crate) struct Failure {
@@ -65,9 +67,11 @@ impl Failure {
     }
 
     /// Tells the user, once.
-    pub(crate) fn report(self) -> ExitCode {
+    pub(crate) fn report(mut self) -> ExitCode {
         let code = self.code;
-        crate::output::error(&format!("{:?}", miette::Report::new(self)));
+        self.message = wording::visible_lines(&self.message);
+        self.help = self.help.as_deref().map(wording::visible_lines);
+        crate::output::error(format!("{:?}", miette::Report::new(self)).trim_end());
         ExitCode::from(code)
     }
 }

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::failure::Failure;
 use crate::output::{self, Format};
+use crate::wording;
 
 /// How a list is written as JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +58,8 @@ impl<const N: usize> Listing<N> {
         self.count += items.len() as u64;
         match (self.format, self.json) {
             (Format::Table, _) => {
-                let mut rows: Vec<_> = items.iter().map(row).collect();
+                let visible = |item| row(item).map(|cell| wording::visible(&cell));
+                let mut rows: Vec<_> = items.iter().map(visible).collect();
                 if is_first {
                     rows.insert(0, self.heads.map(str::to_owned));
                 }

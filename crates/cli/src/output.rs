@@ -10,7 +10,7 @@ use comfy_table::{Cell, ContentArrangement, Table};
 use serde::Serialize;
 
 use crate::failure::Failure;
-use crate::yaml;
+use crate::{wording, yaml};
 
 /// No table is drawn narrower.
 const WIDTH_MIN: u16 = 80;
@@ -34,7 +34,7 @@ pub(crate) fn show<T: Serialize>(
     table: impl FnOnce(&T) -> String,
 ) -> Result<(), Failure> {
     let text = match format {
-        Format::Table => table(value),
+        Format::Table => wording::visible_lines(&table(value)),
         Format::Json => {
             serde_json::to_string_pretty(value).map_err(|error| Failure::new(error.to_string()))?
         }
@@ -67,12 +67,12 @@ pub(crate) fn bytes(bytes: &[u8]) {
 
 /// A remark to standard error. It is a courtesy: nobody may be there to read it.
 pub(crate) fn note(text: &str) {
-    let _ = writeln!(io::stderr().lock(), "{text}");
+    error(&wording::visible_lines(text));
 }
 
-/// A failure to standard error.
+/// A failure to standard error, with its colours.
 pub(crate) fn error(text: &str) {
-    note(text.trim_end());
+    let _ = writeln!(io::stderr().lock(), "{text}");
 }
 
 /// Whether a person watches standard output.
@@ -97,7 +97,7 @@ pub(crate) fn table<const N: usize>(heads: [&str; N], rows: &[[String; N]]) -> S
         table.set_width(WIDTH_MIN);
     }
     for row in rows {
-        table.add_row(row.iter().map(Cell::new));
+        table.add_row(row.iter().map(|cell| Cell::new(wording::visible(cell))));
     }
     let text = table.to_string();
     text.lines()

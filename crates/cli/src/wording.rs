@@ -52,6 +52,26 @@ pub(crate) fn bytes(bytes: u64) -> String {
     }
 }
 
+/// Users' text on one line, with what a terminal would act on written out: `\n`, `\u{1b}`.
+pub(crate) fn visible(text: &str) -> String {
+    let mut shown = String::with_capacity(text.len());
+    for character in text.chars() {
+        let turns_direction =
+            matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        if character.is_control() || turns_direction {
+            shown.extend(character.escape_default());
+        } else {
+            shown.push(character);
+        }
+    }
+    shown
+}
+
+/// The same for a text that keeps its lines.
+pub(crate) fn visible_lines(text: &str) -> String {
+    Vec::from_iter(text.split('\n').map(visible)).join("\n")
+}
+
 /// A text cut to at most `width` characters, on one line.
 pub(crate) fn short(text: &str, width: usize) -> String {
     let text = text.replace(['\n', '\r', '\t'], " ");

@@ -223,6 +223,9 @@ fn detail(conflict: &Conflict) -> String {
     if let Some(seen_here) = &conflict.seen_here {
         lines.push(format!("seen here {seen_here}"));
     }
+    for line in &mut lines {
+        *line = wording::visible(line);
+    }
     let rows: Vec<_> = conflict.versions.iter().map(version_row).collect();
     lines.push(String::new());
     lines.push(output::table(["", "REGION", "TIME", "DOT", "VALUE"], &rows));

@@ -159,7 +159,7 @@ impl Verdict {
             ));
         }
         for Difference { place, name, seen } in &self.differences {
-            text.push_str(&format!("✗ {place} {name}\n"));
+            text.push_str(&format!("✗ {place} {}\n", wording::visible(name)));
             for (region, seen) in seen {
                 text.push_str(&format!("    {region}: {}\n", wording::short(seen, 100)));
             }

@@ -10,3 +10,4 @@ mod homes;
 mod ids;
 mod lookups;
 mod merges;
+mod terminal;
