@@ -2,11 +2,11 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use atoll_api::http::BatchItems;
+use atoll_api::http::{BatchItem, BatchItems, Reason};
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, ClientError, WriteOptions};
 use futures_util::StreamExt as _;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesOrdered;
 use indicatif::ProgressBar;
 
@@ -16,6 +16,9 @@ use super::source::Origin;
 use super::{leaves, texts};
 use crate::failure::Failure;
 use crate::wording;
+
+/// Writes of one batch that are on their way to different homes at once.
+const WRITES_AT_ONCE: usize = 32;
 
 /// What to import, and how.
 #[derive(Clone, Debug)]
@@ -41,6 +44,9 @@ pub(crate) struct Imported {
     /// Documents that are no data.
     #[serde(skip_serializing_if = "is_none")]
     pub(crate) passed_over: u64,
+    /// Records that a later one with the same key has replaced.
+    #[serde(skip_serializing_if = "is_none")]
+    pub(crate) replaced: u64,
     /// What is counted by `skipped`.
     #[serde(skip)]
     pub(crate) unit: &'static str,
@@ -81,6 +87,7 @@ impl Import {
         let sent = self.send_all(&mut reading, &mut flight, &bar).await;
         bar.finish_and_clear();
         reading.tell_passed_over();
+        reading.repeats.tell();
         if let Err(failure) = sent {
             flight.settle().await;
             return Err(flight.stopped(failure));
@@ -90,7 +97,8 @@ impl Import {
         }
         Ok(Imported {
             skipped,
-            written: flight.written,
+            written: flight.written.saturating_sub(reading.repeats.count),
+            replaced: reading.repeats.count,
             passed_over: reading.passed_over,
             unit: flight.unit,
         })
@@ -236,18 +244,49 @@ async fn send(
         }
         operations.len()
     } else {
-        let answer = client
-            .batch_items(&BatchItems { operations }, &WriteOptions::default())
-            .await;
-        answer
-            .map_err(|error| failed(error, &numbers, unit))?
-            .operations
+        let batch = BatchItems { operations };
+        match client.batch_items(&batch, &WriteOptions::default()).await {
+            Ok(answer) => answer.operations,
+            Err(error) if error.reason() == Some(Reason::SeveralHomes) => {
+                send_each(client, batch.operations, &numbers, unit).await?;
+                numbers.len()
+            }
+            Err(error) => return Err(failed(error, &numbers, unit)),
+        }
     };
     Ok(Landed {
         keys: keys as u64,
         reached,
         bytes_read,
     })
+}
+
+/// Sends each write by itself, since only nodes know its home. Writes of one key keep their order.
+async fn send_each(
+    client: &Client,
+    operations: Vec<BatchItem>,
+    numbers: &[u64],
+    unit: &str,
+) -> Result<(), Failure> {
+    let mut rest = operations.into_iter().zip(numbers).peekable();
+    while rest.peek().is_some() {
+        let (mut keys, mut sent) = (HashSet::new(), Vec::new());
+        while keys.len() < WRITES_AT_ONCE
+            && let Some((operation, number)) = rest.next_if(|(next, _)| !keys.contains(&next.key))
+        {
+            keys.insert(operation.key.clone());
+            sent.push(async move {
+                let operations = vec![operation];
+                let (batch, options) = (BatchItems { operations }, WriteOptions::default());
+                let answer = client.batch_items(&batch, &options).await;
+                answer.map_err(|error| Failure::from(error).during(format!("{unit} {number}")))
+            });
+        }
+        for answer in join_all(sent).await {
+            answer?;
+        }
+    }
+    Ok(())
 }
 
 fn failed(error: ClientError, numbers: &[u64], unit: &str) -> Failure {

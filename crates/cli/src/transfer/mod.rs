@@ -5,7 +5,7 @@
 //! - `source`: the file, opened; `format`: what it is, by its beginning
 //! - `records`: lines; `elements`: JSON over several lines; `table`: rows
 //! - `shape`: what a record becomes, MongoDB's by `extended_json`; `line`: the write of it, by the collection's type
-//! - `reading`: records as batches; `import`: batches in flight, in order; `checkpoint`: how far it came
+//! - `reading`: records as batches; `repeats`: keys that come twice; `import`: batches in flight, in order; `checkpoint`: how far it came
 //!
 //! `export` writes pages to a file that is whole or named `.part`. `leaves` has the lines of type Revisions, both ways;
 //! `texts` those of type Text.
@@ -20,6 +20,7 @@ pub(crate) mod leaves;
 mod line;
 mod reading;
 mod records;
+mod repeats;
 mod shape;
 pub(crate) mod source;
 mod table;

@@ -9,6 +9,7 @@ use indicatif::ProgressBar;
 use super::checkpoint::Reached;
 use super::format::Framing;
 use super::line;
+use super::repeats::Repeats;
 use super::shape::Taken;
 use super::source::{Origin, Source};
 use crate::failure::Failure;
@@ -35,6 +36,7 @@ pub(crate) struct Reading {
     guessed: Option<HashSet<String>>,
     pub(crate) passed_over: u64,
     names_passed_over: Vec<String>,
+    pub(crate) repeats: Repeats,
 }
 
 /// Writes that go together, and where the file stands after them.
@@ -113,6 +115,7 @@ impl Reading {
             guessed: is_guessed.then(HashSet::new),
             passed_over: 0,
             names_passed_over: Vec::new(),
+            repeats: Repeats::default(),
         })
     }
 
@@ -208,7 +211,9 @@ impl Reading {
                 item.key, self.reached.key
             ));
         }
-        line::operation(&self.reached.collection, self.data_type, item)
+        let operation = line::operation(&self.reached.collection, self.data_type, item)?;
+        self.repeats.note(self.data_type, &operation.key);
+        Ok(operation)
     }
 
     fn pass_over(&mut self, name: String) {

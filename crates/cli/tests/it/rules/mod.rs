@@ -6,6 +6,7 @@
 )]
 
 mod constraints;
+mod files;
 mod homes;
 mod ids;
 mod lookups;
