@@ -1,4 +1,4 @@
-//! `atoll export`: writes a collection's keys to an NDJSON file.
+//! `atoll export`: writes a collection's keys to a file.
 
 use std::path::PathBuf;
 
@@ -14,8 +14,8 @@ use crate::wording;
 pub(crate) struct ExportCommand {
     /// Collection
     collection: String,
-    /// File; default: standard output. It is called FILE.part until it is whole, and an export that was
-    /// interrupted goes on there
+    /// File; default: standard output. NDJSON, unless its name ends in .csv or .tsv; .gz packs it. It is called
+    /// FILE.part until it is whole, and an export that was interrupted goes on there
     file: Option<PathBuf>,
     /// Only keys that begin so
     #[arg(long)]

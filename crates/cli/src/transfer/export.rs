@@ -1,7 +1,7 @@
 //! Export: page after page, to a file that is called `.part` until it is whole.
 
 use std::ffi::OsString;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{File, OpenOptions};
 use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -10,6 +10,7 @@ use atoll_api::manifest::DataType;
 use atoll_client::{Client, ReadOptions};
 
 use super::checkpoint::{Checkpoint, Exporting};
+use super::form::Form;
 use super::leaves::Database;
 use super::texts;
 use crate::failure::Failure;
@@ -43,6 +44,17 @@ pub(crate) struct Exported {
 impl Export {
     /// Writes every key in order.
     pub(crate) async fn run(&self, client: &Client) -> Result<Exported, Failure> {
+        // A collection that is not known is refused by the node.
+        let collections = client.status().await?.collections;
+        let collection = collections.iter().find(|one| one.name == self.collection);
+        let data_type = collection.map(|one| one.data_type);
+        let form = self.file.as_deref().map(Form::of).unwrap_or_default();
+        if let Some(data_type @ (DataType::Revisions | DataType::Text)) = data_type
+            && form.separator.is_some()
+        {
+            let fault = format!("type {} does not fit into a table", data_type.name());
+            return Err(Failure::usage(fault).help("name the file .ndjson"));
+        }
         let mut sink = match &self.file {
             Some(path) => Sink::open(path, &self.source(client).await?)?,
             None => Sink::default(),
@@ -56,13 +68,7 @@ impl Export {
             bar.set_position(sink.kept + written);
             sink.write(items)
         };
-        // A collection that is not known is refused by the node.
-        let collections = client.status().await?.collections;
-        match collections
-            .iter()
-            .find(|one| one.name == self.collection)
-            .map(|one| one.data_type)
-        {
+        match data_type {
             Some(DataType::Revisions) => self.databases(client, resume_at, write).await?,
             data_type => {
                 self.keys(client, data_type == Some(DataType::Text), resume_at, write)
@@ -261,7 +267,7 @@ impl Sink {
                 .into_inner()
                 .map_err(|error| Failure::new(error.to_string()))?;
             file.sync_all()?;
-            fs::rename(&part, path)?;
+            Form::of(path).make(&part, path)?;
             Checkpoint::beside(&part).remove()?;
         }
         Ok(())
@@ -282,6 +288,8 @@ fn is_unresolved(item: &KeyItem) -> bool {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    use std::fs;
+
     use super::*;
 
     fn source(collection: &str) -> Exporting {

@@ -7,13 +7,15 @@
 //! - `shape`: what a record becomes, MongoDB's by `extended_json`; `line`: the write of it, by the collection's type
 //! - `reading`: records as batches; `repeats`: keys that come twice; `import`: batches in flight, in order; `checkpoint`: how far it came
 //!
-//! `export` writes pages to a file that is whole or named `.part`. `leaves` has the lines of type Revisions, both ways;
+//! `export` writes pages to a file that is whole or named `.part`; `form` makes CSV or gzip of it.
+//! `leaves` has the lines of type Revisions, both ways;
 //! `texts` those of type Text.
 
 mod checkpoint;
 mod elements;
 pub(crate) mod export;
 mod extended_json;
+mod form;
 pub(crate) mod format;
 pub(crate) mod import;
 pub(crate) mod leaves;
