@@ -122,7 +122,7 @@ spec:
                 description: 'How long a key lives after a write that gives no expiry. Default: it stays.'
                 maxLength: 40
                 nullable: true
-                pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                 type: string
               fields:
                 description: 'Documents: fields that keys can be found by, and their constraints. Revisions: fields for _find.'

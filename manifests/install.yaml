@@ -178,7 +178,7 @@ spec:
                   Default: it stays.'
                 maxLength: 40
                 nullable: true
-                pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                 type: string
               fields:
                 description: 'Documents: fields that keys can be found by, and their
@@ -550,14 +550,14 @@ spec:
                       archived every minute in any case. Default: 24h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   keep:
                     description: 'How far back any moment can be restored; at least
                       a day is kept. Default: 720h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   region:
                     description: 'The only region that writes it. Default: the first
@@ -644,7 +644,7 @@ spec:
                       writes. Default: 500ms.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   maxLag:
                     default: 2s
@@ -652,7 +652,7 @@ spec:
                       Default: 2s.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                 type: object
                 x-kubernetes-validations:
@@ -1624,7 +1624,7 @@ spec:
                       at most maxAge. Default: 1h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   conflicts:
                     description: How much of the conflict ledger is kept.
@@ -1635,7 +1635,7 @@ spec:
                           Default: 720h.'
                         maxLength: 40
                         nullable: true
-                        pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                        pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                         type: string
                       maxRows:
                         description: 'How many rows are kept. Default: 1000000.'
@@ -1654,7 +1654,7 @@ spec:
                       is let go. Default: 72h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   maxSize:
                     default: 8Gi
@@ -2604,7 +2604,7 @@ spec:
                       renewed when a third of that is left. Default: 2160h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   clientCaSecretRef:
                     description: A Secret with CAs (`ca.crt`); clients must show a
@@ -2677,7 +2677,7 @@ spec:
                       5s.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   hub:
                     description: 'Star: the region in the middle.'
@@ -2764,7 +2764,7 @@ spec:
                       all nodes run a new one. Default: 1h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                 type: object
               version:

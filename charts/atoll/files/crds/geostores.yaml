@@ -67,13 +67,13 @@ spec:
                     description: 'How often a named backup is made. New entries are archived every minute in any case. Default: 24h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   keep:
                     description: 'How far back any moment can be restored; at least a day is kept. Default: 720h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   region:
                     description: 'The only region that writes it. Default: the first one that takes no writes, else the last one; and while that one does not, another.'
@@ -149,14 +149,14 @@ spec:
                     description: 'Clock offset beyond which a region stops originating writes. Default: 500ms.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   maxLag:
                     default: 2s
                     description: 'Replication lag beyond which a link is reported. Default: 2s.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                 type: object
                 x-kubernetes-validations:
@@ -1099,7 +1099,7 @@ spec:
                     description: 'How long every single change and delete is remembered; at most maxAge. Default: 1h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   conflicts:
                     description: How much of the conflict ledger is kept.
@@ -1109,7 +1109,7 @@ spec:
                         description: 'How long a row and its losing values are kept. Default: 720h.'
                         maxLength: 40
                         nullable: true
-                        pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                        pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                         type: string
                       maxRows:
                         description: 'How many rows are kept. Default: 1000000.'
@@ -1126,7 +1126,7 @@ spec:
                     description: 'How long log is kept for a silent region; then it is let go. Default: 72h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   maxSize:
                     default: 8Gi
@@ -2053,7 +2053,7 @@ spec:
                     description: 'How long certificates of nodes are valid; they are renewed when a third of that is left. Default: 2160h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   clientCaSecretRef:
                     description: A Secret with CAs (`ca.crt`); clients must show a certificate of one of them.
@@ -2115,7 +2115,7 @@ spec:
                     description: 'Silence after which another way is taken. Default: 5s.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                   hub:
                     description: 'Star: the region in the middle.'
@@ -2195,7 +2195,7 @@ spec:
                     description: 'For how long the last version can be put back after all nodes run a new one. Default: 1h.'
                     maxLength: 40
                     nullable: true
-                    pattern: ^([0-9]{1,12}(h|m|s|ms))+$
+                    pattern: ^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$
                     type: string
                 type: object
               version:

@@ -131,7 +131,7 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "GeoStore",
         path: "spec.tls",
-        rule: "!has(self.certificateLifetime) || duration(self.certificateLifetime) >= duration('1h')",
+        rule: "!has(self.certificateLifetime) || self.certificateLifetime.matches('[1-9]0*d') || !self.certificateLifetime.matches('d') && duration(self.certificateLifetime) >= duration('1h')",
         message: "certificateLifetime leaves too little time to renew: write at least 1h",
     },
     Rule {
@@ -143,7 +143,7 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "GeoStore",
         path: "spec.topology",
-        rule: "!has(self.failoverAfter) || duration(self.failoverAfter) >= duration('1s')",
+        rule: "!has(self.failoverAfter) || self.failoverAfter.matches('[1-9]0*d') || !self.failoverAfter.matches('d') && duration(self.failoverAfter) >= duration('1s')",
         message: "failoverAfter below 1s takes a slow link for a dead one: write 1s or more, or leave it out",
     },
     Rule {
@@ -197,19 +197,19 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "GeoStore",
         path: "spec.objectives",
-        rule: "!has(self.maxLag) || !self.maxLag.matches('^(0+(h|m|s|ms))+$')",
+        rule: "!has(self.maxLag) || !self.maxLag.matches('^(0+(d|h|m|s|ms))+$')",
         message: "maxLag of zero is no limit: write more, such as 2s, or leave it out",
     },
     Rule {
         kind: "GeoStore",
         path: "spec.objectives",
-        rule: "!has(self.maxClockSkew) || !self.maxClockSkew.matches('^(0+(h|m|s|ms))+$')",
+        rule: "!has(self.maxClockSkew) || !self.maxClockSkew.matches('^(0+(d|h|m|s|ms))+$')",
         message: "maxClockSkew of zero is no limit: write more, such as 500ms, or leave it out",
     },
     Rule {
         kind: "GeoStore",
         path: "spec.retention",
-        rule: "!has(self.maxAge) || !self.maxAge.matches('^(0+(h|m|s|ms))+$')",
+        rule: "!has(self.maxAge) || !self.maxAge.matches('^(0+(d|h|m|s|ms))+$')",
         message: "maxAge of zero keeps nothing: write more, such as 72h, or leave it out",
     },
     Rule {
@@ -227,19 +227,19 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "GeoStore",
         path: "spec.retention",
-        rule: "!has(self.changes) || !self.changes.matches('^(0+(h|m|s|ms))+$')",
+        rule: "!has(self.changes) || !self.changes.matches('^(0+(d|h|m|s|ms))+$')",
         message: "changes of zero keeps nothing: write more, such as 1h, or leave it out",
     },
     Rule {
         kind: "GeoStore",
         path: "spec.retention",
-        rule: "!has(self.changes) || !has(self.maxAge) || duration(self.changes) <= duration(self.maxAge)",
+        rule: "!has(self.changes) || !has(self.maxAge) || self.changes.matches('d') || self.maxAge.matches('d') || duration(self.changes) <= duration(self.maxAge)",
         message: "changes is longer than maxAge: shorten it, or lengthen maxAge",
     },
     Rule {
         kind: "GeoStore",
         path: "spec.retention.conflicts",
-        rule: "!has(self.maxAge) || !self.maxAge.matches('^(0+(h|m|s|ms))+$')",
+        rule: "!has(self.maxAge) || !self.maxAge.matches('^(0+(d|h|m|s|ms))+$')",
         message: "maxAge of zero keeps nothing: write more, such as 720h, or leave it out",
     },
     Rule {

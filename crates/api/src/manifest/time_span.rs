@@ -1,6 +1,6 @@
-//! Lengths of time as people write them: `500ms`, `5s`, `72h`, `1h30m`.
+//! Lengths of time as people write them: `500ms`, `5s`, `1h30m`, `30d`.
 //!
-//! A subset of Go's duration text, so that Kubernetes and CEL rules read the same files.
+//! They are written as a subset of Go's duration text, which CEL rules and every version read. Days are only read.
 
 use std::fmt;
 use std::str::FromStr;
@@ -17,7 +17,7 @@ pub struct TimeSpan {
 /// A text that is no length of time.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{text}` is not a length of time: write whole numbers with h, m, s or ms, such as 500ms, 5s or 1h30m"
+    "`{text}` is not a length of time: write whole numbers with d, h, m, s or ms, such as 500ms, 5s or 1h30m"
 )]
 pub struct InvalidTimeSpan {
     /// The text as given, shortened.
@@ -77,6 +77,8 @@ const UNITS: [(&str, u64); 4] = [("h", 3_600_000), ("m", 60_000), ("s", 1000), (
 
 /// Most digits of a number: what the schema's pattern lets through never overflows.
 const DIGITS_MAX: usize = 12;
+const DIGITS_OF_DAYS_MAX: usize = 5;
+const DAY: u64 = 86_400_000;
 
 impl FromStr for TimeSpan {
     type Err = InvalidTimeSpan;
@@ -100,8 +102,11 @@ fn millis(text: &str) -> Option<u64> {
             tail.find(|c: char| c.is_ascii_digit())
                 .unwrap_or(tail.len()),
         );
-        let (_, factor) = UNITS.iter().find(|(name, _)| *name == unit)?;
-        if number.len() > DIGITS_MAX {
+        let (factor, digits_max) = match unit {
+            "d" => (&DAY, DIGITS_OF_DAYS_MAX),
+            _ => (&UNITS.iter().find(|(name, _)| *name == unit)?.1, DIGITS_MAX),
+        };
+        if number.len() > digits_max {
             return None;
         }
         sum = sum.checked_add(number.parse::<u64>().ok()?.checked_mul(*factor)?)?;
@@ -129,7 +134,7 @@ impl fmt::Display for TimeSpan {
 text_value!(
     TimeSpan,
     expected = "a length of time such as 500ms, 5s or 72h",
-    pattern = "^([0-9]{1,12}(h|m|s|ms))+$",
+    pattern = "^([0-9]{1,5}d|[0-9]{1,12}(h|m|s|ms))+$",
     length_max = 40
 );
 
@@ -144,6 +149,7 @@ mod tests {
             ("5s", 5000, "5s"),
             ("500ms", 500, "500ms"),
             ("72h", 259_200_000, "72h"),
+            ("1d12h", 129_600_000, "36h"),
             ("80ms", 80, "80ms"),
             ("1h30m", 5_400_000, "1h30m"),
             ("90s", 90_000, "1m30s"),
@@ -174,7 +180,7 @@ mod tests {
             "5 s",
             "1.5s",
             "-5s",
-            "5d",
+            "100000d",
             "5s5",
             "99999999999999999h",
             "5S",
