@@ -143,12 +143,12 @@ fn content(content: Content) -> Option<Value> {
         Content::Lines(schema) => {
             Some(json!({ media_type::NDJSON: { "schema": reference(schema) } }))
         }
-        Content::AnyJson => Some(json!({ media_type::JSON: {} })),
+        Content::AnyJson => Some(json!({ media_type::JSON: { "schema": {} } })),
         Content::MergePatch => {
             let schema = json!({ "schema": { "type": "object" } });
             Some(json!({ media_type::MERGE_PATCH: schema, media_type::JSON: schema }))
         }
-        Content::Any => Some(json!({ media_type::JSON: {}, "*/*": {} })),
+        Content::Any => Some(json!({ media_type::JSON: { "schema": {} }, "*/*": {} })),
         Content::Metrics => Some(json!({ "text/plain": { "schema": { "type": "string" } } })),
         Content::Nothing => None,
     }

@@ -220,7 +220,7 @@ pub(crate) fn all() -> Value {
         (
             "IfNoneMatch",
             "If-None-Match",
-            json!({ "type": "string", "const": "*" }),
+            json!({ "type": "string", "enum": ["*"] }),
             "Demands absence in this region: another one may accept the same at once, which is a conflict.",
         ),
         (
@@ -272,7 +272,7 @@ pub(crate) fn answer_headers() -> Value {
     json!({
         "AtollSession": { "schema": text(), "description": "Covers all that this answer has seen." },
         "AtollDot": { "schema": text(), "description": "The entry's name, `<replica>:<sequence>`." },
-        "IdempotentReplayed": { "schema": json!({ "type": "string", "const": "true" }), "description": "The request had been applied before; this answers for the first time." },
+        "IdempotentReplayed": { "schema": json!({ "type": "string", "enum": ["true"] }), "description": "The request had been applied before; this answers for the first time." },
         "AtollContext": { "schema": text(), "description": "What this answer saw; goes into a later write." },
         "AtollHome": { "schema": text(), "description": "The home region that decided the write." },
         "AtollMergeFailed": { "schema": text(), "description": "Why the merge function failed." },
@@ -314,6 +314,7 @@ fn text() -> Value {
     json!({ "type": "string" })
 }
 
+/// Without a default: generated clients would send it, also where the parameter has no meaning.
 fn flag() -> Value {
-    json!({ "type": "boolean", "default": false })
+    json!({ "type": "boolean" })
 }

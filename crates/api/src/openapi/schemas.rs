@@ -108,7 +108,7 @@ fn receipt() -> Shape {
 
 fn operations() -> Shape {
     let fields = vec![
-        ("reset", json!({ "const": true })),
+        ("reset", flag()),
         (
             "increment",
             json!({ "oneOf": [integer(), by_name(&integer())] }),
@@ -123,8 +123,8 @@ fn operations() -> Shape {
             json!({ "oneOf": [list(&any()), by_name(&list(&any()))] }),
         ),
         ("put", by_name(&any())),
-        ("restore", json!({ "const": true })),
-        ("purge", json!({ "const": true })),
+        ("restore", flag()),
+        ("purge", flag()),
         (
             "update",
             json!({ "type": "string", "contentEncoding": "base64" }),
@@ -139,10 +139,10 @@ fn batch_operation() -> Shape {
         ("putBase64", text()),
         ("mediaType", text()),
         ("patch", json!({ "type": "object" })),
-        ("delete", json!({ "const": true })),
+        ("delete", flag()),
         ("ops", of("Operations")),
         ("ifMatch", text()),
-        ("ifNoneMatch", json!({ "const": "*" })),
+        ("ifNoneMatch", json!({ "type": "string", "enum": ["*"] })),
         ("context", text()),
         ("expiresAfter", text()),
         ("expiresAt", time()),
