@@ -16,6 +16,8 @@ use super::{Cursor, Data, DataError, lens};
 pub struct ChangeFilter {
     pub cursor: Cursor,
     pub collection: Option<CollectionName>,
+    /// What keys begin with.
+    pub prefix: String,
     pub limit: usize,
 }
 

@@ -24,6 +24,14 @@ pub(super) struct Listing {
 }
 
 impl Cursor {
+    /// For a reader who has all of this.
+    pub fn after(delivered: VersionVector) -> Cursor {
+        Cursor {
+            delivered,
+            listing: None,
+        }
+    }
+
     pub fn read(store: StoreId, text: &str) -> Result<Cursor, InvalidToken> {
         let vector = |text| token::read(TokenKind::Cursor, store, text);
         match text.splitn(3, '.').collect::<Vec<_>>()[..] {

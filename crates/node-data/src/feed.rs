@@ -44,6 +44,7 @@ pub struct Change<'a> {
 pub(super) struct Feed {
     cursor: Cursor,
     collection: Option<CollectionName>,
+    prefix: Arc<str>,
     left: usize,
     /// Where to read on; `None` until the log was asked where the cursor is.
     next: Option<u64>,
@@ -60,11 +61,13 @@ impl Feed {
         let ChangeFilter {
             cursor,
             collection,
+            prefix,
             limit,
         } = filter;
         Feed {
             cursor,
             collection,
+            prefix: prefix.into(),
             left: limit,
             next: None,
         }
@@ -184,8 +187,9 @@ impl Feed {
         write: fn(&Change<'_>, &mut Vec<u8>),
     ) -> Result<Bytes, StoreError> {
         let catalog = node.catalog();
-        let (keys, next) =
+        let (mut keys, next) =
             listing::changed(state, &catalog, self.collection.as_ref(), &since, &from)?;
+        keys.retain(|listed| listed.key.as_str().starts_with(&*self.prefix));
         let (mut changes, count) = (Vec::new(), keys.len());
         for (n, listed) in (1..).zip(keys).take(self.left) {
             let goes_on = n < count || next.is_some();
@@ -253,6 +257,7 @@ impl Feed {
     fn wanted<'a>(&self, entry: &'a Entry, catalog: &Catalog) -> Vec<&'a Operation> {
         let is_wanted = |operation: &&Operation| {
             (entry.changes_data() || operation.is_expiry())
+                && operation.key.as_str().starts_with(&*self.prefix)
                 && catalog.kind(&operation.collection).is_change(operation)
                 && self
                     .collection

@@ -13,6 +13,7 @@
 mod admin;
 mod backups;
 mod batch;
+mod change_values;
 mod changes;
 mod condition;
 mod conflicts;

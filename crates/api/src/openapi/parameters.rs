@@ -128,6 +128,12 @@ pub(crate) fn all() -> Value {
             "A cursor; only what comes after it.",
         ),
         (
+            "sinceChanges",
+            "since",
+            text(),
+            "A cursor, a session or `now`; only what comes after it.",
+        ),
+        (
             "collectionQuery",
             "collection",
             text(),
@@ -230,6 +236,12 @@ pub(crate) fn all() -> Value {
             "Answer 304 if the key still has this ETag.",
         ),
         (
+            "LastEventId",
+            "Last-Event-ID",
+            text(),
+            "With `Accept: text/event-stream`: takes the place of `since`.",
+        ),
+        (
             "Traceparent",
             "traceparent",
             text(),
@@ -274,6 +286,7 @@ pub(crate) fn answer_headers() -> Value {
         "AtollDot": { "schema": text(), "description": "The entry's name, `<replica>:<sequence>`." },
         "IdempotentReplayed": { "schema": json!({ "type": "string", "enum": ["true"] }), "description": "The request had been applied before; this answers for the first time." },
         "AtollContext": { "schema": text(), "description": "What this answer saw; goes into a later write." },
+        "AtollCursor": { "schema": text(), "description": "Where these changes begin; goes into `since`." },
         "AtollHome": { "schema": text(), "description": "The home region that decided the write." },
         "AtollMergeFailed": { "schema": text(), "description": "Why the merge function failed." },
         "AtollExpiresAt": { "schema": text(), "description": "When the key expires, in RFC 3339." },
@@ -291,6 +304,7 @@ pub(crate) fn headers_of(route: &Route) -> Value {
         ("Atoll-Dot", "AtollDot", writes),
         ("Idempotent-Replayed", "IdempotentReplayed", writes),
         ("Atoll-Context", "AtollContext", reads_key),
+        ("Atoll-Cursor", "AtollCursor", route.id == "changes"),
         ("Atoll-Home", "AtollHome", writes),
         ("Atoll-Merge-Failed", "AtollMergeFailed", reads_key),
         ("Atoll-Expires-At", "AtollExpiresAt", reads_key),

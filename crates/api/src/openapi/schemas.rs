@@ -232,7 +232,13 @@ fn change_line() -> Shape {
     let names = ["cursor", "collection", "key", "dot", "region"];
     let mut required: Vec<Field> = names.map(|name| (name, text())).to_vec();
     required.extend([("time", time()), ("deleted", flag())]);
-    ("ChangeLine", required, vec![])
+    let mut optional = value();
+    optional.extend([
+        ("siblings", list(&of("Sibling"))),
+        ("fieldTypes", json!({ "type": "object" })),
+        ("expiresAt", time()),
+    ]);
+    ("ChangeLine", required, optional)
 }
 
 fn conflict_version() -> Shape {

@@ -306,3 +306,52 @@ async fn a_retention_that_keeps_nothing_or_contradicts_itself_is_refused() {
         "30m"
     );
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn changes_begin_now_or_after_a_session_and_can_be_narrowed_and_have_values() {
+    let store = Store::start().await;
+    write(&store).await;
+    let now = store.get("/v1/changes?since=now").await;
+    let places = ["atoll-cursor", "atoll-session"].map(|name| header(&now, name).to_owned());
+    assert_eq!(now.text().await.unwrap(), "");
+    let puts = Vec::from_iter((0..40).map(|n| {
+        json!({"collection": "pages", "key": format!("{}{n}", ["x", "y"][n % 2]), "put": n})
+    }));
+    let batch = json!({ "operations": puts });
+    store.done(Method::POST, "/v1/batch", &batch).await;
+    let pretty = store.ask(Method::PUT, "/v1/collections/pages/keys/x0");
+    let pretty = pretty.header("content-type", "application/json");
+    pretty.body("[\r\n 1\n]").send().await.unwrap();
+    for since in places {
+        assert_eq!(changes(&store, &format!("since={since}")).await.len(), 41);
+        let query = format!("/v1/changes?since={since}&prefix=x&values=true");
+        let text = store.get(&query).await.text().await.unwrap();
+        let value = |line| serde_json::from_str::<serde_json::Value>(line).unwrap()["value"].take();
+        let mut expected = vec![json!([1])];
+        expected.extend((1..20).map(|n| json!(2 * n)).chain([json!([1])]));
+        assert_eq!(Vec::from_iter(text.lines().map(value)), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn events_go_on_after_the_last_id_also_when_no_change_had_come() {
+    let store = Store::start().await;
+    write(&store).await;
+    let events = || {
+        let request = store.ask(Method::GET, "/v1/changes?since=now&limit=1");
+        request.header("accept", "text/event-stream")
+    };
+    let mut first = events().send().await.unwrap();
+    assert_eq!(header(&first, "content-type"), "text/event-stream");
+    let begun = String::from_utf8(first.chunk().await.unwrap().unwrap().to_vec()).unwrap();
+    drop(first);
+    let path = "/v1/collections/pages/keys/missed";
+    store.done(Method::PUT, path, &json!(1)).await;
+    let id = begun.trim().strip_prefix("id: ").unwrap();
+    let again = events().header("last-event-id", id).send().await.unwrap();
+    let text = again.text().await.unwrap();
+    let (id, data) = text[begun.len()..].split_once("\ndata: ").unwrap();
+    let change: ChangeLine = serde_json::from_str(data).unwrap();
+    assert_eq!((&*change.key, id), ("missed", &*format!("id: {}", change.cursor)));
+    assert!(data.ends_with("}\n\n"), "{data}");
+}
