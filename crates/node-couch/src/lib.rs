@@ -2,7 +2,7 @@
 //!
 //! | files | do |
 //! |---|---|
-//! | [`route`], [`call`], [`cors`], [`error`], [`out`], [`json`] | requests and answers |
+//! | [`route`], [`call`], [`error`], [`out`], [`json`] | requests and answers |
 //! | [`server`] | the server and its databases |
 //! | [`incoming`], [`mod@write`] | check and store documents |
 //! | [`shown`], [`read`], [`all_docs`] | read them |
@@ -18,7 +18,6 @@ mod all_docs;
 mod attachments;
 mod call;
 mod changes;
-mod cors;
 mod design;
 mod error;
 mod filter;
@@ -43,7 +42,7 @@ use http::Method;
 use atoll_api::openapi::Matter;
 
 use atoll_node_access::Door;
-use atoll_node_http::{Http, Mounted, Protocol, Refused, mount, other_site};
+use atoll_node_http::{Http, Mounted, Protocol, Refused, mount};
 
 type Result<T, E = error::Error> = std::result::Result<T, E>;
 
@@ -58,12 +57,7 @@ impl Couch {
 }
 
 async fn serve(State(Couch(http)): State<Couch>, request: Request) -> Response {
-    let origin = other_site::allowed_origin(&http, request.headers());
-    let answer = match *request.method() {
-        Method::OPTIONS => cors::preflight(origin.is_some(), request.headers()),
-        _ => route::answer(http, request).await,
-    };
-    cors::allow(answer.into_response(), origin)
+    route::answer(http, request).await.into_response()
 }
 
 impl Protocol for Couch {
@@ -75,13 +69,8 @@ impl Protocol for Couch {
         Some(route::template(path))
     }
 
-    /// Browsers show no certificate when they ask whether a page may call.
-    fn matter(_: &str, method: &Method) -> Option<Matter> {
-        Some(if method == Method::OPTIONS {
-            Matter::Probe
-        } else {
-            Matter::Data
-        })
+    fn matter(_: &str, _: &Method) -> Option<Matter> {
+        Some(Matter::Data)
     }
 
     fn is_bounded(_: &str) -> bool {

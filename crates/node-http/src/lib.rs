@@ -4,7 +4,7 @@
 //! by [`body`], and [`problem`] is the one mapping of refusals. The answer goes back by [`sending`], which counts it until the
 //! client has it.
 //!
-//! Between clients and nodes stand proxies, caches and browsers: [`unread`], [`other_site`] and [`sending`] are for them.
+//! Between clients and nodes stand proxies, caches and browsers: [`unread`], [`other_site`], [`cors`] and [`sending`] are for them.
 #![allow(
     missing_docs,
     reason = "what is public here is for the other crates of a node"
@@ -14,6 +14,7 @@ pub mod activity;
 mod authorize;
 pub mod body;
 pub mod bounds;
+mod cors;
 mod depth;
 pub mod json;
 pub mod media;

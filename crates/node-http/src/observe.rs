@@ -20,6 +20,7 @@ use atoll_client::otlp::Within;
 
 use super::activity::UnderWay;
 use super::authorize::matter_of;
+use super::cors::Page;
 use super::problem::{Refused, write_problem};
 use super::server::Spare;
 use super::{Protocol, other_site, sending};
@@ -72,6 +73,7 @@ where
         let route = route.unwrap_or(NO_ROUTE);
         let refused = other_site::check::<P>(&request).err();
         if request.uri().path().starts_with(INTERNAL) {
+            let refused = refused.map(IntoResponse::into_response);
             let answer = among_nodes(self.answer(request, refused), under_way);
             return Within::new(None, Box::pin(answer));
         }
@@ -92,7 +94,10 @@ where
         let is_early =
             http.data().awaits_restore() && matter_of::<P>(&request) == Some(Matter::Data);
         let refused = refused.or_else(|| is_early.then(|| DataError::Recovering.into()));
-        let answer = self.answer(request, refused);
+        let page = Page::of(&protocol, &request);
+        let preflight = page.as_ref().and_then(|page| page.preflight(&request));
+        let known = preflight.or_else(|| refused.map(IntoResponse::into_response));
+        let answer = self.answer(request, known);
         let observed = async move {
             let (http, mut response) = (protocol.http(), answer.await?);
             let share = sending::share(http, &response).unwrap_or_else(|refused| {
@@ -103,6 +108,9 @@ where
                 P::word(&mut response, refused, uri.path());
             }
             protocol.finish(uri.path(), kept.as_ref(), &mut response);
+            if let Some(page) = page {
+                page.show(&mut response);
+            }
             if is_http1 && http.data().is_leaving() && !response.status().is_informational() {
                 // Whoever keeps a connection leaves it now, and not when it is closed under their next request.
                 let close = HeaderValue::from_static("close");
@@ -125,15 +133,15 @@ impl<S, P> Observed<S, P>
 where
     S: Service<Request, Response = Response, Error = Infallible>,
 {
-    /// The router's answer, unless the request was refused already.
+    /// The router's answer, unless the answer is known already.
     fn answer(
         &mut self,
         request: Request,
-        refused: Option<Refused>,
+        known: Option<Response>,
     ) -> Either<S::Future, Ready<Result<Response, Infallible>>> {
-        match refused {
+        match known {
             None => Either::Left(self.inner.call(request)),
-            Some(refused) => Either::Right(ready(Ok(refused.into_response()))),
+            Some(response) => Either::Right(ready(Ok(response))),
         }
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! | asked for | by a page of another site |
 //! |---|---|
-//! | reads | answered; the browser keeps the answer from the page unless a proxy allows it |
+//! | reads | answered; the browser keeps the answer from the page unless `browserOrigins` or a proxy allows it |
 //! | data written with a method or media type that browsers ask leave for first | whoever answers that question decides |
 //! | data written otherwise | refused |
 //! | administration, and what nodes ask of each other | refused |
@@ -79,7 +79,7 @@ pub fn is_of_other_site(request: &Request) -> bool {
     page.is_none_or(|page| !page.eq_ignore_ascii_case(host))
 }
 
-/// Whether browsers ask before they send such a request for a page (CORS). A node says yes only at `/couch`.
+/// Whether browsers ask before they send such a request for a page (CORS). A node says yes to `browserOrigins`.
 fn was_leave_asked_for(request: &Request) -> bool {
     let media = request.headers().get(header::CONTENT_TYPE);
     let media = media.and_then(|media| Media::read(media).ok());

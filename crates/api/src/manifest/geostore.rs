@@ -132,7 +132,7 @@ pub struct GeoStoreSpec {
     /// Where metrics, traces and logs go.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub telemetry: Option<TelemetrySpec>,
-    /// Web pages that may call /couch and /live, such as `https://app.example.org`; the port * stands for any. Default: none.
+    /// Web pages that may read and write data, such as `https://app.example.org`; the port * stands for any. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "k8s", schemars(length(max = 32)))]
     pub browser_origins: Option<Vec<Origin>>,

@@ -11,4 +11,5 @@ mod homes;
 mod ids;
 mod lookups;
 mod merges;
+mod pages;
 mod terminal;
