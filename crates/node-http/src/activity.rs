@@ -41,7 +41,7 @@ pub struct UnderWay {
 
 impl Activity {
     #[allow(clippy::new_without_default, reason = "it reads the clock")]
-    pub(crate) fn new() -> Activity {
+    pub fn new() -> Activity {
         Activity {
             epoch: Instant::now(),
             under_way: AtomicUsize::new(0),
@@ -53,7 +53,7 @@ impl Activity {
     }
 
     /// A request's headers are complete.
-    pub(crate) fn begin(self: &Arc<Self>, version: Version) -> UnderWay {
+    pub fn begin(self: &Arc<Self>, version: Version) -> UnderWay {
         self.under_way.fetch_add(1, Ordering::Relaxed);
         self.head_ms.store(NO_HEAD, Ordering::Relaxed);
         if version == Version::HTTP_2 {
@@ -66,7 +66,7 @@ impl Activity {
     }
 
     /// Whether the connection has outstayed.
-    pub(crate) fn is_overdue(&self, header_timeout: Duration, idle_timeout: Duration) -> bool {
+    pub fn is_overdue(&self, header_timeout: Duration, idle_timeout: Duration) -> bool {
         let now = self.now_ms();
         let exceeds = |since: u64, timeout: Duration| {
             Duration::from_millis(now.saturating_sub(since)) >= timeout

@@ -44,7 +44,7 @@ pub(crate) fn share(
 }
 
 /// The answer, whose body keeps the request under way, and `held` with it, until it is sent or its client is gone.
-pub(crate) fn send<T: Send + Unpin + 'static>(
+pub fn send<T: Send + Unpin + 'static>(
     mut answer: Response,
     under_way: Option<UnderWay>,
     held: T,

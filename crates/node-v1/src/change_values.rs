@@ -54,7 +54,11 @@ impl Values {
         let (items, _) = self.data.read_many(keys, usize::MAX, held).await?;
         let (mut items, mut lines) = (items.into_iter(), Vec::new());
         for (change, is_read) in changes.iter().zip(are_read) {
-            let item = if is_read { items.next().flatten() } else { None };
+            let item = if is_read {
+                items.next().flatten()
+            } else {
+                None
+            };
             write(change, item, &mut lines);
         }
         Ok(Some(lines.into()))

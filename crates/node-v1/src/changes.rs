@@ -178,7 +178,11 @@ impl Sending {
                 (More::End, _) => return Ok(None),
             }
         };
-        Ok(Some(if self.are_events { events(&lines) } else { lines }))
+        Ok(Some(if self.are_events {
+            events(&lines)
+        } else {
+            lines
+        }))
     }
 }
 

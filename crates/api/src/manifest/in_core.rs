@@ -2,7 +2,7 @@
 
 use atoll_core::CollectionSpec as CoreCollection;
 
-use super::collection::{ConflictsSpec, DataType, Policy, UpdateDelete};
+use super::collection::{ConflictsSpec, Policy, UpdateDelete};
 use super::collections::CollectionSettings;
 use super::declared::{DeclaredCollection, DeclaredConflicts, DeclaredPolicy, StoreManifest};
 use super::definition::CollectionDefinition;

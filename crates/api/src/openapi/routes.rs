@@ -426,7 +426,10 @@ pub const ROUTES: &[Route] = &[
             "AtollConsistency",
             "AtollTimeout",
         ],
-        answers: &[ok("Changes, one a line; or server-sent events, if they are asked for.", Content::Lines("ChangeLine"))],
+        answers: &[ok(
+            "Changes, one a line; or server-sent events, if they are asked for.",
+            Content::Lines("ChangeLine"),
+        )],
         reasons: CHANGES_REASONS,
         ..route(
             "/v1/changes",

@@ -6,7 +6,10 @@ use crate::support::played::{Store, manifest};
 async fn a_declared_page_may_read_and_write_and_not_administer() {
     let store = Store::start(&manifest(&[("notes", "type: Register")])).await;
     // `atoll dev` declares the pages on loopback.
-    let (ours, other) = ("eu,origin=http://localhost:5173", "eu,origin=https://other.example");
+    let (ours, other) = (
+        "eu,origin=http://localhost:5173",
+        "eu,origin=https://other.example",
+    );
     let asks = "access-control-request-method=PUT,access-control-request-headers=atoll-session";
     let allowed = "access-control-allow-origin=http://localhost:5173";
     let script = format!(
@@ -22,6 +25,9 @@ async fn a_declared_page_may_read_and_write_and_not_administer() {
         format!("{ours},{asks} OPTIONS /v1/admin/collections"),
     ] {
         let headers = store.ask(&request).await.headers;
-        assert!(!headers.contains_key("access-control-allow-origin"), "{request}");
+        assert!(
+            !headers.contains_key("access-control-allow-origin"),
+            "{request}"
+        );
     }
 }

@@ -312,11 +312,11 @@ async fn changes_begin_now_or_after_a_session_and_can_be_narrowed_and_have_value
     let store = Store::start().await;
     write(&store).await;
     let now = store.get("/v1/changes?since=now").await;
-    let places = ["atoll-cursor", "atoll-session"].map(|name| header(&now, name).to_owned());
+    let places = ["atoll-cursor", "atoll-session"].map(|name| header(&now, name));
     assert_eq!(now.text().await.unwrap(), "");
-    let puts = Vec::from_iter((0..40).map(|n| {
-        json!({"collection": "pages", "key": format!("{}{n}", ["x", "y"][n % 2]), "put": n})
-    }));
+    let puts = Vec::from_iter((0..40).map(
+        |n| json!({"collection": "pages", "key": format!("{}{n}", ["x", "y"][n % 2]), "put": n}),
+    ));
     let batch = json!({ "operations": puts });
     store.done(Method::POST, "/v1/batch", &batch).await;
     let pretty = store.ask(Method::PUT, "/v1/collections/pages/keys/x0");
@@ -352,6 +352,9 @@ async fn events_go_on_after_the_last_id_also_when_no_change_had_come() {
     let text = again.text().await.unwrap();
     let (id, data) = text[begun.len()..].split_once("\ndata: ").unwrap();
     let change: ChangeLine = serde_json::from_str(data).unwrap();
-    assert_eq!((&*change.key, id), ("missed", &*format!("id: {}", change.cursor)));
+    assert_eq!(
+        (&*change.key, id),
+        ("missed", &*format!("id: {}", change.cursor))
+    );
     assert!(data.ends_with("}\n\n"), "{data}");
 }
