@@ -3,7 +3,8 @@
 pub(crate) mod branches;
 
 use atoll_api::http::{
-    BatchAnswer, BatchOperation, BatchRequest, Conflict, ConflictVersion, RawJson,
+    BatchAnswer, BatchItem, BatchItems, Conflict, ConflictVersion, ExpiresAfter, KeyRef, RawJson,
+    ReadRequest,
 };
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, Content, ReadOptions, WriteOptions};
@@ -72,10 +73,39 @@ pub(crate) async fn resolve(
     }
     let mut operation = operation(&conflict, data_type, choice)?;
     operation.context = read.context;
-    let batch = BatchRequest {
-        operations: vec![operation],
-    };
-    Ok(client.batch(&batch, &WriteOptions::default()).await?)
+    write(client, operation).await
+}
+
+/// Makes a write that leaves the key's expiry as it is.
+async fn write(client: &Client, mut operation: BatchItem) -> Result<BatchAnswer, Failure> {
+    let (collection, key) = (operation.collection.clone(), operation.key.clone());
+    let collections = client.status().await?.collections;
+    let declared = collections.iter().find(|one| one.name == collection);
+    let declared = declared.and_then(|one| one.rules.as_ref());
+    let has_default = declared.is_some_and(|rules| rules.definition.expires_after.is_some());
+    let keys = vec![KeyRef { collection, key }];
+    let read = client
+        .read(&ReadRequest { keys }, &ReadOptions::default())
+        .await?;
+    if let Some(item) = read
+        .items
+        .first()
+        .filter(|item| item.found && !operation.delete)
+    {
+        operation.expires_at = item.expires_at;
+        let stays = has_default && item.expires_at.is_none();
+        operation.expires_after = stays.then_some(ExpiresAfter::NEVER);
+    }
+    let operations = vec![operation];
+    Ok(client
+        .batch_items(&BatchItems { operations }, &WriteOptions::default())
+        .await?)
+}
+
+fn write_of(conflict: &Conflict, key: &str) -> BatchItem {
+    let mut operation = BatchItem::default();
+    (operation.collection, operation.key) = (conflict.collection.clone(), key.to_owned());
+    operation
 }
 
 /// Leaves a unique value to one key, and removes the field from the others that the row names.
@@ -109,13 +139,10 @@ pub(crate) async fn keep(client: &Client, id: &str, kept: &str) -> Result<BatchA
         let etag = etag.ok_or_else(|| {
             Failure::new(format!("{key} is deleted")).help("restore or purge it with `atoll op`")
         })?;
-        operations.push(BatchOperation {
-            collection: conflict.collection.clone(),
-            key: key.to_owned(),
-            patch: Some(patch(field, &raw(&Value::Null)?)?),
-            if_match: Some(etag),
-            ..BatchOperation::default()
-        });
+        let mut operation = write_of(&conflict, key);
+        operation.patch = Some(patch(field, &raw(&Value::Null)?)?);
+        operation.if_match = Some(etag);
+        operations.push(operation);
     }
     if client.conflict(id).await? != conflict {
         return Err(
@@ -125,16 +152,7 @@ pub(crate) async fn keep(client: &Client, id: &str, kept: &str) -> Result<BatchA
     // One by one: the keys may have different homes.
     let mut last = None;
     for operation in operations {
-        last = Some(
-            client
-                .batch(
-                    &BatchRequest {
-                        operations: vec![operation],
-                    },
-                    &WriteOptions::default(),
-                )
-                .await?,
-        );
+        last = Some(write(client, operation).await?);
     }
     last.ok_or_else(|| Failure::new(format!("conflict {id} names no other key")))
 }
@@ -154,12 +172,8 @@ fn operation(
     conflict: &Conflict,
     data_type: DataType,
     choice: &Choice,
-) -> Result<BatchOperation, Failure> {
-    let mut operation = BatchOperation {
-        collection: conflict.collection.clone(),
-        key: conflict.key.clone(),
-        ..BatchOperation::default()
-    };
+) -> Result<BatchItem, Failure> {
+    let mut operation = write_of(conflict, &conflict.key);
     let outcome = outcome(conflict, choice)?;
     let field = conflict.field.as_deref().filter(|field| !field.is_empty());
     match (data_type, field, outcome) {

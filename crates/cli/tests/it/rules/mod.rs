@@ -12,4 +12,5 @@ mod ids;
 mod lookups;
 mod merges;
 mod pages;
+mod resolving;
 mod terminal;
