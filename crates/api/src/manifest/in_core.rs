@@ -151,6 +151,7 @@ impl From<DeclaredConflicts> for ConflictsSpec {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
     use super::*;
+    use crate::manifest::DataType;
     use crate::manifest::{RegionName, declare_collections};
     use atoll_core::collection::Rules;
 
