@@ -12,13 +12,14 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0"]
+# The Python package's types depend on httpx's.
+PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0", "httpx==0.29.0"]
 OXLINT = "oxlint@1.99.0"
 SETTINGS = Path("scripts/lint")
 CACHE = Path.home() / ".cache/atoll/lint"
-NOT_OURS = {".git", "node_modules", "target", "__pycache__"}
-TESTS = ("e2e/", "clients/", "crates/")
-BY_SUFFIX = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript"}
+NOT_OURS = {".git", "node_modules", "target", "dist", "__pycache__"}
+TESTS = ("e2e/", "clients/stories/", "crates/")
+BY_SUFFIX = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".ts": "javascript"}
 BY_INTERPRETER = {"python3": "python", "sh": "shell", "bash": "shell", "node": "javascript"}
 
 
