@@ -1,0 +1,18 @@
+/**
+ * Why a call has failed. A write may have happened after `OutcomeUnknown`, has happened after `WriteConcernTimeout`, and has not
+ * after any other reason.
+ */
+export class AtollError extends Error {
+  override readonly name = "AtollError";
+
+  constructor(
+    /** The store's word, such as `PreconditionFailed`, or the client's own: `Unreachable`, `Siblings`. */
+    readonly reason: string,
+    readonly detail: string,
+    /** All that the store said, such as `status` and a batch's `operation`. */
+    readonly problem: Record<string, unknown> = {},
+    cause?: unknown,
+  ) {
+    super(`${reason}: ${detail}`, { cause });
+  }
+}

@@ -1,0 +1,118 @@
+// What calls take and give.
+import { AtollError } from "./errors.js";
+
+export interface WriteOptions {
+  /** An item's `etag`, or `*` for any value. */
+  ifMatch?: string;
+  ifNoneMatch?: "*";
+  /** An item's `context`: only the versions that were read are replaced. */
+  context?: string;
+  /** Such as `30m`, or `never`. */
+  expiresAfter?: string;
+  writeConcern?: "region" | "majority" | "all" | `regions=${number}`;
+  /** Default: a new one for each call. */
+  idempotencyKey?: string;
+}
+
+/** One change of a batch. */
+export type Operation = { collection: string; key: string } & Omit<WriteOptions, "writeConcern" | "idempotencyKey"> &
+  ({ put: unknown } | { patch: object } | { ops: object } | { delete: true });
+
+export interface ChangesOptions {
+  /** A cursor, a session or `now`. */
+  since?: string;
+  collection?: string;
+  prefix?: string;
+  values?: boolean;
+  follow?: boolean;
+  /** Ends the iteration. */
+  signal?: AbortSignal;
+}
+
+export interface Receipt {
+  /** Covers the write. */
+  session: string;
+  /** After an increment at a Counter's home: its new value. */
+  value?: number;
+}
+
+/** One of several concurrent versions. */
+export interface Sibling<T = unknown> {
+  value: T | undefined;
+  region: string;
+  deleted: boolean;
+  /** Of a Document or Map: the field that has several versions. */
+  field?: string;
+}
+
+export interface Change<T = unknown> {
+  collection: string;
+  key: string;
+  deleted: boolean;
+  region: string;
+  /** Where to go on after this change, in any region. */
+  cursor: string;
+  /** With `values`: what the key holds by now. */
+  item?: Item<T>;
+}
+
+interface ShownValue {
+  value?: unknown;
+  valueBase64?: string;
+}
+
+/** A key as HTTP has it. */
+export interface Shown extends ShownValue {
+  key: string;
+  found?: boolean;
+  etag?: string;
+  mediaType?: string;
+  expiresAt?: string;
+  siblings?: (ShownValue & { region: string; deleted?: boolean; field?: string })[];
+}
+
+/** A key that holds something. */
+export class Item<T = unknown> {
+  readonly key: string;
+  /** Empty unless the collection keeps concurrent versions, and there are some. */
+  readonly siblings: Sibling<T>[];
+  /** Only `get` has one. */
+  readonly etag?: string;
+  readonly context?: string;
+  /** Of a value that is bytes. */
+  readonly mediaType?: string;
+  readonly expiresAt?: Date;
+  readonly #value: T | undefined;
+
+  constructor(shown: Shown, context: string | null) {
+    this.key = shown.key;
+    this.siblings = (shown.siblings ?? []).map((one) => ({ value: valueOf<T>(one), region: one.region, deleted: one.deleted ?? false, field: one.field }));
+    this.etag = shown.etag;
+    this.context = context ?? undefined;
+    this.mediaType = shown.mediaType;
+    this.expiresAt = shown.expiresAt === undefined ? undefined : new Date(shown.expiresAt);
+    this.#value = valueOf<T>(shown);
+  }
+
+  /** JSON, or a `Uint8Array`. Throws `Siblings` when there are several to choose from. */
+  get value(): T {
+    if (this.#value === undefined) {
+      throw new AtollError("Siblings", `${JSON.stringify(this.key)} has ${this.siblings.length} concurrent values: read \`siblings\`, or call \`resolve\``);
+    }
+    return this.#value;
+  }
+}
+
+export function changeOf<T>(line: Shown & Change): Change<T> {
+  const { collection, key, deleted, region, cursor } = line;
+  const holds = "value" in line || "valueBase64" in line || "siblings" in line;
+  return { collection, key, deleted, region, cursor, item: holds ? new Item<T>(line, null) : undefined };
+}
+
+export function fromBase64(text: string): Uint8Array {
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+function valueOf<T>(shown: ShownValue): T | undefined {
+  return (shown.valueBase64 === undefined ? shown.value : fromBase64(shown.valueBase64)) as T | undefined;
+}
