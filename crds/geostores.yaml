@@ -117,7 +117,7 @@ spec:
                 - to
                 type: object
               browserOrigins:
-                description: 'Web pages that may call /couch and /live, such as `https://app.example.org`; the port * stands for any. Default: none.'
+                description: 'Web pages that may read and write data, such as `https://app.example.org`; the port * stands for any. Default: none.'
                 items:
                   maxLength: 300
                   pattern: ^[A-Za-z0-9+.-]+://([A-Za-z0-9._-]+|\[[A-Za-z0-9:.]+\])(:([0-9]{1,5}|[*]))?/?$
@@ -161,9 +161,9 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: 'maxLag of zero is no limit: write more, such as 2s, or leave it out'
-                  rule: '!has(self.maxLag) || !self.maxLag.matches(''^(0+(h|m|s|ms))+$'')'
+                  rule: '!has(self.maxLag) || !self.maxLag.matches(''^(0+(d|h|m|s|ms))+$'')'
                 - message: 'maxClockSkew of zero is no limit: write more, such as 500ms, or leave it out'
-                  rule: '!has(self.maxClockSkew) || !self.maxClockSkew.matches(''^(0+(h|m|s|ms))+$'')'
+                  rule: '!has(self.maxClockSkew) || !self.maxClockSkew.matches(''^(0+(d|h|m|s|ms))+$'')'
                 - message: 'catchUpRate of zero gives nothing: write more, such as 50Mi, or leave it out'
                   rule: '!has(self.catchUpRate) || !self.catchUpRate.matches(''^0+([.]0+)?[A-Za-z]*$'')'
               regions:
@@ -1120,7 +1120,7 @@ spec:
                     type: object
                     x-kubernetes-validations:
                     - message: 'maxAge of zero keeps nothing: write more, such as 720h, or leave it out'
-                      rule: '!has(self.maxAge) || !self.maxAge.matches(''^(0+(h|m|s|ms))+$'')'
+                      rule: '!has(self.maxAge) || !self.maxAge.matches(''^(0+(d|h|m|s|ms))+$'')'
                   maxAge:
                     default: 72h
                     description: 'How long log is kept for a silent region; then it is let go. Default: 72h.'
@@ -1138,13 +1138,13 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - message: 'maxAge of zero keeps nothing: write more, such as 72h, or leave it out'
-                  rule: '!has(self.maxAge) || !self.maxAge.matches(''^(0+(h|m|s|ms))+$'')'
+                  rule: '!has(self.maxAge) || !self.maxAge.matches(''^(0+(d|h|m|s|ms))+$'')'
                 - message: 'maxSize of zero keeps nothing: write more, such as 8Gi, or leave it out'
                   rule: '!has(self.maxSize) || !self.maxSize.matches(''^0+([.]0+)?[A-Za-z]*$'')'
                 - message: 'changes of zero keeps nothing: write more, such as 1h, or leave it out'
-                  rule: '!has(self.changes) || !self.changes.matches(''^(0+(h|m|s|ms))+$'')'
+                  rule: '!has(self.changes) || !self.changes.matches(''^(0+(d|h|m|s|ms))+$'')'
                 - message: 'changes is longer than maxAge: shorten it, or lengthen maxAge'
-                  rule: '!has(self.changes) || !has(self.maxAge) || duration(self.changes) <= duration(self.maxAge)'
+                  rule: '!has(self.changes) || !has(self.maxAge) || self.changes.matches(''d'') || self.maxAge.matches(''d'') || duration(self.changes) <= duration(self.maxAge)'
               storeId:
                 description: |-
                   The store's id, 16 hexadecimal digits, equal in every cluster. Default: made from namespace and name.
@@ -2106,7 +2106,7 @@ spec:
                 - message: 'caRevision asks the operator for a CA of its own making: remove it, and write your new CA into the Secret'
                   rule: '!has(self.caSecretRef) || !has(self.caRevision)'
                 - message: 'certificateLifetime leaves too little time to renew: write at least 1h'
-                  rule: '!has(self.certificateLifetime) || duration(self.certificateLifetime) >= duration(''1h'')'
+                  rule: '!has(self.certificateLifetime) || self.certificateLifetime.matches(''[1-9]0*d'') || !self.certificateLifetime.matches(''d'') && duration(self.certificateLifetime) >= duration(''1h'')'
               topology:
                 description: Which regions pull from which.
                 properties:
@@ -2174,7 +2174,7 @@ spec:
                 - message: 'a Star needs its hub: add hub with the name of a region'
                   rule: self.type != 'Star' || has(self.hub)
                 - message: 'failoverAfter below 1s takes a slow link for a dead one: write 1s or more, or leave it out'
-                  rule: '!has(self.failoverAfter) || duration(self.failoverAfter) >= duration(''1s'')'
+                  rule: '!has(self.failoverAfter) || self.failoverAfter.matches(''[1-9]0*d'') || !self.failoverAfter.matches(''d'') && duration(self.failoverAfter) >= duration(''1s'')'
                 - message: 'a region is linked to itself: remove the link'
                   rule: self.type != 'Custom' || !has(self.links) || self.links.all(l, l.from != l.to)
               updateStrategy:
