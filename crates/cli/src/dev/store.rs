@@ -18,6 +18,8 @@ use crate::output;
 
 /// How long a start waits for the newest level; the store works without it, too.
 const LEVEL_WITHIN: Duration = Duration::from_secs(10);
+/// The same for regions that join after a restore.
+const JOINED_WITHIN: Duration = Duration::from_secs(30);
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
 
 /// All nodes of all regions; the delays between regions end with them.
@@ -131,7 +133,7 @@ impl LocalStore {
                 tokio::time::sleep(LOOKED_AT_EVERY).await;
             }
         };
-        let _ = tokio::time::timeout(LEVEL_WITHIN, joined).await;
+        let _ = tokio::time::timeout(JOINED_WITHIN, joined).await;
         Ok(())
     }
 

@@ -8,8 +8,8 @@ use futures_util::FutureExt;
 use futures_util::future::{Fuse, FusedFuture};
 
 use atoll_api::http::{LinkStatus, fault};
-use atoll_core::member::Member;
-use atoll_core::{Level, MemberState, RegionName};
+use atoll_core::member::{Member, Regions};
+use atoll_core::{Level, MemberState, RegionName, ReplicaId};
 use atoll_replication::retention::Silence;
 use atoll_store::{Catalog, Upkeep, query};
 
@@ -79,6 +79,23 @@ async fn remove(
         }
         None => tokio::time::sleep(TRIED_AGAIN_AFTER).await,
     }
+}
+
+/// After a restore all other regions join, and none is admitted while a former incarnation is a member. Those that hear the new one
+/// remove nobody yet, so the one member that is Active does; [`LocalRegion::remove_unasked`] asks them first.
+fn replaced_out_of_hearing(
+    members: &Regions,
+    me: ReplicaId,
+    heard: &[ReplicaId],
+) -> Option<ReplicaId> {
+    let others = || members.present().filter(|member| member.replica != me);
+    if others().any(|member| member.state != MemberState::Joining) {
+        return None;
+    }
+    let former = others().find(|member| {
+        !heard.contains(&member.replica) && members.replica(&member.region) != Some(member.replica)
+    });
+    former.map(|member| member.replica)
 }
 
 impl LocalRegion {
@@ -155,8 +172,9 @@ impl LocalRegion {
             })
         };
         let heard = self.peers.heard_lately(now);
-        if let Some(replaced) =
-            self.standing(|standing| standing.replaced(|replica| heard.contains(&replica)))
+        if let Some(replaced) = (self
+            .standing(|standing| standing.replaced(|replica| heard.contains(&replica))))
+        .or_else(|| replaced_out_of_hearing(members, self.replica(), &heard))
         {
             return due(replaced, "another incarnation has taken its place", false);
         }
