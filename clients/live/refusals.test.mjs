@@ -235,7 +235,7 @@ describe("answered", () => {
     ["a damaged update", "POST", `${home}/ops`, { update: "AQE=" }, 400, /cut off/],
     ["an operation of a Counter", "POST", `${home}/ops`, { increment: 1 }, 400, /increment/],
     ["two roots", "GET", `${home}?text=a&map=b`, undefined, 400, /one of/],
-    ["a time that is none", "GET", `${home}?at=yesterday`, undefined, 400, /UTC/],
+    ["a time that is none", "GET", `${home}?at=yesterday`, undefined, 400, /with its zone/],
     ["a root of a Register", "GET", `${keyAt(eu, "a", "pages")}?text=quill`, undefined, 400, /text/],
   ]) {
     test(`${what} by HTTP`, async () => {

@@ -508,6 +508,10 @@ fn every_shape_is_on_the_wire_as_promised() {
         time: "2026-01-02T03:04:05.678Z".into(),
         deleted: false,
     };
+    let mut with_value = json!(item);
+    let members = json!(line).as_object().unwrap().clone();
+    with_value.as_object_mut().unwrap().extend(members);
+    check("ChangeLine", &with_value);
     let key = KeyRef {
         collection: "pages".into(),
         key: "a".into(),
@@ -527,7 +531,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         "ReadRequest": check("ReadRequest", &ReadRequest { keys: vec![key.clone()] }),
         "ReadAnswer": check("ReadAnswer", &ReadAnswer { items: vec![read_item.clone()] }),
         "ReadItem": check("ReadItem", &read_item),
-        "ChangeLine": check("ChangeLine", &line),
+        "ChangeLine": line,
         "ConflictList": check("ConflictList", &ConflictList { conflicts: vec![conflict()], next: text("x") }),
         "Conflict": check("Conflict", &conflict()),
         "ConflictVersion": check("ConflictVersion", &conflict().versions[0]),

@@ -20,8 +20,14 @@ async fn the_limit_of_connections_is_the_nodes_and_its_region_still_reaches_it()
     );
     let running = alone(&file).await;
     let key = || format!("http://{nodes}/v1/collections/pages/keys/a");
-    let held = [(); 2].map(|()| std::net::TcpStream::connect(running.address()).unwrap());
-    until("it is full", async || status(key()).await == 503).await;
+    // One that comes while the question has a place is turned away, so there are more each time.
+    let held = std::sync::Mutex::new(Vec::new());
+    until("it is full", async || {
+        let connection = std::net::TcpStream::connect(running.address()).unwrap();
+        held.lock().unwrap().push(connection);
+        status(key()).await == 503
+    })
+    .await;
     for path in ["/healthz", "/v1/status", "/internal/v1/formation"] {
         assert_eq!(status(format!("http://{nodes}{path}")).await, 200, "{path}");
     }

@@ -86,7 +86,7 @@ pub(crate) fn headers(tokens: &Tokens) -> Vec<Row> {
             "InvalidToken",
         ),
         row(
-            "a session as a cursor",
+            "a context as a cursor",
             "GET",
             format!("/v1/changes?since={}", tokens.cursor_kind),
             400,

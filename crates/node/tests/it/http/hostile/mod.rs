@@ -147,7 +147,7 @@ async fn prepared(store: &Store) -> Tokens {
     future.raise(Dot::new(ReplicaId(77), 1));
     let write = |kind, store| token::write(kind, StoreId(store), &future);
     Tokens {
-        cursor_kind: session.clone(),
+        cursor_kind: context.clone(),
         session,
         context,
         forged: String::from_utf8(forged).unwrap(),
@@ -196,7 +196,7 @@ async fn hostile_requests_are_refused_by_name_and_change_nothing() {
         let (status, reason) = answer
             .as_ref()
             .map_or((0, String::new()), |a| (a.status, a.reason()));
-        let path = row.path.replace(&tokens.cursor_kind, "<session>");
+        let path = row.path.replace(&tokens.cursor_kind, "<context>");
         let path: String = path.chars().take(60).collect();
         writeln!(
             table,
