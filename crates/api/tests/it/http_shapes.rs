@@ -512,6 +512,10 @@ fn every_shape_is_on_the_wire_as_promised() {
     let members = json!(line).as_object().unwrap().clone();
     with_value.as_object_mut().unwrap().extend(members);
     check("ChangeLine", &with_value);
+    check(
+        "Status",
+        &StatusWithChores::new(status(), vec![ChoreStatus::default()]),
+    );
     let key = KeyRef {
         collection: "pages".into(),
         key: "a".into(),
@@ -535,7 +539,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         "ConflictList": check("ConflictList", &ConflictList { conflicts: vec![conflict()], next: text("x") }),
         "Conflict": check("Conflict", &conflict()),
         "ConflictVersion": check("ConflictVersion", &conflict().versions[0]),
-        "Status": check("Status", &status()),
+        "Status": status(),
         "PeerStatus": check("PeerStatus", &status().peers[0]),
         "ClockStatus": check("ClockStatus", &status().clock),
         "CollectionStatus": check("CollectionStatus", &status().collections[0]),
