@@ -45,7 +45,8 @@ ARROWS = {
     "testkit": {"api", "client", "dice"},
     "features": {"api"},
     "dice": set(),
-    "functions": set(),
+    "functions": {"pow"},
+    "pow": set(),
 }
 
 # Crates that one room alone may name, beside `features`, which has no code.

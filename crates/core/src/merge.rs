@@ -1,31 +1,28 @@
 //! What a merge function gets, and what becomes of its result. It is a view, and never runs in apply.
-//!
-//! The base travels with the versions, since regions forget history at different moments. What a version replaced is not
-//! enough: after two edits on each side of a cut, that has one side's first edit in it, which the merge would take back.
-//! So a version keeps its newest ancestor of each origin, back to the newest that is stable. The last version that two
-//! sides have in common was written on one of them, and is then the other side's newest of that origin.
 
-use std::cmp::Reverse;
+mod ancestors;
+pub mod changes;
+
 use std::fmt::Write as _;
-use std::sync::Arc;
 
+use serde_json::json;
+
+use self::changes::{Base, Change, History, Own};
 use crate::collection::{CollectionSpec, DataType};
 use crate::content::{Content, Value};
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::extent::Extent;
-use crate::ids::Dot;
+use crate::hlc::Timestamp;
+use crate::ids::{Dot, Key};
 use crate::level::Level;
 use crate::path::Path;
-use crate::provenance::{Ancestor, Keeps};
+use crate::provenance::Keeps;
 use crate::slot::{Slot, Version};
 use crate::state::ReadState;
 use crate::types;
 use crate::version_vector::VersionVector;
 use crate::view::{self, Lens};
 use crate::writer::Failure;
-
-/// Of the ancestors of one version; the oldest are left out.
-const ANCESTORS_BYTES_MAX: usize = 3 << 19;
 
 impl CollectionSpec {
     /// Whether its versions keep their ancestors.
@@ -35,88 +32,98 @@ impl CollectionSpec {
     }
 }
 
-/// Gives the values of an operation, which is not applied yet, their ancestors.
+impl Lens<'_> {
+    /// Whether its versions keep their [changes], and all of them reach its function.
+    #[must_use]
+    pub fn merges_changes(&self) -> bool {
+        self.spec.rules.merge.is_some() && self.level >= Level::MERGED_BASES
+    }
+}
+
+/// What a function has shown of a slot that a request may write. Apply could not find that out.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Merged {
+    /// The request's intent.
+    pub intent: usize,
+    /// The slot.
+    pub path: Path,
+    /// The versions that were merged.
+    pub point: VersionVector,
+    /// The result.
+    pub value: Value,
+}
+
+/// What the origin of an operation knows beside it.
+#[derive(Debug, Clone, Copy)]
+pub struct Origin<'a> {
+    /// The entry that is being made.
+    pub entry: &'a Entry,
+    /// Of this operation's intent.
+    pub merged: &'a [Merged],
+    /// Its request's idempotency key.
+    pub request: Option<&'a [u8]>,
+}
+
+/// Gives the values of an operation, which is not applied yet, what they keep of those before them.
 ///
 /// # Errors
 /// When the state cannot be read, or the entry becomes too large.
 pub fn add_ancestors<S: ReadState>(
     state: &S,
+    lens: &Lens<'_>,
     operation: &mut Operation,
-    entry: &Entry,
+    origin: Origin<'_>,
     stable: &VersionVector,
     extent: &Extent,
 ) -> Result<(), Failure<S::Error>> {
+    let entry = origin.entry;
     let context = operation
         .context
         .clone()
         .unwrap_or_else(|| entry.dependencies.clone());
     for i in 0..operation.writes.len() {
         let at = operation.slot(operation.writes[i].path());
-        if let SlotWrite::Assign {
+        let SlotWrite::Assign {
             content: Content::Value(_),
             creates,
             keeps,
             ..
         } = &mut operation.writes[i]
-            && (!*creates || operation.context.is_some())
-        {
-            *keeps = ancestors(&state.slot(&at).map_err(Failure::State)?, &context, stable);
-            extent.add(keeps.bytes())?;
-        }
+        else {
+            continue;
+        };
+        let is_new = *creates && operation.context.is_none();
+        let slot = match is_new {
+            true => Slot::default(),
+            false => state.slot(&at).map_err(Failure::State)?,
+        };
+        let of_entry = slot.siblings.iter().find(|v| v.dot == entry.dot);
+        *keeps = if !lens.merges_changes() {
+            ancestors::keeps(&slot, &context, stable)
+        } else if let Some(earlier) = of_entry {
+            earlier.provenance.keeps.clone()
+        } else {
+            let history = History::of(&Vec::from_iter(slot.current()));
+            let seen = history.point(&context);
+            let mut merged = origin.merged.iter();
+            let merged = merged.find(|one| one.path == at.path && one.point == seen);
+            let own = Own {
+                dot: entry.dot,
+                time: entry.time,
+                seen,
+                merged: merged.map(|one| &one.value),
+                request: origin.request.map(short_hash),
+            };
+            history.keeps(own, stable)
+        };
+        extent.add(keeps.bytes())?;
     }
     Ok(())
 }
 
-fn ancestors(slot: &Slot, context: &VersionVector, stable: &VersionVector) -> Keeps {
-    let mut all = Vec::new();
-    for version in slot.current() {
-        all.extend_from_slice(version.provenance.keeps.ancestors());
-        if let Content::Value(value) = &version.content {
-            all.push(Ancestor {
-                dot: version.dot,
-                time: version.time,
-                value: value.clone(),
-            });
-        }
-    }
-    all.retain(|ancestor| context.covers(ancestor.dot));
-    all.sort_by_key(|ancestor| Reverse((ancestor.time, ancestor.dot)));
-    let (mut kept, mut bytes) = (Vec::<Ancestor>::new(), 0);
-    for ancestor in all {
-        let is_stable = stable.covers(ancestor.dot);
-        if is_stable
-            || kept
-                .iter()
-                .all(|newer| newer.dot.replica != ancestor.dot.replica)
-        {
-            bytes += ancestor.value.data.len();
-            kept.extend((bytes <= ANCESTORS_BYTES_MAX).then_some(ancestor));
-        }
-        if is_stable {
-            break;
-        }
-    }
-    if kept.is_empty() {
-        Keeps::Nothing
-    } else {
-        Keeps::Ancestors(Arc::new(kept))
-    }
-}
-
-/// The newest version that all of these descend from.
-#[must_use]
-pub fn base<'a>(versions: &[&'a Version]) -> Option<&'a Value> {
-    let ancestors = |version: &&'a Version| version.provenance.keeps.ancestors();
-    let has_seen = |version, dot: Dot| {
-        ancestors(version)
-            .iter()
-            .any(|own| own.dot.replica == dot.replica && own.dot.seq >= dot.seq)
-    };
-    let common = versions
-        .iter()
-        .flat_map(ancestors)
-        .filter(|one| versions.iter().all(|version| has_seen(version, one.dot)));
-    Some(&common.max_by_key(|one| (one.time, one.dot))?.value)
+#[allow(clippy::cast_possible_truncation, reason = "half of a hash")]
+fn short_hash(bytes: &[u8]) -> u64 {
+    twox_hash::XxHash3_128::oneshot(bytes) as u64
 }
 
 /// Values of one slot that disagree.
@@ -126,10 +133,30 @@ pub struct Contest {
     pub slot: usize,
     /// The versions.
     pub dots: Vec<Dot>,
-    /// Their last common ancestor.
+    /// Their last common value, if there is just one.
     pub base: Option<Value>,
-    /// `{base, versions}` for the function; `None` if a value is not JSON.
-    pub arguments: Option<String>,
+    /// What the function gets; `None` if a base is no longer known.
+    pub plan: Option<Plan>,
+}
+
+/// Concurrent values, and how they are merged: each into the result of those before it.
+#[derive(Debug, Clone)]
+pub struct Plan {
+    /// Oldest first.
+    pub versions: Vec<Side>,
+    /// One for each version but the first.
+    pub bases: Vec<Base>,
+}
+
+/// One of them.
+#[derive(Debug, Clone)]
+pub struct Side {
+    /// Its name.
+    pub dot: Dot,
+    /// When it was written.
+    pub time: Timestamp,
+    /// What it says.
+    pub value: Value,
 }
 
 /// The slots of a key that its function is asked about. Declared fields are left to the policy, as their index is.
@@ -145,54 +172,153 @@ pub fn contests(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Vec<Contest> {
     };
     let contest = |(place, (path, slot)): (usize, &(Path, Slot))| {
         let live: Vec<&Version> = slot.current().filter(|v| v.content.is_live()).collect();
-        let mut versions = view::distinct(lens, &live);
+        let mut versions = match lens.merges_changes() {
+            true => without_repeats(&live),
+            false => view::distinct(lens, &live),
+        };
         if versions.len() < 2
-            || lens.spec.field(path).is_some()
+            || lens.spec.indexes(path)
             || live.iter().any(|v| v.content == Content::Object)
         {
             return None;
         }
         versions.sort_by_key(|v| (v.written().millis(), v.as_partner().rank()));
-        let base = base(&live);
+        let plan = plan(lens, &live, &versions);
         Some(Contest {
             slot: place,
             dots: live.iter().map(|v| v.dot).collect(),
-            base: base.cloned(),
-            arguments: arguments(lens, base, &versions),
+            base: plan.as_ref().and_then(Plan::only_base),
+            plan,
         })
     };
     slots.iter().enumerate().filter_map(contest).collect()
 }
 
-fn arguments(lens: &Lens<'_>, base: Option<&Value>, versions: &[&Version]) -> Option<String> {
-    fn json(value: &Value) -> Option<&str> {
-        str::from_utf8(&value.data)
-            .ok()
-            .filter(|_| value.media.is_none())
-    }
-    let mut text = base
-        .and_then(json)
-        .map_or_else(|| "{".to_owned(), |base| format!(r#"{{"base":{base},"#));
-    text.push_str(r#""versions":["#);
-    for version in versions {
-        let Content::Value(value) = &version.content else {
-            return None;
+/// A request that two regions have taken under one idempotency key counts once.
+fn without_repeats<'a>(versions: &[&'a Version]) -> Vec<&'a Version> {
+    let request = |version: &Version| match &version.provenance.keeps {
+        Keeps::Changes(own) => own.request,
+        _ => None,
+    };
+    let repeats = |one: &Version, other: &Version| {
+        other.dot < one.dot
+            && request(one).is_some_and(|key| request(other) == Some(key))
+            && one.has_value_of(other)
+    };
+    let stays = |one: &&Version| !versions.iter().any(|other| repeats(one, other));
+    versions.iter().copied().filter(stays).collect()
+}
+
+fn plan(lens: &Lens<'_>, live: &[&Version], versions: &[&Version]) -> Option<Plan> {
+    let changes = Vec::from_iter(versions.iter().copied().filter_map(Change::of));
+    let bases = if lens.merges_changes() {
+        History::of(live).bases(&Vec::from_iter(&changes))?
+    } else {
+        let base = Base {
+            value: ancestors::base(live).cloned(),
+            reverts: Vec::new(),
         };
-        // Names of regions hold nothing that JSON escapes.
-        let region = lens
-            .regions
-            .name(version.dot.replica)
-            .map_or("", |name| name.as_str());
-        write!(
-            text,
-            r#"{{"value":{},"region":"{region}","time":"{}"}},"#,
-            json(value)?,
-            version.written()
-        )
-        .ok()?;
+        vec![base; versions.len() - 1]
+    };
+    let side = |(version, change): (&&Version, Change)| Side {
+        dot: version.dot,
+        time: version.written(),
+        value: change.to,
+    };
+    let versions = versions.iter().zip(changes).map(side).collect();
+    Some(Plan { versions, bases })
+}
+
+/// Values that a writer was shown merged.
+#[derive(Debug, Clone)]
+pub struct Seen {
+    /// As in [`Merged`].
+    pub point: VersionVector,
+    /// The newest of them, which stands for all if the function has no result.
+    pub newest: Value,
+    /// As in [`Contest`].
+    pub plan: Option<Plan>,
+}
+
+/// What a writer with this context has seen in a slot, if only its function can tell.
+#[must_use]
+pub fn seen(slot: &Slot, context: &VersionVector) -> Option<Seen> {
+    if slot.siblings.len() < 2 && slot.siblings.iter().all(|v| context.covers(v.dot)) {
+        return None;
     }
-    text.pop();
-    Some(text + "]}")
+    let live = Vec::from_iter(slot.current());
+    let history = History::of(&live);
+    let point = history.point(context);
+    if history.value_at(&point).is_some() {
+        return None;
+    }
+    let (mut heads, counted) = (history.heads(&point)?, without_repeats(&live));
+    let is_among = |all: &[&Version], dot| all.iter().any(|version| version.dot == dot);
+    heads.retain(|head| is_among(&counted, head.dot) || !is_among(&live, head.dot));
+    let side = |head: &&Change| Side {
+        dot: head.dot,
+        time: head.time,
+        value: head.to.clone(),
+    };
+    let versions = heads.iter().map(side).collect();
+    Some(Seen {
+        newest: heads.last()?.to.clone(),
+        plan: history.bases(&heads).map(|bases| Plan { versions, bases }),
+        point,
+    })
+}
+
+impl Plan {
+    fn only_base(&self) -> Option<Value> {
+        let first = self.bases.first().filter(|base| base.reverts.is_empty())?;
+        let is_only = self.bases.iter().all(|base| base == first);
+        first.value.clone().filter(|_| is_only)
+    }
+
+    /// `{versions, bases, at}` for the function's caller; `None` if a value is not JSON.
+    #[must_use]
+    pub fn arguments(&self, lens: &Lens<'_>, key: &Key, path: &Path) -> Option<String> {
+        fn json(value: &Value) -> Option<&str> {
+            str::from_utf8(&value.data)
+                .ok()
+                .filter(|_| value.media.is_none())
+        }
+        // Names of regions hold nothing that JSON escapes.
+        let side = |dot: Dot, time: Timestamp, value: &Value| {
+            let region = lens.regions.name(dot.replica);
+            let (region, value) = (region.map_or("", |name| name.as_str()), json(value)?);
+            Some(format!(
+                r#"{{"value":{value},"region":"{region}","time":"{time}"}}"#
+            ))
+        };
+        let versions = self.versions.iter();
+        let versions = versions.map(|one| side(one.dot, one.time, &one.value));
+        let versions = versions.collect::<Option<Vec<_>>>()?.join(",");
+        let mut text = format!(r#"{{"versions":[{versions}],"bases":["#);
+        for (place, base) in self.bases.iter().enumerate() {
+            if self.bases[..place].last() == Some(base) {
+                text.push_str("null,");
+                continue;
+            }
+            text.push('{');
+            if let Some(value) = base.value.as_ref().and_then(json) {
+                write!(text, r#""value":{value},"#).ok()?;
+            }
+            let reverts = base.reverts.iter().map(|one| {
+                let before = side(one.dot, one.time, &one.from)?;
+                Some(format!("[{},{before}]", json(&one.to)?))
+            });
+            let reverts = reverts.collect::<Option<Vec<_>>>()?.join(",");
+            write!(text, r#""reverts":[{reverts}]}},"#).ok()?;
+        }
+        text.truncate(text.trim_end_matches(',').len());
+        text.push(']');
+        if lens.merges_changes() {
+            let at = json!({"key": key.as_str(), "path": lens.spec.data_type.field(path)});
+            write!(text, r#","at":{at}"#).ok()?;
+        }
+        Some(text + "}")
+    }
 }
 
 impl Contest {

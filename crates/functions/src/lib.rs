@@ -5,6 +5,7 @@
 
 pub mod design;
 
+use atoll_pow as _;
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
@@ -58,7 +59,7 @@ pub fn check(source: &str) -> Result<(), Failure> {
     with_function(source, |_, _| Ok(()))
 }
 
-/// Calls `merge`. `arguments` is the JSON object `{base, versions}`; the answer is JSON, or `None` for `undefined`.
+/// Calls `merge`. `arguments` is the JSON object `{versions, bases, at}`; the answer is JSON, or `None` for `undefined`.
 ///
 /// # Errors
 /// [`Failure`].
@@ -91,9 +92,19 @@ fn in_engine<I: Intrinsic, T>(
 ) -> Result<T, Failure> {
     let runtime = Runtime::new().map_err(|_| Failure::Memory)?;
     let context = Context::custom::<I>(&runtime).map_err(|_| Failure::Memory)?;
-    let stopped = bound(&runtime);
+    let began = Instant::now();
+    let stopped = bound(&runtime, began);
+    let why = Rc::clone(&stopped);
+    let is_late = move || {
+        let is_late = began.elapsed() > TIME_MAX;
+        if is_late {
+            why.set(Some(Failure::Time));
+        }
+        is_late
+    };
     let result = context.with(|ctx| {
         ctx.eval(include_str!("sandbox.js"))
+            .and_then(|set_up: Function<'_>| set_up.call((Function::new(ctx.clone(), is_late)?,)))
             .and_then(|call| run(&ctx, call))
             .catch(&ctx)
             .map_err(failure)
@@ -102,11 +113,11 @@ fn in_engine<I: Intrinsic, T>(
 }
 
 /// Sets the bounds. The cell tells which one has stopped the engine.
-fn bound(runtime: &Runtime) -> Rc<Cell<Option<Failure>>> {
+fn bound(runtime: &Runtime, began: Instant) -> Rc<Cell<Option<Failure>>> {
     runtime.set_memory_limit(MEMORY_BYTES);
     runtime.set_max_stack_size(STACK_BYTES);
     let stopped = Rc::new(Cell::new(None));
-    let (why, began, mut steps) = (Rc::clone(&stopped), Instant::now(), 0);
+    let (why, mut steps) = (Rc::clone(&stopped), 0);
     runtime.set_interrupt_handler(Some(Box::new(move || {
         steps += STEPS_A_POLL;
         if steps > STEPS_MAX {
@@ -160,7 +171,8 @@ fn position(stack: &str) -> Option<(u32, u32)> {
 mod tests {
     use super::*;
 
-    const ARGUMENTS: &str = r#"{"base": 10, "versions": [{"value": 12}, {"value": 15}]}"#;
+    const ARGUMENTS: &str =
+        r#"{"versions": [{"value": 12}, {"value": 15}], "bases": [{"value": 10, "reverts": []}]}"#;
 
     fn run(body: &str) -> Result<Option<String>, String> {
         merge(
@@ -178,6 +190,26 @@ mod tests {
         );
         assert_eq!(run("return null"), Ok(Some("null".into())));
         assert_eq!(run(""), Ok(None));
+    }
+
+    #[test]
+    fn versions_with_different_bases_are_merged_by_pairs() {
+        let sum = "const merge = (base, all, at) => at.key === 'k' && all.reduce((n, v) => n + v.value - base, base)";
+        let arguments = r#"{"versions": [{"value": 11}, {"value": 12}, {"value": 14}, {"value": 30}], "at": {"key": "k", "path": ""},
+            "bases": [{"value": 10, "reverts": []}, null, {"value": 25, "reverts": [[7, {"value": 2}]]}]}"#;
+        assert_eq!(merge(sum, arguments), Ok(Some("27".into())));
+    }
+
+    /// The C library's `pow` differs from this one in some last bits.
+    #[test]
+    fn powers_are_the_portable_ones() {
+        let powers = run(
+            "return Array.from({length: 5000}, (_, n) => `${(1 + n / 1e5) ** (1 + n % 360 / 12)}`).join()",
+        );
+        let power =
+            |n: u32| atoll_pow::pow(1.0 + f64::from(n) / 1e5, 1.0 + f64::from(n % 360) / 12.0);
+        let expected = Vec::from_iter((0..5000).map(|n| power(n).to_string())).join(",");
+        assert!(powers == Ok(Some(format!("\"{expected}\""))));
     }
 
     #[test]
@@ -203,6 +235,14 @@ mod tests {
             ),
             ("return new Array(2e8).sort()", "sort"),
             ("return [].concat(new Array(2e8))", "concat"),
+            (
+                "return 'a'.repeat(3e6).indexOf('a'.repeat(15e5) + 'b')",
+                "indexOf",
+            ),
+            (
+                "return 'a'.repeat(3e6).split('a'.repeat(15e5) + 'b')",
+                "split",
+            ),
             ("return merge()", "stack"),
             ("return Math.random()", "Math.random"),
             ("return Date.now()", "Date"),

@@ -1,5 +1,5 @@
-// Runs before the user's source. Its value is the function that calls the user's.
-(() => {
+// Runs before the user's source. It answers with the function that calls the user's.
+(isLate) => {
   const { parse, stringify } = JSON, { apply } = Reflect;
 
   // These differ from call to call, or between machines.
@@ -19,6 +19,26 @@
     };
   }
 
+  // A search is one step, and compares what it looks for at every place where that may begin.
+  const { indexOf, slice } = String.prototype, BEGINNING = 32;
+  for (const name of "includes indexOf lastIndexOf replace replaceAll split".split(" ")) {
+    const method = String.prototype[name];
+    String.prototype[name] = function (...given) {
+      if (this == null) return apply(method, this, given);
+      const text = `${this}`;
+      if (text.length > 1e4 && isLate()) throw new RangeError("the time is over");
+      if (typeof given[0] === "object" && given[0] && !given[0][Symbol.match] && !given[0][Symbol.split] && !given[0][Symbol.replace]) given[0] = `${given[0]}`;
+      const sought = given[0];
+      if (typeof sought === "string" && sought.length > BEGINNING && text.length * sought.length > 1e8) {
+        const beginning = apply(slice, sought, [0, BEGINNING]);
+        for (let at = -1, work = 0; (at = apply(indexOf, text, [beginning, at + 1])) >= 0; ) {
+          if ((work += sought.length) > 1e8) throw new RangeError(`${name} would compare more than 100,000,000 characters`);
+        }
+      }
+      return apply(method, text, given);
+    };
+  }
+
   const exact = (_, value) => {
     const type = typeof value;
     if (type === "function" || type === "symbol" || value !== value || value instanceof Set || value instanceof Map) {
@@ -28,8 +48,27 @@
     return value;
   };
 
+  // Each version is merged into the result so far, over its own base. Where a base is null, it is the one before.
   return (merge, text) => {
-    const { base, versions } = parse(text, exact);
-    return stringify(merge(base, versions), exact);
+    const { versions, bases, at } = parse(text, exact);
+    const call = (base, sides) => {
+      const result = stringify(at ? merge(base, sides, { ...at }) : merge(base, sides), exact);
+      return result === undefined ? undefined : parse(result);
+    };
+    let result = versions[0];
+    for (let n = 0; n < bases.length; ) {
+      let { value: base, reverts } = bases[n];
+      for (const [after, before] of reverts) {
+        base = call(after, [{ ...before, value: base }, before]);
+        if (base === undefined) return undefined;
+      }
+      const sides = [result];
+      do sides[sides.length] = versions[++n];
+      while (bases[n] === null);
+      const { region, time } = versions[n];
+      result = { value: call(base, sides), region, time };
+      if (result.value === undefined) return undefined;
+    }
+    return stringify(result.value);
   };
-})()
+}
