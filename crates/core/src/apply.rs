@@ -48,6 +48,9 @@ pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Er
                 continue;
             };
             index += 1;
+            if state.is_void(entry, operation) {
+                continue;
+            }
             let at = SlotName {
                 collection: operation.collection.clone(),
                 key: operation.key.clone(),
@@ -84,6 +87,10 @@ impl EntryWrite<'_> {
     /// # Errors
     /// When the state cannot be read.
     pub fn apply<S: WriteState>(&self, state: &mut S, index: &mut u32) -> Result<usize, S::Error> {
+        if state.is_void(self.entry, self.operation) {
+            *index += self.operation.additions();
+            return Ok(0);
+        }
         let mut conflicts = 0;
         for write in &self.operation.writes {
             let at = self.operation.slot(write.path());

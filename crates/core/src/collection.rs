@@ -166,6 +166,10 @@ impl CollectionSpec {
     pub fn level(&self) -> Level {
         let of_rules = if self.rules.is_empty() {
             Level::FIRST
+        } else if self.rules.is_dropped_with_object {
+            Level::DROPS
+        } else if self.rules.fields.iter().any(Field::is_typed) {
+            Level::TYPED_FIELDS
         } else if self.rules.expires_after_ms.is_some() {
             Level::EXPIRY
         } else {
@@ -194,6 +198,8 @@ pub struct Rules {
     pub keeps_base: bool,
     /// How long a key lives after a write that does not say; from level 7 on.
     pub expires_after_ms: Option<u64>,
+    /// Whether whoever declares collections drops this one when its manifest is gone; from level 9 on.
+    pub is_dropped_with_object: bool,
 }
 
 impl Rules {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::content::{Content, Value};
 use crate::counter::Floor;
+use crate::drops::Dropping;
 use crate::generated::Generated;
 use crate::hlc::Timestamp;
 use crate::home::Declaration;
@@ -56,6 +57,8 @@ pub struct Entry {
     pub declares: Option<Box<Declaration>>,
     /// Set if the store chose the key of its operation; from level 4 on.
     pub generated: Option<Box<Generated>>,
+    /// Set if it drops a collection; from level 9 on.
+    pub drops: Option<Box<Dropping>>,
 }
 
 /// A version that a narrowed context passed over. Another region needs its value for the ledger, and may have replaced it
@@ -165,6 +168,7 @@ impl Entry {
             returns: None,
             declares: None,
             generated: None,
+            drops: None,
         }
     }
 
@@ -184,7 +188,7 @@ impl Entry {
     #[must_use]
     pub fn changes_data(&self) -> bool {
         let first = self.operations.first().and_then(|o| o.writes.first());
-        first.is_some_and(|write| !matches!(write, SlotWrite::Sweep { .. }))
+        first.is_some_and(|write| !matches!(write, SlotWrite::Sweep { .. })) || self.drops.is_some()
     }
 
     /// Makes an entry whose operations repeat a key put one version into each slot: only the last one
@@ -382,6 +386,13 @@ impl Operation {
         }
     }
 
+    /// How often it adds to counters.
+    #[must_use]
+    pub fn additions(&self) -> u32 {
+        let adds = |write: &SlotWrite| u32::from(matches!(write, SlotWrite::Add { .. }));
+        self.writes.iter().map(adds).sum()
+    }
+
     /// Whether it deletes the whole value: every write of it deletes.
     #[must_use]
     pub fn deletes(&self) -> bool {
@@ -447,6 +458,7 @@ mod tests {
             written: None,
             declares: None,
             generated: None,
+            drops: None,
         }
     }
 

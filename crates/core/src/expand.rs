@@ -9,7 +9,7 @@ use crate::entry::{Entry, Operation};
 use crate::expiry;
 use crate::extent::Extent;
 use crate::field;
-use crate::intent::{self, Intent, Precondition, Rejection};
+use crate::intent::{self, Action, Intent, Precondition, Rejection};
 use crate::path::{PATH_BYTES_MAX, Path};
 use crate::state::{ReadState, SlotName};
 use crate::types;
@@ -54,8 +54,9 @@ pub fn expand<S: ReadState>(
         extent,
     };
     let mut writes = types::expand(&keyed, intent, || {
-        intent
-            .precondition
+        let is_touch = intent.action == Action::Touch;
+        (intent.precondition)
+            .or(is_touch.then_some(Precondition::Present))
             .map_or(Ok(()), |precondition| demand(&keyed, precondition))
     })?;
     field::free_guarded(&keyed, &mut writes)?;

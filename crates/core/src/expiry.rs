@@ -5,8 +5,8 @@
 
 use crate::collection::DataType;
 use crate::content::Content;
-use crate::entry::{Operation, SlotWrite};
-use crate::ids::ReplicaId;
+use crate::entry::{Entry, Operation, SlotWrite};
+use crate::ids::{Dot, ReplicaId};
 use crate::intent::{Action, Intent, Refusal, Rejection};
 use crate::level::Level;
 use crate::path::Path;
@@ -44,7 +44,8 @@ impl Slot {
     #[must_use]
     pub fn expires(&self) -> Option<Expires> {
         let mut longest = None;
-        for version in self.current().filter(|version| version.content.is_live()) {
+        let is_hidden = !self.has_live_sibling() && self.is_soft_deleted();
+        for version in (self.current()).filter(|version| is_hidden || version.content.is_live()) {
             longest = longest.max(Some(Expires {
                 at: version.provenance.expires?,
                 origin: version.dot.replica,
@@ -158,12 +159,66 @@ pub fn make_way<S: ReadState>(
     })
 }
 
+/// A Counter, Set or Map that never had an expiry has no mark, so that it costs nothing. If `operation`, which is not applied
+/// yet, gives it one without having seen what `origin` has put there, this is the mark by which that origin lets the key stay.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn objection<S: ReadState>(
+    state: &S,
+    entry: &Entry,
+    operation: &Operation,
+    is_origin: impl Fn(ReplicaId) -> bool,
+) -> Result<Option<Operation>, S::Error> {
+    if operation.expires.is_none() || !operation.writes.iter().any(SlotWrite::sets_expiry) {
+        return Ok(None);
+    }
+    let at = operation.slot(&Path::root());
+    let root = state.slot(&at)?;
+    if root.has_live_sibling() || state.is_void(entry, operation) {
+        return Ok(None);
+    }
+    let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
+    let is_unseen = |dot: Dot| is_origin(dot.replica) && !context.covers(dot);
+    let has_unseen = |slot: &Slot| {
+        let mut sums = slot.counter.contributions.iter();
+        (slot.siblings.iter()).any(|version| version.content.is_live() && is_unseen(version.dot))
+            || sums.any(|sum| {
+                sum.position != sum.floor && is_unseen(Dot::new(sum.replica, sum.position.seq))
+            })
+    };
+    let objects = has_unseen(&root) || state.below(&at)?.iter().any(|(_, slot)| has_unseen(slot));
+    Ok(objects.then(|| at.operation(vec![SlotWrite::Mark { path: Path::root() }])))
+}
+
+/// The same for an operation that returns: it gets the mark itself, if the key was given an expiry meanwhile.
+pub(crate) fn keep_staying<S: ReadState>(
+    state: &S,
+    operation: &mut Operation,
+) -> Result<(), S::Error> {
+    let is_at_root = |write: &SlotWrite| {
+        write.path().is_root() && !matches!(write, SlotWrite::Add { .. } | SlotWrite::Reset { .. })
+    };
+    if operation.expires.is_none()
+        && operation.lineage.is_none()
+        && !operation.deletes()
+        && !operation.writes.iter().any(is_at_root)
+        && (state.slot(&operation.slot(&Path::root()))?.expires()).is_some()
+    {
+        (operation.writes).insert(0, SlotWrite::Mark { path: Path::root() });
+    }
+    Ok(())
+}
+
 /// When the versions that these writes put at the root expire. Adds the write of a mark where the type needs one.
 pub(crate) fn decide<S: ReadState>(
     keyed: &Keyed<'_, S>,
     intent: &Intent,
     writes: &mut Vec<SlotWrite>,
 ) -> Result<Option<u64>, Failure<S::Error>> {
+    if intent.action == Action::Check {
+        return Ok(None);
+    }
     let spec = keyed.lens.spec;
     let said = intent
         .expiry
@@ -182,13 +237,28 @@ pub(crate) fn decide<S: ReadState>(
         spec.data_type,
         DataType::Counter | DataType::Set | DataType::Map
     );
+    let is_everywhere = keyed.entry.level >= Level::EXPIRY_EVERYWHERE;
+    if intent.action == Action::Touch && said.is_none() {
+        let problem = "a touch needs an expiry: give one, or declare expiresAfter";
+        return Err(Rejection::InvalidValue(problem.into()).into());
+    }
     if intent.action == Action::Delete {
+        if is_everywhere && spec.rules.has_soft_deletes {
+            let expires = keyed.slot(&Path::root())?.expires();
+            return Ok(expires.map(|expires| expires.at));
+        }
         if has_marks && keyed.sees_live(&keyed.slot(&Path::root())?) {
             writes.push(SlotWrite::Drop { path: Path::root() });
         }
         return Ok(None);
     }
-    if has_marks && said.is_some() {
+    // An operation repeats what the key's marks say, or a concurrent delete would take that away.
+    let repeats = || {
+        keyed
+            .slot(&Path::root())
+            .map(|root| root.has_live_sibling())
+    };
+    if has_marks && (said.is_some() || (is_everywhere && !writes.is_empty() && repeats()?)) {
         writes.insert(0, SlotWrite::Mark { path: Path::root() });
     }
     Ok(match said {

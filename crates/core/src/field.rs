@@ -2,6 +2,10 @@
 //!
 //! What a key *holds* depends on no policy, so a policy can change and no index moves. It includes all that any policy shows.
 
+use std::collections::BTreeSet;
+
+use serde_json::Value as Json;
+
 use crate::collection::CollectionSpec;
 use crate::constraint::Constraint;
 use crate::content::Content;
@@ -20,7 +24,7 @@ use crate::view::{self, Lens};
 use crate::writer::{Failure, Keyed};
 
 /// A field as declared.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Field {
     /// Where it lies in each document.
     pub path: Path,
@@ -30,6 +34,64 @@ pub struct Field {
     pub references: Option<CollectionName>,
     /// Whether writes that break this are refused, and not only listed.
     pub is_enforced: bool,
+    /// What it holds beside null. From level 9 on, as are the rest.
+    pub kind: Option<FieldType>,
+    /// Whether every document has a value there.
+    pub is_required: bool,
+    /// Whether it holds an array, of which each element is indexed.
+    pub has_elements: bool,
+    /// The field that orders the keys of one value.
+    pub then: Option<Path>,
+}
+
+/// What a field holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FieldType {
+    /// A string.
+    String = 1,
+    /// Any number.
+    Number = 2,
+    /// A whole one.
+    Integer = 3,
+    /// `true` or `false`.
+    Boolean = 4,
+}
+
+/// Most elements of an indexed array.
+pub const ELEMENTS_MAX: usize = 1000;
+
+impl FieldType {
+    /// All of them. Their numbers are stored.
+    pub const ALL: [FieldType; 4] = [
+        FieldType::String,
+        FieldType::Number,
+        FieldType::Integer,
+        FieldType::Boolean,
+    ];
+
+    /// Whether a value is of this type, or null.
+    #[must_use]
+    pub fn takes(self, value: &Json) -> bool {
+        match (self, value) {
+            (FieldType::Integer, Json::Number(n)) => n.as_f64().is_some_and(|n| n.fract() == 0.0),
+            (_, Json::Null)
+            | (FieldType::String, Json::String(_))
+            | (FieldType::Number, Json::Number(_))
+            | (FieldType::Boolean, Json::Bool(_)) => true,
+            _ => false,
+        }
+    }
+
+    /// As messages name it.
+    #[must_use]
+    pub fn in_words(self) -> &'static str {
+        match self {
+            FieldType::String => "a string",
+            FieldType::Number => "a number",
+            FieldType::Integer => "a whole number",
+            FieldType::Boolean => "true or false",
+        }
+    }
 }
 
 /// A value that a key holds, and since when.
@@ -45,6 +107,110 @@ impl Field {
         .into_iter()
         .flatten()
     }
+
+    /// Whether it declares anything of level 9.
+    #[must_use]
+    pub fn is_typed(&self) -> bool {
+        self.kind.is_some() || self.is_required || self.has_elements || self.then.is_some()
+    }
+
+    /// What a key holds in its index. `at` is any slot of the key; see [`CollectionSpec::guarded_field`] for `is_guarded`.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn held<S: ReadState>(
+        &self,
+        state: &S,
+        at: &SlotName,
+        is_guarded: bool,
+    ) -> Result<Vec<Held>, S::Error> {
+        let mut held = Vec::new();
+        for version in versions(state, &at.at(self.path.clone()), is_guarded)? {
+            held.extend((self.values(&version).into_iter()).map(|value| (value, version.time)));
+        }
+        if let Some(then) = self.then.clone().filter(|_| !held.is_empty()) {
+            let at = at.at(then);
+            let seconds = versions(state, &at, false)?;
+            let mut values = Vec::from_iter(seconds.iter().filter_map(scalar));
+            // A policy may show no value there.
+            let mut is_sure = values.len() == 1 && seconds.len() == 1;
+            for above in at.path.above().into_iter().skip(1) {
+                is_sure &= state.slot(&at.at(above))?.siblings.len() == 1;
+            }
+            values.extend(Scalar::new(Json::Null).filter(|_| !is_sure));
+            let pairs = held.iter().flat_map(|(first, time)| {
+                values.iter().map(move |second| (first.then(second), *time))
+            });
+            held = pairs.collect();
+        }
+        held.sort_unstable();
+        held.dedup_by(|later, first| later.0 == first.0);
+        Ok(held)
+    }
+
+    /// The values of its index that a reader finds. `slots` are those of [`Field::slots`] at least, in path order.
+    #[must_use]
+    pub fn shown(&self, lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Vec<Scalar> {
+        let values = winner(lens, slots, &self.path).map_or_else(Vec::new, |v| self.values(v));
+        let Some(then) = &self.then else {
+            return values;
+        };
+        let second = winner(lens, slots, then).and_then(scalar);
+        let second = second.or_else(|| Scalar::new(Json::Null));
+        let pair = |first: &Scalar| Some(first.then(second.as_ref()?));
+        values.iter().filter_map(pair).collect()
+    }
+
+    /// The slots on the way to it and to its second field.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn slots<S: ReadState>(
+        &self,
+        state: &S,
+        at: &SlotName,
+    ) -> Result<Vec<(Path, Slot)>, S::Error> {
+        let ends = [&self.path].into_iter().chain(&self.then);
+        let paths = ends.flat_map(|end| end.above().into_iter().chain([end.clone()]));
+        let slot = |path: Path| Ok((path.clone(), state.slot(&at.at(path))?));
+        BTreeSet::from_iter(paths).into_iter().map(slot).collect()
+    }
+
+    fn values(&self, version: &Version) -> Vec<Scalar> {
+        match &version.content {
+            Content::Value(value) if self.has_elements => {
+                let elements = serde_json::from_slice::<Vec<Json>>(&value.data);
+                let elements = elements.unwrap_or_default().into_iter();
+                elements.filter_map(Scalar::new).collect()
+            }
+            _ => Vec::from_iter(scalar(version)),
+        }
+    }
+
+    /// What it takes, in words, unless it takes this.
+    fn refuses(&self, content: &Content) -> Option<String> {
+        let one = match (self.kind, &self.references) {
+            (_, Some(target)) => format!("a key of {target} as a string, or null"),
+            (Some(kind), None) => kind.in_words().to_owned(),
+            (None, None) => "a string, a number, a boolean or null".to_owned(),
+        };
+        let is_one = |value: &Json| match (self.kind, &self.references) {
+            (_, Some(_)) => FieldType::String.takes(value),
+            (Some(kind), None) => kind.takes(value),
+            (None, None) => !value.is_array() && !value.is_object(),
+        };
+        let value = match content {
+            Content::Value(value) => serde_json::from_slice(&value.data).ok()?,
+            Content::Object => Json::Object(serde_json::Map::new()),
+            Content::Tombstone => Json::Null,
+        };
+        if !self.has_elements {
+            return (!is_one(&value)).then_some(one);
+        }
+        let fits = |all: &Vec<Json>| all.len() <= ELEMENTS_MAX && all.iter().all(is_one);
+        (!value.is_null() && !value.as_array().is_some_and(fits))
+            .then(|| format!("an array of at most {ELEMENTS_MAX} elements, each {one}"))
+    }
 }
 
 impl CollectionSpec {
@@ -52,6 +218,13 @@ impl CollectionSpec {
     #[must_use]
     pub fn field(&self, path: &Path) -> Option<&Field> {
         self.rules.fields.iter().find(|field| field.path == *path)
+    }
+
+    /// Whether an index has the values at that path.
+    #[must_use]
+    pub fn indexes(&self, path: &Path) -> bool {
+        let mut fields = self.rules.fields.iter();
+        fields.any(|field| field.path == *path || field.then.as_ref() == Some(path))
     }
 
     /// The unique field whose value chooses the home. A key holds its value until a write replaces that very version:
@@ -65,16 +238,12 @@ impl CollectionSpec {
     }
 }
 
-/// The values in a field's slot, in order, unless the document or an object on the way is deleted for good. See
-/// [`CollectionSpec::guarded_field`] for `is_guarded`.
-///
-/// # Errors
-/// When the state cannot be read.
-pub fn held<S: ReadState>(
+/// The versions in a field's slot, unless the document or an object on the way is deleted for good.
+fn versions<S: ReadState>(
     state: &S,
     at: &SlotName,
     is_guarded: bool,
-) -> Result<Vec<Held>, S::Error> {
+) -> Result<Vec<Version>, S::Error> {
     let mut parent = None;
     for path in at.path.above().into_iter().filter(|_| !is_guarded) {
         let mut slot = state.slot(&SlotName { path, ..at.clone() })?;
@@ -86,19 +255,14 @@ pub fn held<S: ReadState>(
         parent = Some(births);
     }
     let slot = state.slot(at)?;
-    let dated = |version: &Version| Some((scalar(version)?, version.time));
-    let mut held: Vec<Held> = match parent {
-        Some(births) => members(&slot, Some(&births)).filter_map(dated).collect(),
-        None => slot.siblings.iter().filter_map(dated).collect(),
-    };
-    held.sort_unstable();
-    held.dedup_by(|later, first| later.0 == first.0);
-    Ok(held)
+    Ok(match parent {
+        Some(births) => members(&slot, Some(&births)).cloned().collect(),
+        None => slot.siblings,
+    })
 }
 
-/// The value that a reader finds in a field, and its version. `slots` are those on the way to it at least, in path order.
-#[must_use]
-pub fn shown(lens: &Lens<'_>, slots: &[(Path, Slot)], path: &Path) -> Option<(Scalar, Version)> {
+/// The version that a reader finds in a field. `slots` are those on the way to it at least, in path order.
+fn winner<'a>(lens: &Lens<'_>, slots: &'a [(Path, Slot)], path: &Path) -> Option<&'a Version> {
     let slot_at = |path: &Path| {
         slots
             .binary_search_by(|(other, _)| other.cmp(path))
@@ -113,22 +277,22 @@ pub fn shown(lens: &Lens<'_>, slots: &[(Path, Slot)], path: &Path) -> Option<(Sc
             .filter(|v| v.content == Content::Object)?;
         parent = Some(births_of(members(slot, parent.as_ref())));
     }
-    let winner = view::choose_among(lens, members(slot_at(path)?, parent.as_ref())).winner?;
-    Some((scalar(winner)?, winner.clone()))
+    let slot = slot_at(path)?;
+    let dot = view::choose_among(lens, members(slot, parent.as_ref()))
+        .winner?
+        .dot;
+    slot.siblings.iter().find(|version| version.dot == dot)
 }
 
 /// The slots on the way to a field, and its own.
-///
-/// # Errors
-/// When the state cannot be read.
-pub fn way_to<S: ReadState>(state: &S, at: &SlotName) -> Result<Vec<(Path, Slot)>, S::Error> {
+fn way_to<S: ReadState>(state: &S, at: &SlotName) -> Result<Vec<(Path, Slot)>, S::Error> {
     let paths = at.path.above().into_iter().chain([at.path.clone()]);
     paths
         .map(|path| Ok((path.clone(), state.slot(&SlotName { path, ..at.clone() })?)))
         .collect()
 }
 
-/// As [`shown`], of a stored key, which may be soft-deleted.
+/// The value that a reader finds in a field of a stored key, which may be soft-deleted, and its version.
 ///
 /// # Errors
 /// When the state cannot be read.
@@ -139,31 +303,41 @@ pub fn stored<S: ReadState>(
 ) -> Result<Option<(Scalar, Version)>, S::Error> {
     let mut slots = way_to(state, at)?;
     slots[0].1.reveal();
-    Ok(shown(lens, &slots, &at.path))
+    let winner = winner(lens, &slots, &at.path);
+    Ok(winner.and_then(|version| Some((scalar(version)?, version.clone()))))
 }
 
-/// Refuses an array or an object in a declared field, and a reference that is no key.
+/// The required fields that a stored document lacks.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn lacking<'a, S: ReadState>(
+    state: &S,
+    lens: &Lens<'a>,
+    root: &SlotName,
+) -> Result<Vec<&'a Path>, S::Error> {
+    let mut lacking = Vec::new();
+    for field in lens.spec.rules.fields.iter().filter(|one| one.is_required) {
+        let slots = way_to(state, &root.at(field.path.clone()))?;
+        let is_null = |v: &Version| scalar(v).is_some_and(|value| value.json().is_null());
+        if view::shows_object(lens, &slots[0].1)
+            && winner(lens, &slots, &field.path).is_none_or(is_null)
+        {
+            lacking.push(&field.path);
+        }
+    }
+    Ok(lacking)
+}
+
+/// Refuses what a declared field does not take.
 pub(crate) fn check_values(spec: &CollectionSpec, operation: &Operation) -> Result<(), Rejection> {
     for write in &operation.writes {
         let SlotWrite::Assign { path, content, .. } = write else {
             continue;
         };
-        let Some(field) = spec
-            .field(path)
-            .filter(|field| field.is_enforced && content.is_live())
-        else {
+        let field = spec.field(path).filter(|field| field.is_enforced);
+        let Some(takes) = field.and_then(|field| field.refuses(content)) else {
             continue;
-        };
-        // Documents store their leaves without white space.
-        let first = match content {
-            Content::Value(value) => value.data.first().copied(),
-            Content::Object | Content::Tombstone => None,
-        };
-        let takes = match (first, &field.references) {
-            (Some(b'"' | b'n'), _) => continue,
-            (_, Some(target)) => format!("a key of {target} as a string, or null"),
-            (None | Some(b'['), None) => "a string, a number, a boolean or null".to_owned(),
-            (Some(_), None) => continue,
         };
         return Err(Rejection::InvalidValue(format!(
             "the field {} of {:?} takes {takes}",

@@ -239,6 +239,7 @@ mod tests {
             written: None,
             declares: None,
             generated: None,
+            drops: None,
         }
     }
 

@@ -69,6 +69,10 @@ pub enum Action {
     Delete,
     /// Typed operations on a Counter, Set or Map: a JSON object, as text.
     Ops(Bytes),
+    /// Nothing: only its precondition counts. From level 9 on, as is the next.
+    Check,
+    /// Give a key that is there another expiry.
+    Touch,
 }
 
 /// What must hold for a write to be accepted.
@@ -97,7 +101,7 @@ impl Action {
         match self {
             Action::Put(value) => value.data.len(),
             Action::Patch(text) | Action::Ops(text) => text.len(),
-            Action::Delete => 0,
+            Action::Delete | Action::Check | Action::Touch => 0,
         }
     }
 }

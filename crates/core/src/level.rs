@@ -25,14 +25,26 @@ impl Level {
     pub const SEVENTH: Level = Level(7);
     /// What regions that were let go rest on is kept, numbered keys are exclusive creations, and two stores become one again.
     pub const EIGHTH: Level = Level(8);
+    /// Merge functions get the base that writers saw, operations carry expiry, and what the constants below name.
+    pub const NINTH: Level = Level(9);
     /// Keys expire. New gates name their feature, as these do.
     pub const EXPIRY: Level = Level::SEVENTH;
     /// Slots have checksums, and nodes compare and repair them.
     pub const COMPARING: Level = Level::SEVENTH;
     /// A region can begin with an archive.
     pub const RESTORING: Level = Level::SEVENTH;
+    /// Versions keep the changes that led to them.
+    pub const MERGED_BASES: Level = Level::NINTH;
+    /// Operations and soft deletes keep their key's expiry, and references heed it.
+    pub const EXPIRY_EVERYWHERE: Level = Level::NINTH;
+    /// Keys can be checked and touched, and a batch can have a key chosen.
+    pub const CHECKS: Level = Level::NINTH;
+    /// Fields can have a type, be required, hold arrays, and have a second field in their index.
+    pub const TYPED_FIELDS: Level = Level::NINTH;
+    /// Collections can be dropped.
+    pub const DROPS: Level = Level::NINTH;
     /// The greatest that this program knows.
-    pub const NEWEST: Level = Level::EIGHTH;
+    pub const NEWEST: Level = Level::NINTH;
 
     /// The level of that number, if this program knows it.
     #[must_use]

@@ -14,7 +14,7 @@
 //! - [`provenance`]: when a version was written, and to which document it belongs
 //! - [`view`]: which versions a declared policy shows
 //! - [`field`], [`constraint`], [`home`], [`merge`], [`generated`]: the rules that a collection may declare
-//! - [`expiry`]: when a key is gone by itself
+//! - [`expiry`]: when a key is gone by itself; [`drops`]: when a whole collection is
 //! - [`types`]: one file a data type: what it takes, writes and answers
 //! - [`piece`]: slots that never conflict; [`revisions`]: CouchDB's databases, made of them
 
@@ -25,6 +25,7 @@ pub mod conflict;
 pub mod constraint;
 pub mod content;
 pub mod counter;
+pub mod drops;
 pub mod entry;
 pub mod expand;
 pub mod expiry;

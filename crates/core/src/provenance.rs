@@ -9,6 +9,7 @@ use crate::content::Value;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
+use crate::merge::changes::Changes;
 use crate::version_vector::VersionVector;
 
 /// What a version keeps of the write that made it.
@@ -38,6 +39,8 @@ pub enum Keeps {
     Document,
     /// Newest first: see [`crate::merge`].
     Ancestors(Arc<Vec<Ancestor>>),
+    /// In place of those where there is a merge function; from level 9 on.
+    Changes(Arc<Changes>),
 }
 
 /// A version that another one descends from.
@@ -57,13 +60,16 @@ impl Keeps {
     pub fn ancestors(&self) -> &[Ancestor] {
         match self {
             Keeps::Ancestors(all) => all,
-            Keeps::Nothing | Keeps::Document => &[],
+            Keeps::Nothing | Keeps::Document | Keeps::Changes(_) => &[],
         }
     }
 
     /// About the bytes that it takes.
     #[must_use]
     pub fn bytes(&self) -> usize {
+        if let Keeps::Changes(changes) = self {
+            return changes.bytes();
+        }
         self.ancestors()
             .iter()
             .map(|one| 40 + one.value.media_type().len() + one.value.data.len())

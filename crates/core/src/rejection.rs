@@ -43,6 +43,14 @@ pub enum Rejection {
         "the idempotency key {0:?} was used for another request; give each request a key of its own"
     )]
     IdempotencyKeyReused(String),
+    /// For one of several intents.
+    #[error("{cause}")]
+    Of {
+        /// Which, counted from 0.
+        operation: usize,
+        /// Why.
+        cause: Box<Rejection>,
+    },
     /// By the rules of its collection.
     #[error("{detail}")]
     Rule {
@@ -53,6 +61,39 @@ pub enum Rejection {
         /// The intent at fault, counted from 0.
         operation: Option<usize>,
     },
+}
+
+impl Rejection {
+    /// Names the intent whose condition or value is at fault.
+    #[must_use]
+    pub fn of(self, operation: usize) -> Rejection {
+        match self {
+            Rejection::PreconditionFailed(_) | Rejection::InvalidValue(_) => Rejection::Of {
+                operation,
+                cause: Box::new(self),
+            },
+            other => other,
+        }
+    }
+
+    /// The intent at fault, if it is named.
+    #[must_use]
+    pub fn operation(&self) -> Option<usize> {
+        match self {
+            Rejection::Of { operation, .. } => Some(*operation),
+            Rejection::Rule { operation, .. } => *operation,
+            _ => None,
+        }
+    }
+
+    /// The same without that.
+    #[must_use]
+    pub fn cause(&self) -> &Rejection {
+        match self {
+            Rejection::Of { cause, .. } => cause,
+            other => other,
+        }
+    }
 }
 
 /// How the rules of a collection refuse. Nodes send each other the numbers.

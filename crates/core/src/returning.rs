@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::content::Content;
 use crate::entry::{Entry, Operation, SlotWrite};
+use crate::expiry;
 use crate::hlc::Timestamp;
 use crate::ids::Dot;
 use crate::level::Level;
@@ -64,12 +65,16 @@ pub fn carry<S: ReadState>(
     });
     entry.idempotency = old.idempotency;
     entry.generated = old.generated;
+    entry.drops = old.drops;
     entry.operations = old.operations;
     for operation in &mut entry.operations {
         let seen = operation.context.as_ref().unwrap_or(&old.dependencies);
         operation.context = Some(without_forks(seen, forks, entry.dot).meet(&entry.dependencies));
         if entry.level >= Level::EIGHTH && !forks.is_empty() {
             rename_births(operation, forks, entry.dot, is_forked);
+        }
+        if entry.level >= Level::EXPIRY_EVERYWHERE {
+            expiry::keep_staying(state, operation)?;
         }
         for i in 0..operation.writes.len() {
             let at = operation.slot(operation.writes[i].path());
@@ -143,7 +148,7 @@ fn without_forks(seen: &VersionVector, forks: &[Dot], carrier: Dot) -> VersionVe
 /// When the state cannot be read.
 pub fn tombstones<S: ReadState>(state: &S, old: &Entry) -> Result<Vec<Operation>, S::Error> {
     let mut operations = Vec::new();
-    for operation in &old.operations {
+    for operation in (old.operations.iter()).filter(|operation| !state.is_void(old, operation)) {
         let mut writes: Vec<SlotWrite> = Vec::new();
         for write in &operation.writes {
             if let SlotWrite::Assign {

@@ -56,6 +56,15 @@ impl Scalar {
         &self.bytes
     }
 
+    /// The same value, ordered by another one after it.
+    #[must_use]
+    pub fn then(&self, second: &Scalar) -> Scalar {
+        Scalar {
+            json: self.json.clone(),
+            bytes: [&self.bytes[..], &second.bytes].concat(),
+        }
+    }
+
     /// The value.
     #[must_use]
     pub fn json(&self) -> &Json {

@@ -2,7 +2,7 @@
 //! tests and the simulator over a map.
 
 use crate::content::Class;
-use crate::entry::{Operation, SlotWrite};
+use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::{CollectionName, Dot, Key, ReplicaId};
 use crate::path::Path;
 use crate::provenance::Precedence;
@@ -118,6 +118,11 @@ pub trait ReadState {
     /// # Errors
     /// When the storage fails.
     fn context_of(&self, at: &SlotName, dot: Dot) -> Result<Option<VersionVector>, Self::Error>;
+
+    /// Whether an operation has not seen a [drop](crate::drops) of its collection.
+    fn is_void(&self, _entry: &Entry, _operation: &Operation) -> bool {
+        false
+    }
 
     /// The ledger row of that name.
     ///

@@ -18,6 +18,7 @@ use crate::level::Level;
 use crate::trace::{TraceContext, halves};
 use crate::version_vector::VersionVector;
 
+mod changes;
 mod frame;
 mod intents;
 mod lineage;
@@ -362,6 +363,9 @@ pub mod pb {
         /// The store chose its key.
         #[prost(message, optional, boxed, tag = "17")]
         pub generated: Option<Box<Generated>>,
+        /// The collection that it drops.
+        #[prost(message, optional, boxed, tag = "18")]
+        pub drops: Option<Box<Dropping>>,
     }
 
     /// The request that an entry was made of.
@@ -467,6 +471,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
         returns,
         declares,
         generated,
+        drops,
     } = entry;
     pb::Entry {
         replica: dot.replica.0,
@@ -492,6 +497,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
         generated: generated
             .as_deref()
             .map(|generated| Box::new(generated.into())),
+        drops: drops.as_deref().map(|drops| Box::new(drops.into())),
     }
 }
 
@@ -567,6 +573,7 @@ impl TryFrom<pb::Entry> for Entry {
             returns,
             declares,
             generated,
+            drops,
         } = entry;
         let time = Timestamp(time);
         if time > Timestamp::LATEST {
@@ -608,6 +615,9 @@ impl TryFrom<pb::Entry> for Entry {
                 .map(|declares| (*declares).try_into().map(Box::new))
                 .transpose()?,
             generated: generated.map(|generated| Box::new((*generated).into())),
+            drops: drops
+                .map(|drops| (*drops).try_into().map(Box::new))
+                .transpose()?,
         })
     }
 }

@@ -21,6 +21,17 @@ pub enum Failure<E> {
     State(E),
 }
 
+impl<E> Failure<E> {
+    /// Names the intent at fault, if there are several.
+    #[must_use]
+    pub fn of(self, place: usize, intents: usize) -> Self {
+        match self {
+            Failure::Rejected(rejection) if intents > 1 => rejection.of(place).into(),
+            other => other,
+        }
+    }
+}
+
 impl<E> From<Rejection> for Failure<E> {
     fn from(rejection: Rejection) -> Self {
         Failure::Rejected(rejection)

@@ -79,6 +79,7 @@ mod tests {
                 written: None,
                 declares: None,
                 generated: None,
+                drops: None,
             }));
         }
         draft.finish(&mut 0).map(|batch| batch.min_reader)

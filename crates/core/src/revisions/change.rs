@@ -110,7 +110,7 @@ impl Change {
     fn of(action: &Action) -> Option<Change> {
         match action {
             Action::Ops(bytes) => ChangePb::decode(bytes.clone()).ok()?.change,
-            Action::Put(_) | Action::Patch(_) | Action::Delete => None,
+            _ => None,
         }
     }
 

@@ -63,7 +63,9 @@ impl Rules for Document {
                 Ok(ops) if ops == json!({"purge": true}) => Ok(Change::Purge),
                 _ => Err(no_such_operation()),
             },
-            Action::Delete => Err(mismatch(action, DataType::Document, "PATCH")),
+            Action::Delete | Action::Check | Action::Touch => {
+                Err(mismatch(action, DataType::Document, "PATCH"))
+            }
         }
     }
 
@@ -77,6 +79,10 @@ impl Rules for Document {
             (Change::Restore, _) => soft::restore(keyed),
             (Change::Purge, _) => soft::purge(keyed),
         }
+    }
+
+    fn touch<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
+        edit::patch(keyed, &Fields::new())
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {

@@ -83,8 +83,12 @@ impl Action {
     /// # Errors
     /// The [`Rejection`] that applying it would end in.
     pub fn check(&self, data_type: DataType) -> Result<Parsed, Rejection> {
-        if *self == Action::Delete {
-            return Ok(Parsed::default());
+        match self {
+            Action::Check | Action::Touch if !DataType::OF_KEYS.contains(&data_type) => {
+                return Err(parse::mismatch(self, data_type, "its own protocol"));
+            }
+            Action::Delete | Action::Check | Action::Touch => return Ok(Parsed::default()),
+            Action::Put(_) | Action::Patch(_) | Action::Ops(_) => {}
         }
         Ok(with_rules!(data_type, T => Parsed(Some(Arc::new(T::check(self)?)))))
     }
@@ -104,9 +108,11 @@ fn expand_as<T: Rules, S: ReadState>(
     intent: &Intent,
     precondition: impl FnOnce() -> Result<(), Failure<S::Error>>,
 ) -> Writes<S> {
-    if intent.action == Action::Delete {
-        precondition()?;
-        return T::delete(keyed);
+    match intent.action {
+        Action::Delete => return precondition().and_then(|()| T::delete(keyed)),
+        Action::Check => return precondition().map(|()| Vec::new()),
+        Action::Touch => return precondition().and_then(|()| T::touch(keyed)),
+        Action::Put(_) | Action::Patch(_) | Action::Ops(_) => {}
     }
     let change = match intent.parsed.0.as_ref().and_then(|any| any.downcast_ref()) {
         Some(change) => change,

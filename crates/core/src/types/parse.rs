@@ -32,6 +32,8 @@ pub(super) fn mismatch(action: &Action, data_type: DataType, instead: &str) -> R
         Action::Patch(_) => "PATCH",
         Action::Ops(_) => "POST …/ops",
         Action::Delete => "DELETE",
+        Action::Check => "check",
+        Action::Touch => "touch",
     };
     let name = data_type.name();
     Rejection::TypeMismatch(format!("a {name} has no {given}; use {instead}"))

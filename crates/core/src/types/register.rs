@@ -36,6 +36,19 @@ impl Rules for Register {
         Ok(vec![keyed.assign(Path::root(), &slot, content)])
     }
 
+    fn touch<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
+        let slots = [(Path::root(), keyed.slot(&Path::root())?)];
+        let is_merged = keyed.lens.spec.rules.merge.is_some() && slots[0].1.siblings.len() > 1;
+        match Register::answer(&keyed.lens, &slots) {
+            Answer::One(value) if !is_merged => Register::change(keyed, &value),
+            _ => Err(Rejection::PreconditionFailed(
+                "the key has several versions; read it, and PUT the value with the new expiry"
+                    .into(),
+            )
+            .into()),
+        }
+    }
+
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
         let slot = keyed.slot(&Path::root())?;
         if !keyed.sees_live(&slot) {

@@ -40,6 +40,11 @@ pub(super) trait Rules {
     /// The slot writes of a delete; none when there is nothing to delete.
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S>;
 
+    /// The slot writes that carry another expiry of a key that is there, beside the mark that [`crate::expiry`] adds.
+    fn touch<S: ReadState>(_keyed: &Keyed<'_, S>) -> Writes<S> {
+        Ok(Vec::new())
+    }
+
     /// What these writes say of the document that they belong to.
     fn lineage<S: ReadState>(
         _keyed: &Keyed<'_, S>,

@@ -4,6 +4,8 @@ use super::{BadFrame, malformed};
 use crate::expiry::Expiry;
 use crate::ids::Key;
 use crate::intent::{Action, Intent, Parsed, Precondition};
+use crate::merge::Merged;
+use crate::path::Path;
 
 /// The messages.
 pub(super) mod pb {
@@ -22,7 +24,7 @@ pub(super) mod pb {
         #[prost(bytes = "bytes", tag = "2")]
         pub key: Bytes,
         /// What to do.
-        #[prost(oneof = "intent::Action", tags = "3, 4, 5, 6")]
+        #[prost(oneof = "intent::Action", tags = "3, 4, 5, 6, 14, 15")]
         pub action: Option<intent::Action>,
         /// If-Match fingerprint, 16 bytes little-endian; empty = none.
         #[prost(bytes = "vec", tag = "7")]
@@ -39,6 +41,19 @@ pub(super) mod pb {
         /// When the key expires.
         #[prost(oneof = "intent::Expiry", tags = "11, 12, 13")]
         pub expiry: Option<intent::Expiry>,
+    }
+
+    /// What a merge function has shown.
+    #[derive(Clone, PartialEq, Message)]
+    pub struct Merged {
+        #[prost(uint64, tag = "1")]
+        pub(super) intent: u64,
+        #[prost(bytes = "bytes", tag = "2")]
+        pub(super) path: Bytes,
+        #[prost(message, required, tag = "3")]
+        pub(super) point: Vector,
+        #[prost(message, required, tag = "4")]
+        pub(super) value: Value,
     }
 
     /// Actions of intents.
@@ -72,7 +87,37 @@ pub(super) mod pb {
             /// Typed operations text.
             #[prost(bytes = "bytes", tag = "6")]
             Ops(prost::bytes::Bytes),
+            /// Check.
+            #[prost(bool, tag = "14")]
+            Check(bool),
+            /// Touch.
+            #[prost(bool, tag = "15")]
+            Touch(bool),
         }
+    }
+}
+
+impl From<&Merged> for pb::Merged {
+    fn from(merged: &Merged) -> Self {
+        pb::Merged {
+            intent: merged.intent as u64,
+            path: merged.path.bytes(),
+            point: (&merged.point).into(),
+            value: (&merged.value).into(),
+        }
+    }
+}
+
+impl TryFrom<pb::Merged> for Merged {
+    type Error = BadFrame;
+    fn try_from(merged: pb::Merged) -> Result<Self, BadFrame> {
+        let path = Path::from_encoded(merged.path);
+        Ok(Merged {
+            intent: merged.intent.try_into().map_err(malformed)?,
+            path: path.ok_or_else(|| malformed("a path that is none"))?,
+            point: merged.point.try_into()?,
+            value: merged.value.into(),
+        })
     }
 }
 
@@ -91,6 +136,8 @@ impl From<&Intent> for pb::Intent {
             Action::Put(value) => pb::intent::Action::Put(value.into()),
             Action::Patch(patch) => pb::intent::Action::Patch(patch.clone()),
             Action::Delete => pb::intent::Action::Delete(true),
+            Action::Check => pb::intent::Action::Check(true),
+            Action::Touch => pb::intent::Action::Touch(true),
             Action::Ops(ops) => pb::intent::Action::Ops(ops.clone()),
         };
         let if_match = match precondition {
@@ -143,6 +190,8 @@ impl TryFrom<pb::Intent> for Intent {
             pb::intent::Action::Put(value) => Action::Put(value.into()),
             pb::intent::Action::Patch(patch) => Action::Patch(patch),
             pb::intent::Action::Delete(_) => Action::Delete,
+            pb::intent::Action::Check(_) => Action::Check,
+            pb::intent::Action::Touch(_) => Action::Touch,
             pb::intent::Action::Ops(ops) => Action::Ops(ops),
         };
         Ok(Intent {

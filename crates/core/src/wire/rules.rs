@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::{BadFrame, malformed, read_all};
+use crate::drops::Dropping;
 use crate::generated::Generated;
 use crate::hlc::Timestamp;
 use crate::home::{Declaration, HomeBy, Homes};
@@ -22,6 +23,8 @@ pub(super) mod pb {
         pub(super) document: bool,
         #[prost(message, repeated, tag = "2")]
         pub(super) ancestors: Vec<Ancestor>,
+        #[prost(message, optional, tag = "3")]
+        pub(super) changes: Option<crate::wire::changes::ChangesPb>,
     }
 
     #[derive(Clone, PartialEq, Message)]
@@ -56,6 +59,17 @@ pub(super) mod pb {
         pub(super) is_read_only: bool,
     }
 
+    /// A collection that is dropped.
+    #[derive(Clone, PartialEq, Message)]
+    pub struct Dropping {
+        #[prost(string, tag = "1")]
+        pub(super) collection: String,
+        #[prost(bool, tag = "2")]
+        pub(super) stays_declared: bool,
+        #[prost(uint64, tag = "3")]
+        pub(super) discarded: u64,
+    }
+
     /// A key that the store chose; empty for a UUID.
     #[derive(Clone, PartialEq, Message)]
     pub struct Generated {
@@ -78,6 +92,10 @@ impl From<&Keeps> for Option<Box<pb::Keeps>> {
             Box::new(pb::Keeps {
                 document: *keeps == Keeps::Document,
                 ancestors: keeps.ancestors().iter().map(ancestor).collect(),
+                changes: match keeps {
+                    Keeps::Changes(changes) => Some(changes.as_ref().into()),
+                    _ => None,
+                },
             })
         })
     }
@@ -95,8 +113,12 @@ impl From<Option<Box<pb::Keeps>>> for Keeps {
             time: Timestamp(time),
             value: value.into(),
         };
-        match keeps {
+        match keeps.map(|keeps| *keeps) {
             None => Keeps::Nothing,
+            Some(pb::Keeps {
+                changes: Some(changes),
+                ..
+            }) => Keeps::Changes(Arc::new(changes.into())),
             Some(keeps) if keeps.document => Keeps::Document,
             Some(keeps) => Keeps::Ancestors(Arc::new(
                 keeps.ancestors.into_iter().map(ancestor).collect(),
@@ -173,6 +195,27 @@ impl TryFrom<pb::Declaration> for Declaration {
         Ok(Declaration {
             homes: homes.collect::<Result<_, BadFrame>>()?,
             is_read_only,
+        })
+    }
+}
+
+impl From<&Dropping> for pb::Dropping {
+    fn from(dropping: &Dropping) -> Self {
+        pb::Dropping {
+            collection: dropping.collection.to_string(),
+            stays_declared: dropping.stays_declared,
+            discarded: dropping.discarded,
+        }
+    }
+}
+
+impl TryFrom<pb::Dropping> for Dropping {
+    type Error = BadFrame;
+    fn try_from(dropping: pb::Dropping) -> Result<Self, BadFrame> {
+        Ok(Dropping {
+            collection: dropping.collection.parse().map_err(malformed)?,
+            stays_declared: dropping.stays_declared,
+            discarded: dropping.discarded,
         })
     }
 }

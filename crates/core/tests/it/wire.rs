@@ -216,6 +216,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                     written: None,
                     declares: None,
                     generated: None,
+                    drops: None,
                 }
             },
         )
@@ -394,6 +395,7 @@ fn small_entry(seq: u64) -> Entry {
         written: None,
         declares: None,
         generated: None,
+        drops: None,
     }
 }
 
@@ -727,6 +729,7 @@ fn golden_entry() -> Entry {
         written: None,
         declares: None,
         generated: None,
+        drops: None,
     }
 }
 

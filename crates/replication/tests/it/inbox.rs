@@ -40,6 +40,7 @@ fn entry(replica: ReplicaId, seq: u64, dependencies: &[(ReplicaId, u64)]) -> Byt
         written: None,
         declares: None,
         generated: None,
+        drops: None,
     })
 }
 

@@ -237,6 +237,7 @@ impl<'a, S: ReadState> Edit<'a, S> {
         let now = lineage::of_root(&self.field(Path::root(), None)?.slot);
         let digest = Some(value.digest());
         Ok(!read.is_empty()
+            && (read.len() == 1 || !self.keyed.lens.merges_changes())
             && read.iter().all(|past| {
                 past.digest == digest
                     && past.conflict.partner.is_none()
@@ -252,7 +253,10 @@ impl<'a, S: ReadState> Edit<'a, S> {
             || spec.update_delete == UpdateDelete::KeepBoth;
         let is_in_conflict =
             |v: &Version| v.conflict.partner.is_some() && self.keyed.has_seen(v.dot);
-        keeps && field.slot.siblings.iter().any(is_in_conflict)
+        // Equal versions have no conflict, and a function may have shown something else.
+        let is_merged = self.keyed.lens.merges_changes()
+            && (self.seen(field).filter(|v| v.comparable_value().is_some())).count() > 1;
+        is_merged || keeps && field.slot.siblings.iter().any(is_in_conflict)
     }
 
     fn seen<'f>(&'f self, field: &'f Field<'_>) -> impl Iterator<Item = &'f Version> {

@@ -138,6 +138,7 @@ impl Region {
             written: None,
             declares: None,
             generated: None,
+            drops: None,
         };
         self.log.push(entry.dot, None, encode_entry(&entry));
         self.committed(now_ms);
