@@ -181,6 +181,7 @@ impl Shop {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            merged: Vec::new(),
         };
         self.apply(Command::Write {
             now: Timestamp::from_millis(self.now_ms),

@@ -11,6 +11,7 @@ use atoll_core::{CollectionName, CollectionSpec, DataType, Level};
 
 use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
+use crate::records::drops::{self, DropRecord};
 use crate::records::index::{self, Index};
 use crate::records::{claims, collections, level, topology};
 
@@ -29,6 +30,8 @@ pub struct Catalog {
     pub claims: Claims,
     /// The indexes that this region keeps.
     pub indexes: Vec<Index>,
+    /// The collections that were dropped.
+    pub dropped: DropRecord,
 }
 
 impl Catalog {
@@ -49,6 +52,7 @@ impl Catalog {
             declared_topology: read(topology::KEY)?.map(topology::decode).transpose()?,
             claims: claims::decode(read(claims::KEY)?)?,
             indexes: index::decode(read(index::KEY)?)?,
+            dropped: drops::read(engine)?,
         })
     }
 
@@ -73,6 +77,9 @@ impl Catalog {
         if self.claims != stored.claims {
             batch.put(Family::Meta, claims::KEY, &claims::encode(&self.claims));
         }
+        if self.dropped != stored.dropped {
+            batch.put(Family::Meta, drops::KEY, &drops::encode(&self.dropped));
+        }
         if self.indexes != stored.indexes {
             batch.put(Family::Meta, index::KEY, &index::encode(&self.indexes));
         }
@@ -90,16 +97,39 @@ impl Catalog {
             .values()
             .filter(|spec| spec.data_type != DataType::Revisions)
             .flat_map(|spec| spec.rules.fields.iter().map(move |field| (spec, field)));
-        let index = |(spec, field): (&CollectionSpec, &Field)| Index {
-            collection: spec.name.clone(),
-            field: Field {
-                is_enforced: false,
-                ..field.clone()
-            },
-            is_guarded: spec.guarded_field() == Some(&field.path),
-            building: None,
-        };
-        fields.map(index).collect()
+        let mut indexes = Vec::new();
+        for (spec, field) in fields {
+            let plain = Field {
+                path: field.path.clone(),
+                has_elements: field.has_elements,
+                ..Field::default()
+            };
+            let index = |field, is_guarded| Index {
+                collection: spec.name.clone(),
+                field,
+                is_guarded,
+                building: None,
+            };
+            // Lookups take the first. Constraints need one row for each key.
+            if field.then.is_some() {
+                let then = field.then.clone();
+                let ordered = Field {
+                    then,
+                    ..plain.clone()
+                };
+                indexes.push(index(ordered, false));
+            }
+            if field.then.is_none() || field.constraints().next().is_some() {
+                let constrained = Field {
+                    is_unique: field.is_unique,
+                    references: field.references.clone(),
+                    ..plain
+                };
+                let is_guarded = spec.guarded_field() == Some(&field.path);
+                indexes.push(index(constrained, is_guarded));
+            }
+        }
+        indexes
     }
 
     /// The collections of type Revisions. Their fields are in [their own index](crate::revisions).

@@ -8,8 +8,9 @@ mod upkeep;
 use bytes::Bytes;
 use prost::Message;
 
-use atoll_core::intent::Intent;
+use atoll_core::intent::{Action, Intent};
 use atoll_core::member::RolledBack;
+use atoll_core::merge::Merged;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
     CollectionSpec, DataType, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId,
@@ -114,10 +115,20 @@ pub struct Request {
     pub trace: Option<TraceContext>,
     /// The client's name for it: a request that was written before is answered and not repeated.
     pub idempotency: Option<IdempotencyKey>,
-    /// Whether the store chooses the key of its one intent, which holds a UUID so far; from level 4 on.
+    /// Whether the store chooses the key of its first intent, which holds a UUID so far; from level 4 on.
     pub generates_key: bool,
     /// Its home is away: collections that allow it are written here.
     pub is_away: bool,
+    /// What merge functions have shown its writer, in order of the intents; from level 9 on.
+    pub merged: Vec<Merged>,
+}
+
+impl Request {
+    /// Whether it writes nothing.
+    #[must_use]
+    pub fn only_checks(&self) -> bool {
+        (self.intents.iter()).all(|intent| intent.action == Action::Check)
+    }
 }
 
 impl Command {
@@ -227,6 +238,7 @@ impl Command {
                         intents: r.intents.iter().map(Into::into).collect(),
                         generates_key: r.generates_key,
                         is_away: r.is_away,
+                        merged: r.merged.iter().map(Into::into).collect(),
                         trace: r.trace.map(Into::into),
                         idempotency: r
                             .idempotency
@@ -302,6 +314,7 @@ fn from_pb(kind: KindPb) -> Result<Command, StoreError> {
                     idempotency: idempotency_key(r.idempotency)?,
                     generates_key: r.generates_key,
                     is_away: r.is_away,
+                    merged: wire::read_all(r.merged, TryInto::try_into)?,
                 })
             };
             let requests = wire::read_all(write.requests, request)?;
@@ -425,6 +438,8 @@ struct RequestPb {
     generates_key: bool,
     #[prost(bool, tag = "6")]
     is_away: bool,
+    #[prost(message, repeated, tag = "7")]
+    merged: Vec<pb::Merged>,
 }
 
 #[derive(Clone, PartialEq, Message)]

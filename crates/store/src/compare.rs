@@ -11,15 +11,20 @@ use bytes::Bytes;
 use prost::Message;
 use twox_hash::XxHash3_128;
 
+use std::sync::Arc;
+
+use crate::records::drops;
+use atoll_core::Operation;
 use atoll_core::apply::EntryWrite;
 use atoll_core::content::Class;
 use atoll_core::counter::Counter;
+use atoll_core::drops::Drops;
 use atoll_core::revisions::Database;
 use atoll_core::revisions::keys::{self, Kind};
 use atoll_core::slot::{ConflictMark, Superseded, Version};
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::wire::{self, pb};
-use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, SlotWrite, VersionVector};
+use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, VersionVector};
 
 use crate::engine::{Family, Read};
 use crate::error::StoreError;
@@ -72,6 +77,7 @@ pub struct Excerpt {
     to: Bytes,
     vector: VersionVector,
     slots: BTreeMap<Bytes, Slot>,
+    drops: Drops,
 }
 
 impl Records {
@@ -124,6 +130,7 @@ impl Records {
             to: self.to,
             vector: self.vector.try_into()?,
             slots,
+            drops: Drops::default(),
         })
     }
 }
@@ -194,6 +201,8 @@ impl Excerpt {
     pub fn advance(&mut self, log: &dyn Read, to: &VersionVector) -> Result<(), StoreError> {
         let mut failed = None;
         if !self.vector.covers_all(to) {
+            // What a drop within `to` voids, it would take later.
+            self.drops = Arc::unwrap_or_clone(drops::read(log)?.drops).within(to);
             log::read(log, log::start_for(log, &self.vector)?, &mut |arrival| {
                 if to.covers(arrival.dot) && !self.vector.covers(arrival.dot) {
                     failed = wire::decode_entry(&arrival.frame)
@@ -249,16 +258,16 @@ impl Excerpt {
 
     fn apply(&mut self, entry: &Entry) {
         let mut index = 0;
+        if let Some(dropping) = &entry.drops {
+            let prefix = slot_key::collection_prefix(&dropping.collection);
+            self.slots.retain(|key, _| !key.starts_with(&prefix));
+        }
         for operation in &entry.operations {
             let key = slot_key::key_prefix(&operation.collection, &operation.key);
             if key[..] < self.to && (key[..] >= self.from || self.from.starts_with(&key)) {
                 let Ok(_) = EntryWrite { entry, operation }.apply(self, &mut index);
             } else {
-                index += operation
-                    .writes
-                    .iter()
-                    .map(|write| u32::from(matches!(write, SlotWrite::Add { .. })))
-                    .sum::<u32>();
+                index += operation.additions();
             }
         }
         self.vector.raise(entry.dot);
@@ -323,6 +332,10 @@ impl ReadState for Excerpt {
 
     fn context_of(&self, _: &SlotName, _: Dot) -> Result<Option<VersionVector>, Infallible> {
         Ok(None)
+    }
+
+    fn is_void(&self, entry: &Entry, operation: &Operation) -> bool {
+        self.drops.voids(entry, operation)
     }
 
     fn ledger_row(&self, _: ConflictId) -> Result<Option<LedgerRow>, Infallible> {

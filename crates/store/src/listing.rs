@@ -47,6 +47,17 @@ pub fn misses_deletes(
     if since.is_empty() {
         return Ok(false);
     }
+    let (drops, is_asked) = (&catalog.dropped.drops, |name: &&_| {
+        only.is_none_or(|only| only == *name)
+    });
+    if drops
+        .0
+        .keys()
+        .filter(is_asked)
+        .any(|name| drops.are_missed(name, since))
+    {
+        return Ok(true);
+    }
     // Before level 3 nobody noted when elements were removed.
     let is_early = !since.covers_all(&retained::read(read)?.before_raise);
     for spec in catalog

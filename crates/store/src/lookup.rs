@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use atoll_core::scalar::Scalar;
 use atoll_core::view::Lens;
-use atoll_core::{Key, expiry, field};
+use atoll_core::{Key, expiry};
 
 use crate::engine::{Direction, Family, Read};
 use crate::error::StoreError;
@@ -57,15 +57,16 @@ impl Lookup {
                 matches.next = Some(row);
                 break;
             }
-            let (value, key) = index::decode_row(&row)?;
+            let (value, key) = index::decode_row(index, &row)?;
             let mut slots = match self.bytes_max {
                 Some(_) => query::slots(read, &index.collection, &key)?,
-                None => field::way_to(&Transaction::new(read, 0), &index.slot(&key))?,
+                None => index
+                    .field
+                    .slots(&Transaction::new(read, 0), &index.slot(&key))?,
             };
             expiry::hide(&mut slots, || self.now_ms);
-            if field::shown(lens, &slots, &index.field.path)
-                .is_some_and(|(shown, _)| shown.as_bytes() == value)
-            {
+            let shown = index.field.shown(lens, &slots);
+            if shown.iter().any(|shown| shown.as_bytes() == value) {
                 bytes += query::size_of(&slots);
                 matches
                     .keys

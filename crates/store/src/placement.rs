@@ -123,7 +123,7 @@ impl Placement<'_> {
                 (Some(home), None) => found = Some((home, &intent.key)),
                 (Some(home), Some((first, other))) if home != *first => {
                     let detail = format!(
-                        "key {key:?} is at home in {home}, and key {:?} in {first}; split the batch",
+                        "key {key:?} is at home in {home}, and key {:?} in {first}; split the batch, or give its keys one home: `by: Prefix` with one prefix, or `by: Field` with one value",
                         other.as_str()
                     );
                     return refuse(Refusal::SeveralHomes, detail);
@@ -150,6 +150,7 @@ impl Placement<'_> {
         // A key that will begin with the name of the region that makes it is at home there.
         let rules = &lens.spec.rules;
         if request.generates_key
+            && std::ptr::eq(intent, &request.intents[0])
             && rules.ids == Ids::Region
             && rules
                 .homes
@@ -170,4 +171,17 @@ impl Placement<'_> {
         }
         claims.place(state, &lens, self.me, self.stable, Subject::Write(intent))
     }
+}
+
+/// The home of a write or key by the stored state, whatever is claimed.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn home_by<'a>(
+    read: &dyn Read,
+    lens: &Lens<'_>,
+    homes: &'a atoll_core::home::Homes,
+    subject: Subject<'_>,
+) -> Result<Option<&'a RegionName>, StoreError> {
+    homes.of(&Transaction::new(read, 0), lens, subject)
 }

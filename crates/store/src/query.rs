@@ -10,7 +10,7 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, Dot, Entry, Key, Path, Slot, Timestamp, expiry, types, wire};
 
 use crate::catalog::Catalog;
-use crate::engine::{Direction, Family, Read};
+use crate::engine::{Direction, Family, Read, prefix_end};
 use crate::error::StoreError;
 use crate::kinds;
 use crate::records::applied::{self, Applied};
@@ -54,6 +54,15 @@ pub fn remembers_too_much(
         return Ok(false);
     };
     Ok(time < before || applied(read)?.idempotency_keys > keys_max)
+}
+
+/// Whether a Document of a collection has ever had an expiry.
+///
+/// # Errors
+/// When it cannot be read.
+pub fn has_expiry(read: &dyn Read, collection: &CollectionName) -> Result<bool, StoreError> {
+    let forgotten = crate::records::forgotten::read(read, collection)?;
+    Ok(forgotten.has_expiry || !forgotten.removed.is_empty())
 }
 
 /// The root slot of a key: all there is of a Register or Counter.
@@ -132,6 +141,8 @@ pub struct PageBounds {
     pub now_ms: u64,
     /// Whether soft-deleted Documents count as present.
     pub with_soft_deleted: bool,
+    /// The greatest key first: `start` is then the greatest, and `end` lies below it.
+    pub reverse: bool,
 }
 
 /// Keys with their slots, and where the next page starts.
@@ -155,13 +166,23 @@ pub(crate) fn page_of_slots(
     let collection = &lens.spec.name;
     let prefix_len = slot_key::collection_prefix(collection).len();
     let start = bounds.start.clone().max(bounds.prefix.clone());
-    let from = slot_key::lower_bound(collection, &start);
+    let mut from = slot_key::lower_bound(collection, &start);
     let mut to = slot_key::collection_prefix(collection);
     if let Some(last) = to.last_mut() {
         *last = 1; // names hold no byte below '-', so nothing of another collection lies between
     }
     if let Some(end) = end {
         to = slot_key::lower_bound(collection, end).max(from.clone());
+    }
+    let mut direction = Direction::Forward;
+    if bounds.reverse {
+        direction = Direction::Backward;
+        from = slot_key::lower_bound(collection, &bounds.prefix);
+        let behind_start = [&bounds.start[..], &[0]].concat();
+        let behind_start = (!bounds.start.is_empty()).then_some(behind_start);
+        for end in [behind_start, prefix_end(&bounds.prefix)].iter().flatten() {
+            to = to.min(slot_key::lower_bound(collection, end));
+        }
     }
 
     let mut paging = Paging {
@@ -177,7 +198,7 @@ pub(crate) fn page_of_slots(
         Family::State,
         Bound::Included(&from),
         Bound::Excluded(&to),
-        Direction::Forward,
+        direction,
         &mut |key, value| match slot_key::decode_in_collection(&key[prefix_len..])
             .map_err(StoreError::from)
             .and_then(|(key, path)| paging.slot(key, path, value))
@@ -222,9 +243,10 @@ impl Paging<'_> {
             end,
             limit,
             bytes_max,
+            reverse,
             ..
         } = self.bounds;
-        let past_end = !end.is_empty() && bytes >= end;
+        let past_end = !end.is_empty() && if *reverse { bytes <= end } else { bytes >= end };
         if past_end || (!bytes.starts_with(prefix) && bytes > prefix) {
             return Ok(ControlFlow::Break(()));
         }
@@ -240,6 +262,9 @@ impl Paging<'_> {
 
     fn finish_key(&mut self) {
         if let Some((key, mut slots)) = self.current.take() {
+            if self.bounds.reverse {
+                slots.reverse();
+            }
             expiry::hide(&mut slots, || self.bounds.now_ms);
             let is_kept = self.bounds.with_soft_deleted
                 && slots
@@ -399,6 +424,9 @@ fn read_conflict(
     let Some(lens) = catalog.lens(&row.at.collection) else {
         return Ok(None);
     };
+    if (catalog.dropped.drops).have_taken(&row.at.collection, row.first.dot) {
+        return Ok(None);
+    }
     let verdict = view::verdict(&lens, &row);
     let detected = ledger_row::detected(&row);
     let resolved = match (verdict.winner, resolved) {

@@ -29,6 +29,7 @@ use crate::transfer;
 mod awaiting;
 mod backfill;
 mod copying;
+mod dropping;
 mod entries;
 mod expiring;
 mod fields;
@@ -41,6 +42,7 @@ mod repairing;
 mod restoring;
 mod returning;
 mod revisions;
+mod tag;
 mod truncate;
 
 pub use members::NotChanged;
@@ -263,6 +265,7 @@ impl Region {
             identity: &self.identity,
             group: Group::default(),
         };
+        work.tx.drops = Arc::clone(&self.catalog.dropped.drops);
         work.tx.decoded_max = self.decoded_max;
         work.tx.damage().is_tolerated = self.is_alone;
         if work.catalog.level >= Level::SEVENTH {
@@ -388,7 +391,7 @@ impl Work<'_> {
                 frames,
             } => {
                 self.tx.set_now(now.millis());
-                Outcome::Merged(self.merge(*sender, frames)?)
+                Outcome::Merged(self.merge(*sender, frames, Some(*now))?)
             }
             Command::Configure { collections } => {
                 let before = Arc::clone(&self.catalog);
@@ -448,6 +451,8 @@ impl Work<'_> {
             Upkeep::StopAwaiting { retired } => self.stop_awaiting(*retired),
             Upkeep::Repair(repair) => self.repair(repair)?,
             Upkeep::Restore { attempt, step } => return self.restore(*attempt, step),
+            Upkeep::Drop { now, dropping } => return self.drop_collection(*now, dropping),
+            Upkeep::ClearDropped => return self.clear_dropped(),
             Upkeep::Index => return self.index(|_| false),
             Upkeep::Revisions { now } => return self.keep_revisions(*now),
             Upkeep::Declare { now, is_read_only } => self.declare(*now, *is_read_only),

@@ -24,8 +24,11 @@ use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
+use std::sync::Arc;
+
 use atoll_core::conflict;
 use atoll_core::content::Class;
+use atoll_core::drops::Drops;
 use atoll_core::expiry::Expires;
 use atoll_core::slot::Superseded;
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
@@ -46,6 +49,8 @@ pub(crate) struct Transaction<'a> {
     base: spill::Spill<'a>,
     /// How many slots and versions of history may stay decoded.
     pub(crate) decoded_max: usize,
+    /// As the catalog has them.
+    pub(crate) drops: Arc<Drops>,
     /// Set once the entry at hand has spilled.
     before_entry: Option<spill::Mark>,
     /// The leader's clock when it proposed: when new ledger rows were seen here.
@@ -87,6 +92,7 @@ impl<'a> Transaction<'a> {
         Transaction {
             base: spill::Spill::new(base),
             decoded_max: DECODED_MAX,
+            drops: Arc::default(),
             before_entry: None,
             now_ms,
             slots: RefCell::default(),
@@ -435,6 +441,10 @@ impl ReadState for Transaction<'_> {
     fn context_of(&self, at: &SlotName, dot: Dot) -> Result<Option<VersionVector>, StoreError> {
         let context = self.with_entry(dot, |entry| entry.context_at(at).cloned())?;
         Ok(context.flatten())
+    }
+
+    fn is_void(&self, entry: &Entry, operation: &atoll_core::Operation) -> bool {
+        self.drops.voids(entry, operation)
     }
 
     fn ledger_row(&self, id: ConflictId) -> Result<Option<LedgerRow>, StoreError> {

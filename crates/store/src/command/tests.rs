@@ -55,6 +55,7 @@ fn write(action: Action, precondition: Option<Precondition>) -> Command {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            merged: Vec::new(),
         }],
     }
 }
@@ -338,6 +339,7 @@ fn commands() -> impl Strategy<Value = Command> {
             idempotency,
             generates_key: false,
             is_away: false,
+            merged: Vec::new(),
         });
     let requests = prop::collection::vec(request, 0..3);
     let frames = prop::collection::vec(bytes().prop_map_into::<EntryFrame>(), 0..3);

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use prost::Message;
 
+use atoll_core::drops::Dropping;
 use atoll_core::wire::pb;
 use atoll_core::{Level, ReplicaId, Timestamp, VersionVector};
 
@@ -85,6 +86,15 @@ pub enum Upkeep {
         /// So many members were retired when the leader saw that.
         retired: u64,
     },
+    /// Drops a collection. Its outcome is that of one write.
+    Drop {
+        /// The leader's clock.
+        now: Timestamp,
+        /// Which.
+        dropping: Dropping,
+    },
+    /// Goes on removing what drops have left.
+    ClearDropped,
     /// Puts the right copies in place of slots that differed.
     Repair(Repair),
     /// A step of taking the state from an archive.
@@ -102,6 +112,7 @@ impl Upkeep {
             Upkeep::Copy(head) => Level::known(head.level).unwrap_or(Level::NEWEST),
             Upkeep::Index | Upkeep::Declare { .. } => Level::FOURTH,
             Upkeep::Revisions { .. } => Level::FIFTH,
+            Upkeep::Drop { .. } | Upkeep::ClearDropped => Level::DROPS,
             Upkeep::Expire { .. } | Upkeep::Repair(_) | Upkeep::Restore { .. } => Level::SEVENTH,
             Upkeep::StopAwaiting { .. }
             | Upkeep::Anew {
@@ -153,6 +164,8 @@ impl From<&Upkeep> for UpkeepPb {
                 }),
             ),
             Upkeep::StopAwaiting { retired } => (0, StepPb::StopAwaiting(*retired)),
+            Upkeep::Drop { now, dropping } => (now.0, StepPb::Drop(dropping.into())),
+            Upkeep::ClearDropped => (0, StepPb::ClearDropped(())),
             Upkeep::Index => (0, StepPb::Index(())),
             Upkeep::Declare { now, is_read_only } => (now.0, StepPb::Declare(*is_read_only)),
             Upkeep::Salvage {
@@ -207,6 +220,11 @@ impl TryFrom<UpkeepPb> for Upkeep {
                     step: step.ok_or_else(|| damaged(KIND, "a restore without a step"))?,
                 },
                 StepPb::StopAwaiting(retired) => Upkeep::StopAwaiting { retired },
+                StepPb::Drop(dropping) => Upkeep::Drop {
+                    now,
+                    dropping: dropping.try_into()?,
+                },
+                StepPb::ClearDropped(()) => Upkeep::ClearDropped,
                 StepPb::Index(()) => Upkeep::Index,
                 StepPb::Declare(is_read_only) => Upkeep::Declare { now, is_read_only },
                 StepPb::Return(retired) => Upkeep::Return { now, retired },
@@ -229,7 +247,10 @@ impl TryFrom<UpkeepPb> for Upkeep {
 pub(super) struct UpkeepPb {
     #[prost(fixed64, tag = "1")]
     now: u64,
-    #[prost(oneof = "StepPb", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14")]
+    #[prost(
+        oneof = "StepPb",
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16"
+    )]
     step: Option<StepPb>,
 }
 
@@ -261,6 +282,10 @@ enum StepPb {
     Restore(RestorePb),
     #[prost(uint64, tag = "14")]
     StopAwaiting(u64),
+    #[prost(message, tag = "15")]
+    Drop(pb::Dropping),
+    #[prost(message, tag = "16")]
+    ClearDropped(()),
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -26,6 +26,8 @@ pub struct Head {
     pub(crate) topology: Option<Bytes>,
     #[prost(bytes = "bytes", optional, tag = "8")]
     pub(crate) claims: Option<Bytes>,
+    #[prost(bytes = "bytes", optional, tag = "9")]
+    pub(crate) drops: Option<Bytes>,
 }
 
 /// Where a copy goes on.

@@ -171,9 +171,9 @@ pub trait Engine: Read {
     /// [`EngineError`]; what was durable before still is.
     fn flush(&self) -> Result<(), EngineError>;
 
-    /// Gives the room of deleted records below `to` back to the disk, and returns when that is done. It is cheap where few
+    /// Gives the room of deleted records between `from` and `to` back to the disk, and returns when that is done. It is cheap where few
     /// records are left there.
-    fn compact(&self, _family: Family, _to: &[u8]) {}
+    fn compact(&self, _family: Family, _from: &[u8], _to: &[u8]) {}
 
     /// About how many bytes a flush now would write: what was written since the last one, and what a start
     /// after a crash now would have to apply again. Cheap enough to ask after every group.

@@ -18,16 +18,25 @@ pub(crate) struct Forgotten {
     pub(crate) swept: VersionVector,
     /// Covers the entries that removed elements of sets or expired keys, which leave no tombstone.
     pub(crate) removed: VersionVector,
+    /// Whether a key was given an expiry; from level 9 on.
+    pub(crate) has_expiry: bool,
 }
 
 pub(crate) fn key(collection: &CollectionName) -> Vec<u8> {
     [PREFIX, collection.as_str().as_bytes()].concat()
 }
 
-pub(crate) fn encode(Forgotten { swept, removed }: &Forgotten) -> Vec<u8> {
+pub(crate) fn encode(
+    Forgotten {
+        swept,
+        removed,
+        has_expiry,
+    }: &Forgotten,
+) -> Vec<u8> {
     super::encode(&ForgottenPb {
         swept: swept.into(),
         removed: removed.into(),
+        has_expiry: *has_expiry,
     })
 }
 
@@ -35,10 +44,15 @@ pub(crate) fn read(read: &dyn Read, collection: &CollectionName) -> Result<Forgo
     let Some(bytes) = read.get(Family::Meta, &key(collection))? else {
         return Ok(Forgotten::default());
     };
-    let ForgottenPb { swept, removed } = super::decode(KIND, bytes)?;
+    let ForgottenPb {
+        swept,
+        removed,
+        has_expiry,
+    } = super::decode(KIND, bytes)?;
     Ok(Forgotten {
         swept: super::vector(KIND, swept)?,
         removed: super::vector(KIND, removed)?,
+        has_expiry,
     })
 }
 
@@ -48,4 +62,6 @@ struct ForgottenPb {
     swept: pb::Vector,
     #[prost(message, required, tag = "2")]
     removed: pb::Vector,
+    #[prost(bool, tag = "3")]
+    has_expiry: bool,
 }

@@ -1,7 +1,7 @@
 //! The indexes of declared fields. Each region derives its own from its slots. Family `meta`: key `indexes` lists them, and
 //! below `field/` · collection · 0x00 · path lie
 //!
-//! - `v` · value · key → since when the key holds the value (8)
+//! - `v` · value · that of the second field, if there is one · key → since when the key holds the value (8)
 //! - `t` · time (8) · id (16) → the constraint (1) that a value breaks, and the value as JSON
 //! - `i` · id (16) → that time (8)
 
@@ -9,10 +9,10 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_core::constraint::Constraint;
-use atoll_core::field::Field;
+use atoll_core::field::{Field, Held};
 use atoll_core::path::{read_segment, write_segment};
 use atoll_core::scalar::Scalar;
-use atoll_core::state::{ConflictId, SlotName};
+use atoll_core::state::{ConflictId, ReadState, SlotName};
 use atoll_core::{CollectionName, Key, Timestamp, wire};
 
 use super::rules::FieldPb;
@@ -69,6 +69,11 @@ impl Index {
         }
     }
 
+    /// The values that a key holds in it.
+    pub(crate) fn held<S: ReadState>(&self, state: &S, key: &Key) -> Result<Vec<Held>, S::Error> {
+        self.field.held(state, &self.slot(key), self.is_guarded)
+    }
+
     /// What all of its records begin with.
     pub(crate) fn prefix(&self) -> Vec<u8> {
         self.key(&[])
@@ -96,7 +101,11 @@ impl Index {
         for part in [b"field/", self.collection.as_str().as_bytes(), &[0]] {
             key.extend_from_slice(part);
         }
-        write_segment(&mut key, self.field.path.as_bytes());
+        let path = self.field.path.as_bytes();
+        match &self.field.then {
+            Some(then) => write_segment(&mut key, &[path, &[0, 0], then.as_bytes()].concat()),
+            None => write_segment(&mut key, path),
+        }
         parts.iter().for_each(|part| key.extend_from_slice(part));
         key
     }
@@ -108,8 +117,11 @@ pub(crate) fn end_of(prefix: &[u8]) -> Vec<u8> {
 }
 
 /// The bytes of the value and the key, from what follows the `v` of a row.
-pub(crate) fn decode_row(row: &[u8]) -> Result<(&[u8], Key), BadRecord> {
-    let (_, key) = read_segment(row).ok_or_else(|| damaged(KIND, "a row without a value"))?;
+pub(crate) fn decode_row<'a>(index: &Index, row: &'a [u8]) -> Result<(&'a [u8], Key), BadRecord> {
+    let mut key = row;
+    for _ in 0..=usize::from(index.field.then.is_some()) {
+        (_, key) = read_segment(key).ok_or_else(|| damaged(KIND, "a row without a value"))?;
+    }
     Ok((&row[..row.len() - key.len()], decode_key(key)?))
 }
 

@@ -12,6 +12,7 @@ pub(crate) mod checks;
 pub mod claims;
 pub mod collections;
 pub mod difference;
+pub mod drops;
 pub mod due;
 pub mod expiry;
 pub mod forgotten;

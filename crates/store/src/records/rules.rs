@@ -3,8 +3,9 @@
 use bytes::Bytes;
 use prost::Message;
 
+use atoll_core::Path;
 use atoll_core::collection::Rules;
-use atoll_core::field::Field;
+use atoll_core::field::{Field, FieldType};
 use atoll_core::generated::{IdRange, Ids};
 use atoll_core::wire::{pb, read_all};
 
@@ -22,6 +23,7 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         merge,
         keeps_base,
         expires_after_ms,
+        is_dropped_with_object,
     } = rules;
     let range = |IdRange { region, from, to }: &IdRange| RangePb {
         region: region.to_string(),
@@ -41,6 +43,7 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         merge: merge.as_deref().map(Into::into),
         keeps_base: *keeps_base,
         expires_after_ms: *expires_after_ms,
+        is_dropped_with_object: *is_dropped_with_object,
     })
 }
 
@@ -55,6 +58,7 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         merge,
         keeps_base,
         expires_after_ms,
+        is_dropped_with_object,
     } = message.unwrap_or_default();
     let range = |RangePb { region, from, to }| {
         Ok(IdRange {
@@ -79,6 +83,7 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         merge: merge.map(Into::into),
         keeps_base,
         expires_after_ms,
+        is_dropped_with_object,
     })
 }
 
@@ -89,6 +94,10 @@ impl From<&Field> for FieldPb {
             is_unique,
             references,
             is_enforced,
+            kind,
+            is_required,
+            has_elements,
+            then,
         }: &Field,
     ) -> Self {
         FieldPb {
@@ -96,6 +105,10 @@ impl From<&Field> for FieldPb {
             is_unique: *is_unique,
             references: references.as_ref().map(ToString::to_string),
             is_enforced: *is_enforced,
+            kind: kind.map_or(0, |kind| kind as u32),
+            is_required: *is_required,
+            has_elements: *has_elements,
+            then: then.as_ref().map(Path::bytes),
         }
     }
 }
@@ -108,6 +121,10 @@ impl TryFrom<FieldPb> for Field {
             is_unique,
             references,
             is_enforced,
+            kind,
+            is_required,
+            has_elements,
+            then,
         }: FieldPb,
     ) -> Result<Self, BadRecord> {
         let references = references
@@ -119,6 +136,10 @@ impl TryFrom<FieldPb> for Field {
             is_unique,
             references,
             is_enforced,
+            kind: FieldType::ALL.into_iter().find(|one| *one as u32 == kind),
+            is_required,
+            has_elements,
+            then: then.map(|then| slot_key::decode_path(&then)).transpose()?,
         })
     }
 }
@@ -143,6 +164,8 @@ pub(super) struct RulesPb {
     keeps_base: bool,
     #[prost(uint64, optional, tag = "9")]
     expires_after_ms: Option<u64>,
+    #[prost(bool, tag = "10")]
+    is_dropped_with_object: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -155,6 +178,14 @@ pub(super) struct FieldPb {
     references: Option<String>,
     #[prost(bool, tag = "4")]
     is_enforced: bool,
+    #[prost(uint32, tag = "5")]
+    kind: u32,
+    #[prost(bool, tag = "6")]
+    is_required: bool,
+    #[prost(bool, tag = "7")]
+    has_elements: bool,
+    #[prost(bytes = "bytes", optional, tag = "8")]
+    then: Option<Bytes>,
 }
 
 #[derive(Clone, PartialEq, Message)]

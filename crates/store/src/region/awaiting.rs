@@ -35,6 +35,9 @@ impl Work<'_> {
             return;
         }
         for operation in &entry.operations {
+            if self.tx.is_void(entry, operation) {
+                continue;
+            }
             for write in &operation.writes {
                 if let SlotWrite::Assign {
                     path, clear: true, ..
@@ -45,6 +48,11 @@ impl Work<'_> {
                 }
             }
         }
+    }
+
+    pub(super) fn forget_remade(&mut self, collection: &atoll_core::CollectionName) {
+        let prefix = slot_key::collection_prefix(collection);
+        self.tx.clear_records([REMADE, &prefix].concat());
     }
 
     /// Nobody is expected any more, unless another region was removed since the leader looked.

@@ -225,6 +225,7 @@ impl Work<'_> {
         if catalog.declared_topology.is_none() {
             self.direct.delete(Family::Meta, topology::KEY);
         }
+        self.take_over_drops(crate::records::drops::decode(head.drops)?);
         self.index_anew();
         self.index_revisions_anew(&Catalog::default());
         Ok(())

@@ -6,11 +6,16 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 
 use atoll_core::apply::{self, Effects, EntryWrite};
+use std::sync::Arc;
+
 use atoll_core::expand::{Failure, expand};
 use atoll_core::extent::{self, Extent};
+use atoll_core::field;
 use atoll_core::intent::{Intent, Refusal, Rejection};
+use atoll_core::merge::Origin;
 use atoll_core::revisions::Answer;
 use atoll_core::state::ReadState;
+use atoll_core::state::SlotName;
 use atoll_core::text::Notice;
 use atoll_core::wire::{self, EntryFrame};
 use atoll_core::{
@@ -63,6 +68,7 @@ impl Work<'_> {
             .filter(|_| request.generates_key)
             .map(|operation| operation.key.clone());
         let count = self.count_after(&entry)?;
+        let tag = self.tag_after(&request.intents, &entry)?;
         if named.is_some() {
             entry.trace = request.trace;
             let count = count.filter(|_| entry.level >= Level::FOURTH);
@@ -75,6 +81,7 @@ impl Work<'_> {
             repeats: false,
             key,
             count,
+            tag,
             answers,
         }))
     }
@@ -87,14 +94,14 @@ impl Work<'_> {
         answers: &mut Vec<Answer>,
     ) -> Result<Entry, Failure<StoreError>> {
         self.may_write(now)?;
-        if self.catalog.has_homes_for(request) {
+        if self.catalog.has_homes_for(request) && !request.only_checks() {
             self.check_is_home(request)?;
         }
         let mut intents = Cow::from(&request.intents);
         self.clear_expired(now, &mut intents)?;
         let mut entry = self.next_entry(now);
         if request.generates_key
-            && let [intent] = &mut intents.to_mut()[..]
+            && let [intent, ..] = &mut intents.to_mut()[..]
         {
             entry.generated = Some(Box::new(self.generate(intent)?));
         }
@@ -107,8 +114,18 @@ impl Work<'_> {
             .map_err(Failure::State)?;
         entry.operations.reserve_exact(intents.len());
         let (mut index, extent) = (0, Extent::default());
-        for intent in intents.iter() {
-            let operation = self.originate(&entry, intent, &mut index, &extent, answers)?;
+        let named = (request.idempotency.as_ref()).map(atoll_core::IdempotencyKey::bytes);
+        for (place, intent) in intents.iter().enumerate() {
+            let from = request.merged.partition_point(|one| one.intent < place);
+            let to = request.merged.partition_point(|one| one.intent <= place);
+            let origin = Origin {
+                entry: &entry,
+                merged: &request.merged[from..to],
+                request: named.as_deref(),
+            };
+            let operation = self
+                .originate(origin, intent, &mut index, &extent, answers)
+                .map_err(|failure| failure.of(place, intents.len()))?;
             if !operation.writes.is_empty() {
                 entry.operations.push(if self.tx.has_spilled() {
                     wire::compact(operation)
@@ -123,7 +140,7 @@ impl Work<'_> {
         }
         extent::check_versions(&self.tx, &entry).map_err(Failure::State)??;
         match self
-            .reindex(&watched, entry.time, Writer::Client)
+            .reindex(&watched, entry.time, Writer::Client(now.millis()))
             .map_err(Failure::State)?
         {
             Some(rejection) => Err(rejection.into()),
@@ -171,14 +188,14 @@ impl Work<'_> {
     /// Expands an intent and applies it; it sees what earlier ones of its entry did.
     fn originate(
         &mut self,
-        entry: &Entry,
+        origin: Origin<'_>,
         intent: &Intent,
         index: &mut u32,
         extent: &Extent,
         answers: &mut Vec<Answer>,
     ) -> Result<Operation, Failure<StoreError>> {
-        let lens = self
-            .catalog
+        let (entry, catalog) = (origin.entry, Arc::clone(&self.catalog));
+        let lens = catalog
             .lens(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
         let mut operation = match lens.spec.data_type {
@@ -186,7 +203,13 @@ impl Work<'_> {
             _ => expand(&self.tx, lens, intent, entry, extent)?,
         };
         if lens.spec.keeps_ancestors() {
-            merge::add_ancestors(&self.tx, &mut operation, entry, &self.next.stable, extent)?;
+            let stable = &self.next.stable;
+            merge::add_ancestors(&self.tx, &lens, &mut operation, origin, stable, extent)?;
+        }
+        if self.tx.is_void(entry, &operation) {
+            let problem =
+                "the collection was dropped since the context was read; read the key again";
+            return Err(Rejection::PreconditionFailed(problem.into()).into());
         }
         if self.tx.may_revive(&operation).map_err(Failure::State)? {
             let problem = format!(
@@ -199,7 +222,14 @@ impl Work<'_> {
             entry,
             operation: &operation,
         };
+        if !lens.spec.rules.fields.iter().any(|field| field.is_required) {
+            write.apply(&mut self.tx, index).map_err(Failure::State)?;
+            return Ok(operation);
+        }
+        let root = SlotName::root(&intent.collection, &intent.key);
+        let lacked = field::lacking(&self.tx, &lens, &root).map_err(Failure::State)?;
         write.apply(&mut self.tx, index).map_err(Failure::State)?;
+        self.check_required(&lens, intent, &lacked)?;
         Ok(operation)
     }
 
@@ -209,6 +239,7 @@ impl Work<'_> {
         &mut self,
         sender: ReplicaId,
         frames: &[EntryFrame],
+        now: Option<Timestamp>,
     ) -> Result<Merged, StoreError> {
         let mut merged = Merged::default();
         let mut is_removed = self.catalog.regions.is_removed(sender);
@@ -223,6 +254,7 @@ impl Work<'_> {
             } else if !self.next.vector.covers_all(&entry.dependencies) {
                 merged.early += 1;
             } else {
+                let objections = self.objections(&entry, now)?;
                 self.apply_whole(&entry)?;
                 self.take_in(&entry);
                 if entry.member.is_some() {
@@ -230,6 +262,12 @@ impl Work<'_> {
                 }
                 self.conclude(entry, Some(sender), Some(frame.bytes().clone()))?;
                 merged.applied += 1;
+                if let Some(now) = now.filter(|_| !objections.is_empty()) {
+                    self.originate_whole(Entry {
+                        operations: objections,
+                        ..self.next_entry(now)
+                    })?;
+                }
             }
         }
         Ok(merged)
@@ -244,6 +282,7 @@ impl Work<'_> {
 
     fn apply_whole(&mut self, entry: &Entry) -> Result<Effects, StoreError> {
         self.tx.begin();
+        self.take_drops(entry)?;
         let watched = self.watch(
             entry
                 .operations
@@ -267,6 +306,7 @@ impl Work<'_> {
         for operation in &entry.operations {
             if let Some(notice) = Notice::of(operation)
                 && self.catalog.has_texts(&operation.collection)
+                && !self.tx.is_void(&entry, operation)
             {
                 self.group.texts.push((
                     (operation.collection.clone(), operation.key.clone()),

@@ -13,6 +13,7 @@ use atoll_core::{DataType, Entry, Level, Operation, Timestamp, expiry, view};
 use super::{Outcome, Work};
 use crate::error::StoreError;
 use crate::records::{self, slot_key};
+use atoll_core::sweep;
 
 /// Slots that one command sweeps; the last key may go beyond.
 const SLOTS_MAX: usize = 16_384;
@@ -48,6 +49,24 @@ impl Work<'_> {
         }
         self.sweep_expired(now, operations)?;
         Ok(outcome)
+    }
+
+    /// What this region says to an entry of another that gives keys their first expiry: see [`expiry::objection`].
+    pub(super) fn objections(
+        &self,
+        entry: &Entry,
+        now: Option<Timestamp>,
+    ) -> Result<Vec<Operation>, StoreError> {
+        let mut objections = Vec::new();
+        let is_mine = |origin| sweep::responsible(origin, &self.catalog.regions) == Some(self.me());
+        for operation in entry.operations.iter().filter(|one| one.expires.is_some()) {
+            if entry.level >= Level::EXPIRY_EVERYWHERE
+                && now.is_some_and(|now| self.may_write(now).is_ok())
+            {
+                objections.extend(expiry::objection(&self.tx, entry, operation, is_mine)?);
+            }
+        }
+        Ok(objections)
     }
 
     /// A region that lacks a version of the root does not know that the key has expired, and may still renew it.
@@ -87,8 +106,10 @@ impl Work<'_> {
             else {
                 continue;
             };
-            check_absent(intent.precondition)?;
-            if intent.action == Action::Delete {
+            let present = (intent.action == Action::Touch).then_some(Precondition::Present);
+            check_absent(intent.precondition.or(present))
+                .map_err(|rejection| Failure::from(rejection).of(place, intents.len()))?;
+            if matches!(intent.action, Action::Delete | Action::Check) {
                 idle.push(place);
             } else {
                 let is_document = self.catalog.is_of(&intent.collection, DataType::Document);
@@ -111,8 +132,9 @@ impl Work<'_> {
                 .filter(|intent| is_stale(intent))
                 .for_each(|intent| intent.context = None);
         }
-        for place in idle.into_iter().rev() {
-            intents.to_mut().remove(place);
+        for place in idle {
+            let intent = &mut intents.to_mut()[place];
+            (intent.action, intent.precondition, intent.context) = (Action::Check, None, None);
         }
         if !operations.is_empty() && self.tx.damage().times == damage_met {
             self.sweep_expired(now, operations)

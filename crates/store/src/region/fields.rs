@@ -7,10 +7,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use atoll_core::constraint::{self, Constraint};
+use atoll_core::expand::Failure;
 use atoll_core::field::{self, Held};
+use atoll_core::intent::{Action, Intent};
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::scalar::Scalar;
+use atoll_core::state::SlotName;
+use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, Slot, Timestamp};
+use atoll_core::{Level, Path, expiry};
 
 use super::{NewConflict, Resolution, Work};
 use crate::error::StoreError;
@@ -36,7 +41,8 @@ enum Before {
 /// Whose entry it is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Writer {
-    Client,
+    /// At this time of its leader's clock, in milliseconds.
+    Client(u64),
     Store,
 }
 
@@ -72,11 +78,7 @@ impl Work<'_> {
                     });
                 };
                 if index.collection == *collection {
-                    watch(Before::Holder(field::held(
-                        &self.tx,
-                        &index.slot(key),
-                        index.is_guarded,
-                    )?));
+                    watch(Before::Holder(index.held(&self.tx, key)?));
                 }
                 if refers(index, collection)
                     && let Some(value) = Scalar::new(key.as_str().into())
@@ -104,7 +106,7 @@ impl Work<'_> {
             let index = &catalog.indexes[one.index];
             match &one.before {
                 Before::Holder(before) => {
-                    let after = field::held(&self.tx, &index.slot(&one.key), index.is_guarded)?;
+                    let after = index.held(&self.tx, &one.key)?;
                     for value in self.tx.move_rows(index, &one.key, before, &after) {
                         changed.extend(
                             index
@@ -129,8 +131,9 @@ impl Work<'_> {
         for (one, constraint, value) in changed {
             let index = &catalog.indexes[one.index];
             let review = self.tx.review(index, constraint, &value)?;
-            if writer == Writer::Client
-                && let Some((refusal, detail)) = self.refusal(one, constraint, &value, &review)?
+            if let Writer::Client(now_ms) = writer
+                && let Some((refusal, detail)) =
+                    self.refusal(one, constraint, &value, &review, now_ms)?
             {
                 return Ok(Some(refusal.of(Some(one.operation), detail)));
             }
@@ -174,6 +177,7 @@ impl Work<'_> {
         constraint: Constraint,
         value: &Scalar,
         review: &Review,
+        now_ms: u64,
     ) -> Result<Option<(Refusal, String)>, StoreError> {
         let index = &self.catalog.indexes[one.index];
         let declared = self
@@ -181,9 +185,15 @@ impl Work<'_> {
             .collections
             .get(&index.collection)
             .and_then(|spec| spec.field(&index.field.path));
-        if !declared.is_some_and(|field| field.is_enforced)
-            || (review.is.is_none() && index.building.is_none())
+        if !declared.is_some_and(|field| field.is_enforced) {
+            return Ok(None);
+        }
+        if constraint == Constraint::Reference
+            && let Some(detail) = self.refers_to_expired(one, value, now_ms)?
         {
+            return Ok(Some((Refusal::MissingReference, detail)));
+        }
+        if review.is.is_none() && index.building.is_none() {
             return Ok(None);
         }
         let target = index
@@ -211,13 +221,82 @@ impl Work<'_> {
             index.field.path.pointer(),
             one.key.as_str(),
         );
-        let mut holders = review.holders.iter().map(|(_, holder)| holder.as_str());
+        let mut holders = review.holders.iter().map(|(_, holder)| holder);
+        let is_other = |holder: &&Key| constraint == Constraint::Reference || **holder != one.key;
+        let other = holders.find(is_other);
+        let hidden = other.map(|other| self.why_hidden(index, other, value, now_ms));
+        let (other, hidden) = (
+            other.map(Key::as_str),
+            hidden.transpose()?.unwrap_or_default(),
+        );
         Ok(match (constraint, &one.before) {
-            (Constraint::Unique, _) => holders.find(|other| *other != key).map(|other| (Refusal::NotUnique, format!("{field} is unique in {collection}, and key {other:?} has this value"))),
+            (Constraint::Unique, _) => other.map(|other| (Refusal::NotUnique, format!("{field} is unique in {collection}, and key {other:?} has this value{hidden}"))),
             (Constraint::Reference, Before::Holder(_)) => target.map(|target| {
                 (Refusal::MissingReference, format!("{field} of {key:?} refers to {:.200}, which is no key of {}; write that first", value.to_string(), target.spec.name))
             }),
-            (Constraint::Reference, Before::Target(..)) => holders.next().map(|other| (Refusal::StillReferenced, format!("{field} of {other:?} in {collection} refers to {key:?}; change or delete that first"))),
+            (Constraint::Reference, Before::Target(..)) => other.map(|other| (Refusal::StillReferenced, format!("{field} of {other:?} in {collection} refers to {key:?}; change or delete that first{hidden}"))),
+        })
+    }
+
+    /// Until it is swept, a key that has expired is still there for the index.
+    fn refers_to_expired(
+        &self,
+        one: &Watched,
+        value: &Scalar,
+        now_ms: u64,
+    ) -> Result<Option<String>, StoreError> {
+        let index = &self.catalog.indexes[one.index];
+        let is_new = matches!(&one.before, Before::Holder(before) if before.iter().all(|(held, _)| held != value));
+        let has_expired = is_new
+            && self.catalog.level >= Level::EXPIRY_EVERYWHERE
+            && (self.tx.target(index, value)?.expires()).is_some_and(|ends| ends.at <= now_ms);
+        Ok(has_expired.then(|| {
+            let (field, key) = (index.field.path.pointer(), one.key.as_str());
+            format!(
+                "{field} of {key:?} refers to {value}, which has expired; write that anew first"
+            )
+        }))
+    }
+
+    /// Why a reader does not find the value at a key that holds it, and how to free it; empty if a reader does.
+    fn why_hidden(
+        &self,
+        index: &Index,
+        key: &Key,
+        value: &Scalar,
+        now_ms: u64,
+    ) -> Result<&'static str, StoreError> {
+        let slots = index.field.slots(&self.tx, &index.slot(key))?;
+        let lens = self.catalog.lens(&index.collection);
+        Ok(if expiry::of_key(&slots).is_some_and(|at| at <= now_ms) {
+            ". That key has expired, and lets go of the value when it is swept: in ten seconds, if no region is silent"
+        } else if slots[0].1.is_soft_deleted() {
+            ". That key is soft-deleted, and could be restored: purge it to free the value"
+        } else if lens.is_some_and(|lens| !index.field.shown(&lens, &slots).contains(value)) {
+            ". There it has lost a conflict, and another policy would show it: PATCH the field, or delete the key, to free it"
+        } else {
+            ""
+        })
+    }
+
+    /// Refuses a write that leaves out a required field, unless it is a PATCH of a Document that `lacked` it before.
+    pub(super) fn check_required(
+        &self,
+        lens: &Lens<'_>,
+        intent: &Intent,
+        lacked: &[&Path],
+    ) -> Result<(), Failure<StoreError>> {
+        let root = SlotName::root(&intent.collection, &intent.key);
+        let lacking = field::lacking(&self.tx, lens, &root).map_err(Failure::State)?;
+        let is_fault = |path: &&Path| match intent.action {
+            Action::Put(_) => true,
+            Action::Patch(_) => !lacked.contains(path),
+            _ => false,
+        };
+        lacking.into_iter().find(is_fault).map_or(Ok(()), |path| {
+            let (field, key) = (path.pointer(), intent.key.as_str());
+            let problem = format!("the field {field} of {key:?} is required, and may not be null");
+            Err(Rejection::InvalidValue(problem).into())
         })
     }
 }

@@ -60,7 +60,9 @@ impl Work<'_> {
             .generated
             .as_ref()
             .and_then(|generated| generated.number.as_ref());
-        if let Some(((sequence, number), operation)) = number.zip(entry.operations.first()) {
+        if let Some(((sequence, number), operation)) = number.zip(entry.operations.first())
+            && !self.tx.is_void(entry, operation)
+        {
             let key = numbers::key(&operation.collection, sequence);
             let last = self.last_number(&key)?.max(*number);
             self.tx.set_record(key, Some(last.to_be_bytes().to_vec()));

@@ -25,8 +25,9 @@ impl Work<'_> {
             .intents
             .iter()
             .map(pb::Intent::from)
-            .map(|mut intent| {
-                if request.generates_key {
+            .enumerate()
+            .map(|(place, mut intent)| {
+                if request.generates_key && place == 0 {
                     intent.key.clear(); // each attempt has drawn another
                 }
                 intent
@@ -42,6 +43,7 @@ impl Work<'_> {
             })),
             Ok(Some(first)) => ControlFlow::Break(Ok(Written {
                 answers: Vec::new(),
+                tag: None,
                 entry: Some(first),
                 session: self.next.vector.clone(),
                 repeats: true,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use atoll_core::{CollectionName, field};
+use atoll_core::CollectionName;
 
 use super::{Outcome, Work};
 use crate::engine::Family;
@@ -104,7 +104,7 @@ impl Work<'_> {
             if at.path != index.field.path {
                 continue;
             }
-            let held = field::held(&self.tx, &at, index.is_guarded)?;
+            let held = index.held(&self.tx, &at.key)?;
             for value in self.tx.move_rows(index, &at.key, &[], &held) {
                 for constraint in index.field.constraints() {
                     let review = self.tx.review(index, constraint, &value)?;

@@ -30,7 +30,7 @@ pub enum Outcome {
 }
 
 /// An accepted write.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Written {
     /// Its entry; `None` when there was nothing to do.
     pub entry: Option<(Dot, Timestamp)>,
@@ -42,6 +42,8 @@ pub struct Written {
     pub key: Option<Key>,
     /// What a Counter stands at after operations on it alone.
     pub count: Option<i64>,
+    /// The fingerprint of the one key that it wrote, if its writer knows what that holds now.
+    pub tag: Option<u128>,
     /// What became of each edit and order of a collection of type Revisions.
     pub answers: Vec<Answer>,
 }
@@ -93,6 +95,8 @@ pub struct Group {
     pub damaged: Vec<Bytes>,
     /// Keys that this region swept because they had expired.
     pub expired: u64,
+    /// The collections that were dropped.
+    pub dropped: Vec<CollectionName>,
 }
 
 /// A conflict that was resolved, for measuring.

@@ -77,6 +77,7 @@ impl Work<'_> {
         catalog.level = catalog.level.max(wire::known_level(head.level)?);
         catalog.regions = collections::decode_regions(head.regions.clone())?;
         catalog.claims = claims::decode(head.claims.clone())?;
+        catalog.dropped = crate::records::drops::decode(head.drops.clone())?;
         Ok(())
     }
 
@@ -85,7 +86,7 @@ impl Work<'_> {
             .map(Into::into)
             .collect();
         self.tx.set_now(self.next.time.millis());
-        let merged = self.merge(self.me(), &frames)?;
+        let merged = self.merge(self.me(), &frames, None)?;
         // They are of another store's links.
         Arc::make_mut(&mut self.catalog).declared_topology = None;
         Ok(if merged.early == 0 {

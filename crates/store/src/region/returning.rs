@@ -195,7 +195,13 @@ impl Work<'_> {
                 ..self.next_entry(now)
             })?;
         }
+        let meanwhile = (old.drops.as_ref())
+            .map(|drops| self.writes_beyond(&drops.collection, &old.dependencies))
+            .transpose()?;
         let mut entry = returning::carry(&self.tx, self.next_entry(now), old, repeats, forks)?;
+        if let Some(drops) = &mut entry.drops {
+            drops.discarded = meanwhile.unwrap_or_default();
+        }
         for context in entry
             .operations
             .iter_mut()

@@ -10,7 +10,7 @@ use atoll_core::extent::Extent;
 use atoll_core::intent::{Intent, Refusal};
 use atoll_core::revisions::keys::{self, Kind, Name};
 use atoll_core::revisions::{Answer, CHUNK_BYTES, Database, Position, Writer};
-use atoll_core::state::SlotName;
+use atoll_core::state::{ReadState, SlotName};
 use atoll_core::{CollectionName, Content, Dot, Entry, Key, Operation, SlotWrite};
 
 use self::documents::NewHead;
@@ -74,7 +74,8 @@ impl Work<'_> {
                 continue;
             }
             self.next.time = self.next.time.max(entry.time);
-            let written = run.iter().filter(|operation| !operation.deletes());
+            let written = (run.iter())
+                .filter(|operation| !operation.deletes() && !self.tx.is_void(entry, operation));
             let written =
                 Vec::from_iter(written.map(|operation| (keys::parse(&operation.key), operation)));
             for alike in written.chunk_by(|a, b| a.0 == b.0) {

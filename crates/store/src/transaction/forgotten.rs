@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Place;
 
-use atoll_core::{CollectionName, Entry, Operation, SlotWrite, VersionVector, sweep};
+use atoll_core::{CollectionName, Dot, Entry, Level, Operation, SlotWrite, VersionVector, sweep};
 
 use super::Transaction;
 use crate::engine::{Batch, Family};
@@ -19,6 +19,13 @@ impl Transaction<'_> {
     pub(crate) fn note_forgotten(&mut self, entry: &Entry) -> Result<(), StoreError> {
         for operation in &entry.operations {
             let collection = &operation.collection;
+            if self.drops.voids(entry, operation) {
+                continue;
+            }
+            let is_document = operation.lineage.is_some();
+            if operation.expires.is_some() && is_document && entry.level >= Level::NINTH {
+                self.forgotten(collection)?.has_expiry = true;
+            }
             if operation.is_expiry() {
                 self.forgotten(collection)?.removed.raise(entry.dot);
             }
@@ -32,6 +39,18 @@ impl Transaction<'_> {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// A drop leaves no tombstones, and makes all that was noted before pointless.
+    pub(crate) fn note_dropped(
+        &mut self,
+        collection: &CollectionName,
+        dot: Dot,
+    ) -> Result<(), StoreError> {
+        let forgotten = self.forgotten(collection)?;
+        forgotten.swept.raise(dot);
+        (forgotten.removed, forgotten.has_expiry) = (VersionVector::new(), false);
         Ok(())
     }
 

@@ -34,11 +34,11 @@ impl Transaction<'_> {
     ) -> Vec<Scalar> {
         let gone = before
             .iter()
-            .filter(|held| !after.contains(held))
+            .filter(|held| after.binary_search(held).is_err())
             .map(|(value, _)| (value, None));
         let come = after
             .iter()
-            .filter(|held| !before.contains(held))
+            .filter(|held| before.binary_search(held).is_err())
             .map(|(value, time)| (value, Some(time.0.to_be_bytes().to_vec())));
         let mut constrained = Vec::new();
         for (value, since) in gone.chain(come) {

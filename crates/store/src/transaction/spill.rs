@@ -4,11 +4,13 @@
 
 use std::ops::{Bound, ControlFlow};
 
+use atoll_core::CollectionName;
 use bytes::Bytes;
 
 use super::{Transaction, Undo};
 use crate::engine::{Batch, Change, Direction, EngineError, Family, Read, Visit};
-use crate::records::superseded;
+use crate::records::index::end_of;
+use crate::records::{slot_key, superseded};
 
 /// Slots and versions of history that stay decoded; the last operation may go beyond.
 pub(crate) const DECODED_MAX: usize = 16_384;
@@ -19,6 +21,8 @@ pub(super) struct Spill<'a> {
     batch: Batch,
     /// Positions in the batch of slots and history, in the order of families, keys and positions.
     order: Vec<u32>,
+    /// The engine's slots and history that begin so are gone.
+    cleared: Vec<Vec<u8>>,
 }
 
 /// How much was spilled before the entry at hand.
@@ -67,6 +71,21 @@ impl Transaction<'_> {
             .retain(|step| matches!(step, Undo::Record(..) | Undo::Ledger(..)));
     }
 
+    /// Removes the slots of a collection and their history, between two entries.
+    pub(crate) fn clear_slots(&mut self, collection: &CollectionName) {
+        self.begin();
+        self.spill(0);
+        self.forget_decoded();
+        let (base, prefix) = (&mut self.base, slot_key::collection_prefix(collection));
+        let mut order = std::mem::take(&mut base.order);
+        order.retain(|&at| !base.key(at).starts_with(&prefix));
+        base.order = order;
+        for family in [Family::State, Family::History] {
+            base.batch.delete_range(family, &prefix, &end_of(&prefix));
+        }
+        base.cleared.push(prefix);
+    }
+
     /// Whether the group is so large that it has spilled.
     pub(crate) fn has_spilled(&self) -> bool {
         !self.base.batch.is_empty()
@@ -105,6 +124,7 @@ impl<'a> Spill<'a> {
             engine,
             batch: Batch::new(),
             order: Vec::new(),
+            cleared: Vec::new(),
         }
     }
 
@@ -160,6 +180,26 @@ impl<'a> Spill<'a> {
         self.order = order;
     }
 
+    fn is_cleared(&self, family: Family, key: &[u8]) -> bool {
+        matches!(family, Family::State | Family::History)
+            && self.cleared.iter().any(|prefix| key.starts_with(prefix))
+    }
+
+    /// A transaction scans slots and history within one key.
+    fn scan_engine(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        match from {
+            Bound::Included(key) | Bound::Excluded(key) if self.is_cleared(family, key) => Ok(()),
+            _ => self.engine.scan(family, from, to, direction, visit),
+        }
+    }
+
     fn name(&self, at: u32) -> Name<'_> {
         name_of(self.batch.change(at as usize))
     }
@@ -210,6 +250,7 @@ impl Read for Spill<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         match self.position(family, key) {
             Some(at) => Ok(self.value(at).map(Bytes::copy_from_slice)),
+            None if self.is_cleared(family, key) => Ok(None),
             None => self.engine.get(family, key),
         }
     }
@@ -217,6 +258,7 @@ impl Read for Spill<'_> {
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         match self.position(family, key) {
             Some(_) => self.get(family, key),
+            None if self.is_cleared(family, key) => Ok(None),
             None => self.engine.get_uncached(family, key),
         }
     }
@@ -231,7 +273,7 @@ impl Read for Spill<'_> {
     ) -> Result<(), EngineError> {
         let mut spilled = self.within(family, from, to);
         if spilled.is_empty() {
-            return self.engine.scan(family, from, to, direction, visit);
+            return self.scan_engine(family, from, to, direction, visit);
         }
         let is_forward = direction == Direction::Forward;
         if !is_forward {
@@ -254,11 +296,10 @@ impl Read for Spill<'_> {
             left.map_or(ControlFlow::Continue(()), |(key, value)| visit(key, value))
         };
         let mut flow = ControlFlow::Continue(());
-        self.engine
-            .scan(family, from, to, direction, &mut |key, value| {
-                flow = next(Some((key, value)));
-                flow
-            })?;
+        self.scan_engine(family, from, to, direction, &mut |key, value| {
+            flow = next(Some((key, value)));
+            flow
+        })?;
         if flow.is_continue() {
             let _ = next(None);
         }

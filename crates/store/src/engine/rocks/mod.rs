@@ -227,9 +227,9 @@ impl Engine for RocksEngine {
             .map_err(|error| self.error("flush", error))
     }
 
-    fn compact(&self, family: Family, to: &[u8]) {
+    fn compact(&self, family: Family, from: &[u8], to: &[u8]) {
         self.database
-            .compact_range_cf(self.handle(family), None::<&[u8]>, Some(to));
+            .compact_range_cf(self.handle(family), Some(from), Some(to));
     }
 
     fn unflushed_bytes(&self) -> Result<u64, EngineError> {

@@ -483,7 +483,7 @@ fn long_commands_are_written_once_and_their_room_is_given_back() {
     purge.delete_range(Family::Raft, &[0], &[2]);
     engine.append(&purge, true).unwrap();
     engine.flush().unwrap();
-    engine.compact(Family::Raft, &[u8::MAX]);
+    engine.compact(Family::Raft, b"", &[u8::MAX]);
     let rig = rig.restart();
     let kept = Vec::from_iter(blobs(rig.directory.path()).into_keys());
     assert_eq!(kept, [written.pop_last().unwrap().0]);

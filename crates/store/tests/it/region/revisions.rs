@@ -78,6 +78,7 @@ fn with_database() -> Regions {
         is_unique: false,
         references: None,
         is_enforced: true,
+        ..Field::default()
     }];
     for place in 0..2 {
         regions.apply(place, configure(vec![notes.clone()]));

@@ -23,6 +23,7 @@ fn with_rules() -> Regions {
         is_unique: true,
         references: None,
         is_enforced: true,
+        ..Field::default()
     };
     collections[0].rules.merge = Some("source".into());
     collections[1].rules = Rules {
