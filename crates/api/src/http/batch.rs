@@ -23,7 +23,8 @@ macro_rules! operation {
         pub struct $name {
             /// The collection.
             pub collection: String,
-            /// The key.
+            /// The key; a `create` may leave it to the store.
+            #[serde(default, skip_serializing_if = "String::is_empty")]
             pub key: String,
             /// Sets a Register or a whole Document to this JSON.
             #[serde(
@@ -124,6 +125,15 @@ operation! {
         /// The same as a time. After one that has passed, the key is absent.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         pub expires_at: Option<Moment>,
+        /// A `put` of a key that must be absent. Without `key`, the store chooses it.
+        #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+        pub create: Option<RawJson>,
+        /// `true` changes nothing: the batch depends on this key's `ifMatch` or `ifNoneMatch`.
+        #[serde(default, skip_serializing_if = "is_false", deserialize_with = "only_true")]
+        pub check: bool,
+        /// `true` changes only the expiry of a key that is there.
+        #[serde(default, skip_serializing_if = "is_false", deserialize_with = "only_true")]
+        pub touch: bool,
     }
 }
 
@@ -159,11 +169,13 @@ pub enum Change<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchFault {
     /// None of the changes is given.
-    #[error("the operation changes nothing: give one of put, putBase64, patch, delete and ops")]
+    #[error(
+        "the operation changes nothing: give one of put, putBase64, patch, delete, ops, create, check and touch"
+    )]
     NoChange,
     /// More than one is given.
     #[error(
-        "the operation holds {count} changes: give one of put, putBase64, patch, delete and ops"
+        "the operation holds {count} changes: give one of put, putBase64, patch, delete, ops, create, check and touch"
     )]
     SeveralChanges {
         /// How many.

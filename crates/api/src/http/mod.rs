@@ -17,6 +17,7 @@ mod expiry;
 mod headers;
 mod keys;
 mod level;
+mod listing;
 mod members;
 mod nodes;
 mod operations;
@@ -55,6 +56,7 @@ pub use keys::{
     Siblings,
 };
 pub use level::LevelStatus;
+pub use listing::{DeletedKeys, ListPage, ListQuery};
 pub use members::{
     DrainProgress, DrainWait, JoinProgress, MemberList, MemberState, MemberStatus, RemoveQuery,
     Removed, TopologyDeclaration, TopologyPlan, TopologyRegion, TopologyStatus,

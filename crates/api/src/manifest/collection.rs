@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::collection_rules::{Deletes, FieldSpec, IdsSpec, ResolutionSpec, WritesSpec};
+use super::collection_rules::{Deletes, IdsSpec, ResolutionSpec, WritesSpec};
+use super::field::FieldDefinition;
 use super::names::{CollectionName, RegionName, StoreName};
 use super::time_span::TimeSpan;
 
@@ -70,7 +71,7 @@ pub struct CollectionSpec {
     /// Documents: fields that keys can be found by, and their constraints. Revisions: fields for _find.
     #[cfg_attr(feature = "k8s", schemars(length(max = 32), extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["path"])))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fields: Option<Vec<FieldSpec>>,
+    pub fields: Option<Vec<FieldDefinition>>,
     /// Documents: what a delete does. Default: Hard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletes: Option<Deletes>,
@@ -80,6 +81,19 @@ pub struct CollectionSpec {
     /// How long a key lives after a write that gives no expiry. Default: it stays.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_after: Option<TimeSpan>,
+    /// What becomes of its keys when this object is deleted. Default: Retain.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletion_policy: Option<CollectionDeletionPolicy>,
+}
+
+/// What becomes of a collection's keys when its object is deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+pub enum CollectionDeletionPolicy {
+    /// They stay.
+    Retain,
+    /// The collection is dropped, in all regions.
+    Delete,
 }
 
 /// Names a GeoStore of the same namespace.

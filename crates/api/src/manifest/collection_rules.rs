@@ -75,7 +75,7 @@ pub enum WhenAway {
     WriteHere,
 }
 
-/// A field that keys can be found by.
+/// The part of a [`FieldDefinition`](super::FieldDefinition) that every version knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]

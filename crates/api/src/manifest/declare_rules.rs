@@ -3,19 +3,21 @@
 use std::sync::Arc;
 
 use atoll_core::collection::Rules;
-use atoll_core::field::Field;
+use atoll_core::field::{Field, FieldType};
 use atoll_core::generated::{IdRange, Ids};
 use atoll_core::home::{self, Homes};
 use atoll_core::{Path, expiry};
 
+use super::collection::CollectionDeletionPolicy;
 use super::collection::DataType;
 use super::collection_rules::{
-    Deletes, FieldSpec, HomeBy, HomeSpec, IdKind, IdsSpec, PolicyKind, RangeSpec, ResolutionSpec,
-    WhenAway, WritesAt, WritesSpec,
+    Deletes, HomeBy, HomeSpec, IdKind, IdsSpec, PolicyKind, RangeSpec, ResolutionSpec, WhenAway,
+    WritesAt, WritesSpec,
 };
 use super::decode::DecodeFault;
 use super::definition::CollectionDefinition;
 use super::error::{Fault, list};
+use super::field::FieldDefinition;
 use super::names::{CollectionName, RegionName};
 use super::time_span::TimeSpan;
 
@@ -51,10 +53,11 @@ pub(super) fn declare(
         data_type,
         conflicts,
         writes,
-        fields,
         deletes,
         ids,
         expires_after,
+        deletion_policy,
+        ..
     } = definition.clone();
     let mut check = Check {
         names,
@@ -63,12 +66,13 @@ pub(super) fn declare(
     };
     let (conflicts, writes) = (conflicts.unwrap_or_default(), writes.unwrap_or_default());
     let rules = Rules {
-        fields: check.fields(fields.unwrap_or_default()),
+        fields: check.fields(definition.field_definitions().unwrap_or_default()),
         writes_when_away: writes.when_away == Some(WhenAway::WriteHere),
         homes: check.homes(writes),
         has_soft_deletes: deletes == Some(Deletes::Soft),
         ids: check.ids(ids.unwrap_or_default()),
         expires_after_ms: expires_after.map(TimeSpan::as_millis),
+        is_dropped_with_object: deletion_policy == Some(CollectionDeletionPolicy::Delete),
         keeps_base: conflicts.base == Some(true),
         merge: check.merge(conflicts),
     };
@@ -152,7 +156,7 @@ impl Check<'_> {
         path.unwrap_or_default()
     }
 
-    fn fields(&mut self, specs: Vec<FieldSpec>) -> Vec<Field> {
+    fn fields(&mut self, specs: Vec<FieldDefinition>) -> Vec<Field> {
         let has_revisions = self.data_type == DataType::Revisions;
         self.needs_documents(!specs.is_empty() && !has_revisions, "fields");
         self.refuse_if(
@@ -163,11 +167,15 @@ impl Check<'_> {
         let mut fields = Vec::<Field>::new();
         for (
             n,
-            FieldSpec {
+            FieldDefinition {
                 path,
                 unique,
                 references,
                 enforce,
+                kind,
+                required,
+                each,
+                then,
             },
         ) in specs.into_iter().take(FIELDS_MAX).enumerate()
         {
@@ -200,14 +208,58 @@ impl Check<'_> {
                     &message,
                 );
             }
-            fields.push(Field {
+            let then = then.map(|then| self.path(&then, &format!("fields[{n}].then")));
+            let field = Field {
+                kind: kind.map(Into::into),
+                is_required: required == Some(true),
+                has_elements: each == Some(true),
+                then,
                 path,
                 is_unique: unique == Some(true),
                 references: references.map(Into::into),
                 is_enforced: enforce != Some(false),
-            });
+            };
+            self.typed(&field, &format!("fields[{n}]"));
+            fields.push(field);
         }
         fields
+    }
+
+    fn typed(&mut self, field: &Field, at: &str) {
+        let overlaps = |then: &Path| {
+            let (first, second) = (field.path.as_bytes(), then.as_bytes());
+            !then.is_root() && (first.starts_with(second) || second.starts_with(first))
+        };
+        let is_text = field.kind.is_none_or(|kind| kind == FieldType::String);
+        for (is_wrong, part, message) in [
+            (
+                self.data_type == DataType::Revisions && field.is_typed(),
+                "",
+                "Revisions are found by _find, and never refused: write only path",
+            ),
+            (
+                field.has_elements && field.constraints().next().is_some(),
+                ".each",
+                "the elements of an array have no constraints: remove unique and references, or each",
+            ),
+            (
+                field.is_required && !field.is_enforced,
+                ".required",
+                "nothing would check it: remove it, or `enforce: false`",
+            ),
+            (
+                field.references.is_some() && !is_text,
+                ".type",
+                "a reference is a key: write String, or remove it",
+            ),
+            (
+                field.then.as_ref().is_some_and(overlaps),
+                ".then",
+                "it is the field itself, or above or below it: name another one",
+            ),
+        ] {
+            self.refuse_if(is_wrong, &format!("{at}{part}"), message);
+        }
     }
 
     fn homes(

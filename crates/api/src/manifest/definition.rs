@@ -3,10 +3,10 @@
 use serde::{Deserialize, Serialize};
 
 use atoll_core::collection::Rules;
-use atoll_core::field::Field;
 use atoll_core::generated::{IdRange, Ids};
 use atoll_core::home::{self, Homes};
 
+use super::collection::CollectionDeletionPolicy;
 use super::collection::{CollectionSpec, ConflictsSpec, DataType};
 use super::collection_rules::{
     Deletes, FieldSpec, HomeBy, HomeSpec, IdKind, IdsSpec, MergeSpec, PolicyKind, RangeSpec,
@@ -14,37 +14,117 @@ use super::collection_rules::{
 };
 use super::collections::CollectionSettings;
 use super::declared::DeclaredCollection;
+use super::field::FieldDefinition;
 use super::names::CollectionName;
 use super::time_span::TimeSpan;
 
 /// A collection with all that it may declare. The fields are those of [`CollectionSpec`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(from = "Written", into = "Written")]
 #[non_exhaustive]
 pub struct CollectionDefinition {
     /// Its name.
     pub name: CollectionName,
     /// What its keys hold.
-    #[serde(rename = "type")]
     pub data_type: DataType,
     /// What is shown of concurrent writes.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub conflicts: Option<ResolutionSpec>,
     /// Where writes are decided.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<WritesSpec>,
-    /// Fields that keys can be found by.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    /// Fields that keys can be found by; [`CollectionDefinition::field_definitions`] has all that they say.
     pub fields: Option<Vec<FieldSpec>>,
     /// What a delete does.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletes: Option<Deletes>,
     /// Which keys the store chooses.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ids: Option<IdsSpec>,
     /// How long a key lives after a write that gives no expiry.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_after: Option<TimeSpan>,
+    /// What becomes of its keys when its manifest is gone.
+    pub deletion_policy: Option<CollectionDeletionPolicy>,
+    /// Programs name every part of a [`FieldSpec`], so it cannot get another one.
+    typed_fields: Vec<FieldDefinition>,
+}
+
+/// The same as JSON has it.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Written {
+    name: CollectionName,
+    #[serde(rename = "type")]
+    data_type: DataType,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    conflicts: Option<ResolutionSpec>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    writes: Option<WritesSpec>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fields: Option<Vec<FieldDefinition>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    deletes: Option<Deletes>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    ids: Option<IdsSpec>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    expires_after: Option<TimeSpan>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    deletion_policy: Option<CollectionDeletionPolicy>,
+}
+
+impl CollectionDefinition {
+    /// Its fields with all that they say.
+    #[must_use]
+    pub fn field_definitions(&self) -> Option<Vec<FieldDefinition>> {
+        let whole = |plain: &FieldSpec| {
+            let typed = self.typed_fields.iter().find(|one| one.path == plain.path);
+            typed.cloned().unwrap_or_default().with(plain.clone())
+        };
+        Some(self.fields.as_ref()?.iter().map(whole).collect())
+    }
+
+    /// The same with these fields.
+    #[must_use]
+    pub fn with_fields(self, fields: Option<Vec<FieldDefinition>>) -> Self {
+        let plain = |all: &Vec<FieldDefinition>| all.iter().map(FieldDefinition::plain).collect();
+        CollectionDefinition {
+            fields: fields.as_ref().map(plain),
+            typed_fields: (fields.into_iter().flatten())
+                .filter(FieldDefinition::is_typed)
+                .collect(),
+            ..self
+        }
+    }
+}
+
+impl From<Written> for CollectionDefinition {
+    fn from(written: Written) -> Self {
+        let definition = CollectionDefinition {
+            name: written.name,
+            data_type: written.data_type,
+            conflicts: written.conflicts,
+            writes: written.writes,
+            deletes: written.deletes,
+            ids: written.ids,
+            expires_after: written.expires_after,
+            deletion_policy: written.deletion_policy,
+            fields: None,
+            typed_fields: Vec::new(),
+        };
+        definition.with_fields(written.fields)
+    }
+}
+
+impl From<CollectionDefinition> for Written {
+    fn from(definition: CollectionDefinition) -> Self {
+        Written {
+            fields: definition.field_definitions(),
+            name: definition.name,
+            data_type: definition.data_type,
+            conflicts: definition.conflicts,
+            writes: definition.writes,
+            deletes: definition.deletes,
+            ids: definition.ids,
+            expires_after: definition.expires_after,
+            deletion_policy: definition.deletion_policy,
+        }
+    }
 }
 
 impl CollectionSpec {
@@ -61,8 +141,9 @@ impl CollectionSpec {
             deletes,
             ids,
             expires_after,
+            deletion_policy,
         } = self.clone();
-        CollectionDefinition {
+        CollectionDefinition::from(Written {
             name,
             data_type,
             conflicts,
@@ -71,7 +152,8 @@ impl CollectionSpec {
             deletes,
             ids,
             expires_after,
-        }
+            deletion_policy,
+        })
     }
 }
 
@@ -92,6 +174,8 @@ impl From<CollectionSettings> for CollectionDefinition {
             deletes: None,
             ids: None,
             expires_after: None,
+            deletion_policy: None,
+            typed_fields: Vec::new(),
         }
     }
 }
@@ -115,6 +199,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
             merge,
             keeps_base,
             expires_after_ms,
+            is_dropped_with_object,
         } = rules;
         let built_in = ConflictsSpec::from(conflicts);
         let mut conflicts = ResolutionSpec {
@@ -129,7 +214,8 @@ impl From<DeclaredCollection> for CollectionDefinition {
                 otherwise: built_in.policy,
             });
         }
-        CollectionDefinition {
+        CollectionDefinition::from(Written {
+            deletion_policy: is_dropped_with_object.then_some(CollectionDeletionPolicy::Delete),
             name,
             data_type,
             conflicts: (!data_type.merges()).then_some(conflicts),
@@ -138,7 +224,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
                 home: Some(home(homes)),
                 when_away: writes_when_away.then_some(WhenAway::WriteHere),
             }),
-            fields: (!fields.is_empty()).then(|| fields.into_iter().map(field).collect()),
+            fields: (!fields.is_empty()).then(|| fields.into_iter().map(Into::into).collect()),
             deletes: has_soft_deletes.then_some(Deletes::Soft),
             expires_after: expires_after_ms.map(TimeSpan::from_millis),
             ids: match ids {
@@ -152,7 +238,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
                     ranges: Some(ranges.into_iter().map(range).collect()),
                 }),
             },
-        }
+        })
     }
 }
 
@@ -167,22 +253,6 @@ fn home(Homes { by, regions }: Homes) -> HomeSpec {
         separator,
         field,
         regions: (!regions.is_empty()).then(|| regions.into_iter().map(Into::into).collect()),
-    }
-}
-
-fn field(
-    Field {
-        path,
-        is_unique,
-        references,
-        is_enforced,
-    }: Field,
-) -> FieldSpec {
-    FieldSpec {
-        path: path.pointer(),
-        unique: is_unique.then_some(true),
-        references: references.map(Into::into),
-        enforce: (!is_enforced).then_some(false),
     }
 }
 

@@ -24,6 +24,7 @@ mod decode;
 mod definition;
 mod endpoint;
 mod error;
+mod field;
 mod geostore;
 mod in_core;
 #[cfg(feature = "k8s")]
@@ -60,7 +61,10 @@ pub use backup::{BackupPolicy, BackupSettings, BackupSpec, RestoreFromSpec, When
 pub use byte_size::{ByteSize, InvalidByteSize};
 #[cfg(feature = "k8s")]
 pub use collection::Collection;
-pub use collection::{CollectionSpec, ConflictsSpec, DataType, Policy, StoreRef, UpdateDelete};
+pub use collection::{
+    CollectionDeletionPolicy, CollectionSpec, ConflictsSpec, DataType, Policy, StoreRef,
+    UpdateDelete,
+};
 pub use collection_rules::{
     Deletes, FieldSpec, HomeBy, HomeSpec, IdKind, IdsSpec, MergeEngine, MergeSpec, PolicyKind,
     RangeSpec, ResolutionSpec, WhenAway, WritesAt, WritesSpec,
@@ -78,6 +82,7 @@ pub(crate) use decode::strictly;
 pub use definition::CollectionDefinition;
 pub use endpoint::{Endpoint, InvalidEndpoint};
 pub use error::{Fault, ManifestError, Place};
+pub use field::{FieldDefinition, FieldType};
 #[cfg(feature = "k8s")]
 pub use geostore::GeoStore;
 pub use geostore::{

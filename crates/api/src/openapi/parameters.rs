@@ -21,6 +21,12 @@ pub(crate) fn all() -> Value {
             "Also show a Document that is soft-deleted.",
         ),
         (
+            "keepDeclared",
+            "keepDeclared",
+            flag(),
+            "Keep the collection declared, and empty.",
+        ),
+        (
             "text",
             "text",
             text(),
@@ -74,7 +80,7 @@ pub(crate) fn all() -> Value {
             "reverse",
             "reverse",
             flag(),
-            "The greatest value of the field first.",
+            "The greatest key first, or the greatest value of the field.",
         ),
         (
             "count",

@@ -33,6 +33,7 @@ const READ_PARAMETERS: &[&str] = &[
     "Traceparent",
 ];
 const LIST_PARAMETERS: &[&str] = &[
+    "deleted",
     "prefix",
     "start",
     "end",
@@ -323,6 +324,28 @@ pub const ROUTES: &[Route] = &[
         "Applies typed operations to a Counter, a Set or a Map; restores or purges a Document; updates or restores a Text.",
         Content::Json("Operations"),
     ),
+    Route {
+        parameters: &[
+            "prefix",
+            "start",
+            "limit",
+            "AtollSession",
+            "AtollWriteConcern",
+            "AtollTimeout",
+            "Traceparent",
+        ],
+        answers: &[ok(
+            "A page of them is deleted.",
+            Content::Json("DeletedKeys"),
+        )],
+        ..write(
+            Method::Delete,
+            "/v1/collections/{collection}/keys",
+            "deleteKeys",
+            "Deletes the keys that begin with a prefix, a page at a time.",
+            Content::Nothing,
+        )
+    },
     Route {
         matter: Matter::Data,
         answered_by: AnsweredBy::Consistency,
@@ -660,6 +683,23 @@ pub const ROUTES: &[Route] = &[
             "/v1/admin/collections",
             "putCollections",
             "Declares the store's collections and their policies.",
+        )
+    },
+    Route {
+        tag: "admin",
+        matter: Matter::Administration,
+        answered_by: AnsweredBy::Leader,
+        parameters: &["keepDeclared"],
+        answers: &[ok(
+            "It is gone here, and goes in the other regions.",
+            Content::Json("Receipt"),
+        )],
+        ..write(
+            Method::Delete,
+            "/v1/admin/collections/{collection}",
+            "dropCollection",
+            "Drops a collection with all its keys, in all regions.",
+            Content::Nothing,
         )
     },
     Route {

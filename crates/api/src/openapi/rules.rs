@@ -6,7 +6,7 @@ use super::reference as of;
 use super::schema::{Shape, choice, flag, integer, list, object, text};
 use super::schemas::data_type;
 
-pub(super) fn all() -> [Shape; 4] {
+pub(super) fn all() -> [Shape; 5] {
     let constraint = object(
         vec![
             ("field", text()),
@@ -26,6 +26,11 @@ pub(super) fn all() -> [Shape; 4] {
     );
     [
         definition(),
+        (
+            "DeletedKeys",
+            vec![("deleted", integer())],
+            vec![("next", text())],
+        ),
         (
             "RulesStatus",
             vec![("definition", of("CollectionDefinition"))],
@@ -85,6 +90,10 @@ fn definition() -> Shape {
             ("unique", flag()),
             ("references", text()),
             ("enforce", flag()),
+            ("type", choice(&["String", "Number", "Integer", "Boolean"])),
+            ("required", flag()),
+            ("each", flag()),
+            ("then", text()),
         ],
     );
     let range = object(
@@ -105,6 +114,7 @@ fn definition() -> Shape {
         ("deletes", choice(&["Hard", "Soft"])),
         ("ids", ids),
         ("expiresAfter", text()),
+        ("deletionPolicy", choice(&["Retain", "Delete"])),
     ];
     (
         "CollectionDefinition",

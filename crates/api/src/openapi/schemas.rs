@@ -125,6 +125,7 @@ fn operations() -> Shape {
         ("put", by_name(&any())),
         ("restore", flag()),
         ("purge", flag()),
+        ("touch", flag()),
         (
             "update",
             json!({ "type": "string", "contentEncoding": "base64" }),
@@ -147,11 +148,14 @@ fn batch_operation() -> Shape {
         ("expiresAfter", text()),
         ("expiresAt", time()),
     ];
-    (
-        "BatchOperation",
-        vec![("collection", text()), ("key", text())],
-        optional,
-    )
+    let later = [
+        ("key", text()),
+        ("create", any()),
+        ("check", flag()),
+        ("touch", flag()),
+    ];
+    let optional = optional.into_iter().chain(later).collect();
+    ("BatchOperation", vec![("collection", text())], optional)
 }
 
 fn batch_request() -> Shape {
@@ -168,7 +172,11 @@ fn batch_answer() -> Shape {
         ("session", text()),
         ("operations", integer()),
     ];
-    ("BatchAnswer", required, vec![("seenBy", list(&text()))])
+    (
+        "BatchAnswer",
+        required,
+        vec![("seenBy", list(&text())), ("key", text())],
+    )
 }
 
 fn sibling() -> Shape {
@@ -194,7 +202,11 @@ fn key_page() -> Shape {
     (
         "KeyPage",
         vec![("items", list(&of("KeyItem")))],
-        vec![("next", text()), ("count", integer())],
+        vec![
+            ("next", text()),
+            ("count", integer()),
+            ("deleted", list(&text())),
+        ],
     )
 }
 
