@@ -90,7 +90,21 @@ impl Changes {
     /// What comes next. Without a change for `silent_for` it says so.
     pub async fn next(&mut self, silent_for: Duration) -> Result<More, DataError> {
         loop {
-            if let Some(next) = self.awaited {
+            let feed = self.feed.as_mut().filter(|_| self.awaited.is_some());
+            if let Some((feed, (until, _))) = feed.zip(self.follows.as_ref())
+                && let Some(mut sleep) = feed.sleep(&self.data)
+            {
+                let woken = until.run_until_cancelled(&mut sleep.woken);
+                match tokio::time::timeout(silent_for, woken).await {
+                    Ok(Some(passed)) => feed.pass(&passed.unwrap_or_default()),
+                    Ok(None) => return Ok(More::End),
+                    Err(_) => {
+                        feed.pass(&sleep.end());
+                        self.awaited = Some(feed.next_index());
+                        return Ok(More::Silence);
+                    }
+                }
+            } else if let Some(next) = self.awaited {
                 match tokio::time::timeout(silent_for, self.wait_for(next)).await {
                     Ok(true) => {}
                     Ok(false) => return Ok(More::End),

@@ -35,6 +35,7 @@ impl Write {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            merged: Vec::new(),
         };
         Write {
             request,
@@ -86,16 +87,22 @@ impl From<Result<Receipt, DataError>> for WriteOutcome {
 impl Data {
     /// Has a write decided where its collections want that.
     pub(super) async fn commit(&self, write: Write) -> Result<Receipt, DataError> {
-        if !write.is_at_home && self.node().catalog().has_homes_for(&write.request) {
+        if !self.node().catalog().has_homes_for(&write.request) {
+            return self.commit_here(write).await;
+        }
+        if !write.is_at_home {
             return Box::pin(self.commit_at_home(write)).await;
         }
-        self.commit_here(write).await
+        if write.request.only_checks() {
+            self.0.creating.check(&write.request)?;
+        }
+        Box::pin(self.commit_as_home(write)).await
     }
 
     /// Writes, once the region has what the caller has seen. A concern that can never be met is refused before.
     pub(super) async fn commit_here(&self, write: Write) -> Result<Receipt, DataError> {
         let Write {
-            request,
+            mut request,
             seen,
             concern,
             within,
@@ -104,6 +111,9 @@ impl Data {
         self.check(concern)?;
         for seen in seen.iter().chain(contexts(&request.intents)) {
             self.reach(seen, within).await?;
+        }
+        if self.has_functions_for(&request) {
+            request.merged = Box::pin(self.seen_merged(&request)).await?;
         }
         let written = self.node().write(request).await?;
         let seen_by = self.confirm(&written, concern, within).await?;

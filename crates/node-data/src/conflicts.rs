@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
+use atoll_core::drops::Dropped;
 use atoll_core::merge::{self, Contest};
 use atoll_core::state::{ConflictId, LedgerRow};
 use atoll_core::{
@@ -19,14 +20,17 @@ use super::read::slots_of;
 use super::{Data, DataError, lens};
 
 /// The kinds of rows.
-pub const KINDS: [&str; 6] = [
+pub const KINDS: [&str; 7] = [
     "write-write",
     "create-create",
     "update-delete",
     "unique",
     "reference",
     branches::KIND,
+    DROP,
 ];
+/// That of a collection which was dropped.
+pub const DROP: &str = "drop";
 
 /// Which rows to list.
 #[derive(Clone)]
@@ -52,6 +56,17 @@ pub enum Row {
     Versions(Box<Versions>),
     Broken(Violation),
     Branches(Branches),
+    Dropped(CollectionName, Dropped),
+}
+
+fn drops(catalog: &Catalog) -> impl Iterator<Item = Row> {
+    let names = catalog.dropped.drops.0.iter();
+    names.flat_map(|(name, drops)| {
+        drops
+            .all
+            .iter()
+            .map(|one| Row::Dropped(name.clone(), one.clone()))
+    })
 }
 
 /// Two versions, and how their slot stands now.
@@ -75,17 +90,16 @@ impl Row {
             Row::Versions(row) => (row.conflict.detected, row.conflict.id),
             Row::Broken(row) => (row.detected, row.id),
             Row::Branches(row) => (row.detected, row.id),
+            Row::Dropped(_, row) => (row.time, row.row_id()),
         }
     }
 
     fn bytes(&self) -> usize {
         match self {
             Row::Versions(row) => {
-                let arguments = row
-                    .contest
-                    .iter()
-                    .flat_map(|contest| &contest.arguments)
-                    .map(String::len);
+                let plans = row.contest.iter().flat_map(|contest| &contest.plan);
+                let arguments =
+                    (plans.flat_map(|plan| &plan.versions)).map(|one| one.value.data.len());
                 row.conflict
                     .contents
                     .iter()
@@ -94,6 +108,7 @@ impl Row {
                     .chain(arguments)
                     .sum()
             }
+            Row::Dropped(..) => 0,
             Row::Branches(row) => row
                 .leaves
                 .iter()
@@ -172,6 +187,7 @@ impl ConflictFilter {
             ),
             Row::Broken(row) => (&row.collection, row.constraint.name(), true),
             Row::Branches(row) => (&row.collection, branches::KIND, true),
+            Row::Dropped(collection, _) => (collection, DROP, false),
         };
         self.has(kind, is_open)
             && self
@@ -255,6 +271,8 @@ impl ConflictFilter {
                 rows.last().is_some_and(&mut fits)
             })?;
         }
+        let is_later = |(time, id)| (time, Some(id)) > (self.from, self.after);
+        rows.extend(drops(catalog).filter(|row| is_later(row.place()) && self.takes(row)));
         rows.sort_by_key(Row::place);
         let mut fits = self.room();
         let end = rows.iter().position(|row| !fits(row));
@@ -274,7 +292,9 @@ impl Data {
         show: fn(&Catalog, &Row) -> T,
     ) -> Result<(ConflictPage<T>, VersionVector), DataError> {
         let catalog = self.node().catalog();
-        if let Some(collection) = &wanted.collection {
+        if let Some(collection) = &wanted.collection
+            && !catalog.dropped.drops.0.contains_key(collection)
+        {
             lens(&catalog, collection)?;
         }
         let (declared, listed) = (catalog.clone(), wanted.clone());
@@ -297,6 +317,9 @@ impl Data {
         id: ConflictId,
     ) -> Result<(Option<Row>, VersionVector), DataError> {
         let catalog = self.node().catalog();
+        if let Some(row) = drops(&catalog).find(|row| row.place().1 == id) {
+            return Ok((Some(row), (*self.node().vector()).clone()));
+        }
         let read = move |read: &dyn Read| match query::conflict(read, &catalog, id)? {
             Some(conflict) => {
                 let is_replaced = is_replaced(read, &catalog, &conflict.row)?;
@@ -324,10 +347,11 @@ impl Data {
     async fn ask_function(&self, catalog: &Catalog, row: &mut Row) -> Result<(), DataError> {
         if let Row::Versions(row) = row
             && let Some(contest) = &row.contest
-            && let Some(spec) = catalog.collections.get(&row.conflict.row.at.collection)
-            && let Some(source) = &spec.rules.merge
+            && let Some(lens) = catalog.lens(&row.conflict.row.at.collection)
+            && lens.spec.rules.merge.is_some()
         {
-            row.merged = Some(self.merge_slot(&spec.name, source, contest).await?);
+            let (at, plan) = (&row.conflict.row.at, contest.plan.as_ref());
+            row.merged = Some(self.merge_slot(&lens, at, plan).await?);
             if let Some(Ok(Some(_))) = row.merged {
                 row.conflict.resolved.get_or_insert(row.conflict.detected);
             }

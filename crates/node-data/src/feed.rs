@@ -9,13 +9,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::{CollectionName, Dot, Entry, Key, Operation, StoreId, Timestamp, wire};
+use atoll_core::{CollectionName, Dot, Entry, Operation, StoreId, Timestamp, wire};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::records::retained;
 use atoll_store::{Arrival, Catalog, StoreError, listing, log, query};
 
 use super::ChangeFilter;
+use super::Data;
 use super::cursor::{Cursor, Listing};
+use super::watchers::{Passed, Sleep};
 use atoll_node_region::node::LocalRegion;
 
 /// Entries read at once.
@@ -30,7 +32,8 @@ pub struct Change<'a> {
     pub store: StoreId,
     pub catalog: &'a Catalog,
     pub collection: &'a CollectionName,
-    pub key: &'a Key,
+    /// Empty for a drop: all keys of the collection are gone.
+    pub key: &'a str,
     pub dot: Dot,
     pub time: Timestamp,
     /// Where a reader goes on who has taken this one.
@@ -81,6 +84,21 @@ impl Feed {
     /// The arrival index of the next entry to look at.
     pub(super) fn next_index(&self) -> u64 {
         self.next.unwrap_or_default()
+    }
+
+    /// Has a reader that wants only some keys sleep until one of them changes.
+    pub(super) fn sleep(&self, data: &Data) -> Option<Sleep> {
+        let is_picky = self.collection.is_some() || !self.prefix.is_empty();
+        let next = self.next.filter(|_| is_picky)?;
+        data.sleep(self.collection.clone(), &self.prefix, next)
+    }
+
+    /// Moves past entries that hold nothing for it.
+    pub(super) fn pass(&mut self, passed: &Passed) {
+        if passed.next > self.next_index() {
+            self.next = Some(passed.next);
+            self.cursor.delivered.merge(&passed.vector);
+        }
     }
 
     /// Finds where to read on: in the log, or in a listing if the log no longer reaches the cursor. `false` when that has expired.
@@ -201,7 +219,7 @@ impl Feed {
                 store: node.identity().store,
                 catalog: &catalog,
                 collection: &listed.collection,
-                key: &listed.key,
+                key: listed.key.as_str(),
                 dot: listed.dot,
                 time: listed.time,
                 cursor: &self.cursor,
@@ -245,6 +263,11 @@ impl Feed {
             self.cursor.delivered.raise(arrival.dot);
             self.cursor.delivered.raise(entry.version_dot());
             writer.write(&entry, &wanted, &before, &self.cursor, &mut changes)?;
+            let dropped = entry.drops.as_ref().map(|drops| &drops.collection);
+            if let Some(collection) = dropped.filter(|name| self.has(name)) {
+                writer.write_drop(&entry, collection, &self.cursor, &mut changes);
+                self.left = self.left.saturating_sub(1);
+            }
             self.next = Some(arrival.index + 1);
             self.left = self.left.saturating_sub(wanted.len());
             if self.is_done() {
@@ -259,12 +282,14 @@ impl Feed {
             (entry.changes_data() || operation.is_expiry())
                 && operation.key.as_str().starts_with(&*self.prefix)
                 && catalog.kind(&operation.collection).is_change(operation)
-                && self
-                    .collection
-                    .as_ref()
-                    .is_none_or(|name| *name == operation.collection)
+                && self.has(&operation.collection)
+                && !catalog.dropped.drops.voids(entry, operation)
         };
         entry.operations.iter().filter(is_wanted).collect()
+    }
+
+    fn has(&self, collection: &CollectionName) -> bool {
+        (self.collection.as_ref()).is_none_or(|name| name == collection)
     }
 }
 
@@ -276,6 +301,26 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    fn write_drop(
+        &self,
+        entry: &Entry,
+        collection: &CollectionName,
+        cursor: &Cursor,
+        out: &mut Vec<u8>,
+    ) {
+        let change = Change {
+            store: self.node.identity().store,
+            catalog: &self.catalog,
+            collection,
+            key: "",
+            dot: entry.version_dot(),
+            time: entry.time,
+            cursor,
+            deletes_key: true,
+        };
+        (self.write)(&change, out);
+    }
+
     fn write(
         &self,
         entry: &Entry,
@@ -294,7 +339,7 @@ impl Writer<'_> {
                 store: self.node.identity().store,
                 catalog: &self.catalog,
                 collection: &operation.collection,
-                key: &operation.key,
+                key: operation.key.as_str(),
                 dot: entry.version_dot(),
                 time: entry.time,
                 cursor: if is_last { after } else { before },

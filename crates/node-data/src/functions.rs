@@ -8,8 +8,10 @@ use tokio::sync::Semaphore;
 
 use atoll_api::node_config::Functions as Setting;
 use atoll_core::intent::Rejection;
-use atoll_core::merge::Contest;
-use atoll_core::{CollectionName, CollectionSpec, Value};
+use atoll_core::merge::Plan;
+use atoll_core::state::SlotName;
+use atoll_core::view::Lens;
+use atoll_core::{CollectionSpec, Value};
 use atoll_functions::Failure;
 
 use super::{Data, DataError};
@@ -115,14 +117,21 @@ impl Data {
     /// What a function makes of one slot.
     pub(crate) async fn merge_slot(
         &self,
-        collection: &CollectionName,
-        source: &Arc<str>,
-        contest: &Contest,
+        lens: &Lens<'_>,
+        at: &SlotName,
+        plan: Option<&Plan>,
     ) -> Result<Merged, DataError> {
-        let merged = match (&contest.arguments, self.node().config.functions) {
+        let (collection, Some(source)) = (&at.collection, &lens.spec.rules.merge) else {
+            return Ok(Ok(None));
+        };
+        let arguments = plan.map(|plan| plan.arguments(lens, &at.key, &at.path));
+        let merged = match (&arguments, self.node().config.functions) {
             (_, Setting::Off) => Err("this node's file says `functions: Off`".into()),
-            (None, _) => Err("a version is not JSON".into()),
-            (Some(arguments), _) => {
+            (None, _) => {
+                Err("the value that the versions have in common is no longer known".into())
+            }
+            (Some(None), _) => Err("a version is not JSON".into()),
+            (Some(Some(arguments)), _) => {
                 let call = (digest(source), digest(arguments));
                 let known = self.0.functions.cache().get(call);
                 match known {

@@ -35,8 +35,7 @@ impl Data {
                 .filter(|home| *home != self.node().identity().region);
             let decided = match (home, &other) {
                 (Err(error), _) => Err(error),
-                (Ok(home), None) => self
-                    .commit_here(write.clone())
+                (Ok(home), None) => Box::pin(self.commit_as_home(write.clone()))
                     .await
                     .map(|receipt| Receipt { home, ..receipt }),
                 (_, Some(home)) => Box::pin(self.commit_there(home, &write)).await,
@@ -136,7 +135,11 @@ impl Data {
         }
     }
 
-    async fn commit_there(&self, home: &RegionName, write: &Write) -> Result<Receipt, DataError> {
+    pub(super) async fn commit_there(
+        &self,
+        home: &RegionName,
+        write: &Write,
+    ) -> Result<Receipt, DataError> {
         let node = self.node();
         node.may_write(&write.request)?;
         // It comes after all that was written here, as a write in this region would.

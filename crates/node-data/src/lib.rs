@@ -10,8 +10,9 @@
 //! | [`process`] | what a protocol needs of its node beside data |
 //! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
 //! | [`merging`] | merge functions and previews; [`functions`] runs them |
-//! | [`home`] | has a write decided in another region |
-//! | [`changes`] | what changes, in order of arrival; [`feed`] reads it from a [`cursor`] on |
+//! | [`home`] | has a write decided in another region; [`creating`] makes its conditions hold |
+//! | [`deleting`] | the keys of a prefix |
+//! | [`changes`] | what changes, in order of arrival; [`feed`] reads it from a [`cursor`] on; [`watchers`] wakes followers |
 //! | [`mod@write`] | one atomic write, at any node; [`commit`] is the leader's part |
 //! | [`current`] | waits until this node has all that the region acknowledged |
 //! | [`leader`] | finds and calls the leader; [`message`] has the bytes |
@@ -28,8 +29,10 @@ mod batch;
 mod changes;
 mod commit;
 mod conflicts;
+mod creating;
 mod current;
 mod cursor;
+mod deleting;
 mod error;
 mod feed;
 pub mod functions;
@@ -46,6 +49,7 @@ pub mod restore;
 mod revisions;
 mod session;
 mod texts;
+mod watchers;
 mod write;
 pub mod yjs;
 
@@ -61,8 +65,9 @@ use atoll_store::{Catalog, StoreError};
 pub use self::batch::Batch;
 pub use self::changes::{ChangeFilter, Changes, More};
 pub use self::commit::{Receipt, Write};
-pub use self::conflicts::{ConflictFilter, KINDS, Row, Versions};
+pub use self::conflicts::{ConflictFilter, DROP, KINDS, Row, Versions};
 pub use self::cursor::Cursor;
+pub use self::deleting::Deleted;
 pub use self::error::DataError;
 pub use self::feed::Change;
 use self::leader::CallError;
@@ -100,6 +105,8 @@ struct Shared {
     home_clients: home_call::Clients,
     functions: functions::Functions,
     folds: Semaphore,
+    watchers: watchers::Watchers,
+    creating: creating::Creating,
 }
 
 impl Data {
@@ -112,6 +119,8 @@ impl Data {
             outdated: Mutex::default(),
             home_clients: Mutex::default(),
             functions: functions::Functions::default(),
+            creating: creating::Creating::default(),
+            watchers: watchers::Watchers::default(),
             folds: Semaphore::new(FOLDS_AT_ONCE),
         }))
     }

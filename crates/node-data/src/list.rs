@@ -104,8 +104,8 @@ impl Data {
             return self.read_items(limit, read, |page| show(page?)).await;
         }
         let ((mut keys, next), vector) = self.read_items(limit, read, |page| page).await?;
-        for (_, slots) in &mut keys {
-            Box::pin(self.merge(&view, slots)).await?;
+        for (key, slots) in &mut keys {
+            Box::pin(self.merge(&view, key, slots)).await?;
         }
         Ok((self.run(|_| show((keys, next))).await?, vector))
     }

@@ -1,5 +1,10 @@
 //! Puts what merge functions answer into slots that were read, and compares two policies.
 
+use atoll_core::intent::Action;
+use atoll_core::merge::Merged;
+use atoll_core::state::SlotName;
+use atoll_store::command::Request;
+use atoll_store::engine::Read;
 use bytes::Bytes;
 
 use atoll_core::view::Lens;
@@ -27,19 +32,61 @@ impl Data {
     pub(crate) async fn merge(
         &self,
         lens: &Lens<'_>,
+        key: &Key,
         slots: &mut Slots,
     ) -> Result<Option<String>, DataError> {
-        let (Some(source), mut failure) = (&lens.spec.rules.merge, None) else {
+        let (Some(_), mut failure) = (&lens.spec.rules.merge, None) else {
             return Ok(None);
         };
         for contest in merge::contests(lens, slots) {
-            match self.merge_slot(&lens.spec.name, source, &contest).await? {
+            let at = SlotName::root(&lens.spec.name, key).at(slots[contest.slot].0.clone());
+            match self.merge_slot(lens, &at, contest.plan.as_ref()).await? {
                 Ok(Some(merged)) => contest.settle(slots, &merged),
                 Ok(None) => {}
                 Err(why) => failure = failure.or(Some(why)),
             }
         }
         Ok(failure)
+    }
+
+    pub(super) fn has_functions_for(&self, request: &Request) -> bool {
+        let catalog = self.node().catalog();
+        let mut runs = (request.intents).chunk_by(|a, b| a.collection == b.collection);
+        runs.any(|run| (catalog.lens(&run[0].collection)).is_some_and(|lens| lens.merges_changes()))
+    }
+
+    /// The merged values that a request replaces. They are the bases of later merges.
+    pub(super) async fn seen_merged(&self, request: &Request) -> Result<Vec<Merged>, DataError> {
+        let (catalog, mut all) = (self.node().catalog(), Vec::new());
+        for (place, intent) in request.intents.iter().enumerate() {
+            let writes = !matches!(intent.action, Action::Delete | Action::Check);
+            let lens = catalog.lens(&intent.collection);
+            let Some(lens) = lens.filter(|lens| writes && lens.merges_changes()) else {
+                continue;
+            };
+            let root = SlotName::root(&intent.collection, &intent.key);
+            let name = root.clone();
+            let read = move |read: &dyn Read| query::slots(read, &name.collection, &name.key);
+            let (slots, applied) = self.read_items(1, read, Ok).await?;
+            for (path, slot) in slots.iter().filter(|(path, _)| !lens.spec.indexes(path)) {
+                let Some(seen) = merge::seen(slot, intent.context.as_ref().unwrap_or(&applied))
+                else {
+                    continue;
+                };
+                let at = root.at(path.clone());
+                let merged = match seen.plan.as_ref().filter(|plan| plan.versions.len() > 1) {
+                    Some(plan) => self.merge_slot(&lens, &at, Some(plan)).await?,
+                    None => Ok(None),
+                };
+                all.push(Merged {
+                    intent: place,
+                    path: at.path,
+                    point: seen.point,
+                    value: merged.ok().flatten().unwrap_or(seen.newest),
+                });
+            }
+        }
+        Ok(all)
     }
 
     /// Looks at some keys from `start` on, as they are shown now and as `new` would show them. Also answers where to go on.
@@ -60,8 +107,8 @@ impl Data {
         let mut differences = Vec::new();
         for (key, mut before) in keys {
             let mut after = before.clone();
-            self.merge(&old, &mut before).await?;
-            let failure = self.merge(&new, &mut after).await?;
+            self.merge(&old, &key, &mut before).await?;
+            let failure = self.merge(&new, &key, &mut after).await?;
             if failure.is_some() || types::answer(&old, &before) != types::answer(&new, &after) {
                 differences.push(Difference {
                     before: show(&old, &key, &before),

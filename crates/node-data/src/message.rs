@@ -65,6 +65,9 @@ struct ReceiptPb {
     home: Option<String>,
     #[prost(message, repeated, tag = "8")]
     answers: Vec<AnswerPb>,
+    /// 16 bytes, or none.
+    #[prost(bytes = "vec", tag = "9")]
+    tag: Vec<u8>,
 }
 
 /// Has a revision, or the place of a refusal in [`REFUSALS`].
@@ -193,6 +196,7 @@ fn encode_receipt(
         repeats,
         key,
         count,
+        tag,
         answers,
     } = written;
     ReceiptPb {
@@ -205,6 +209,7 @@ fn encode_receipt(
         repeats: *repeats,
         key: key.as_ref().map(Key::bytes),
         count: *count,
+        tag: tag.iter().flat_map(|tag| tag.to_le_bytes()).collect(),
         answers: answers.iter().map(encode_answer).collect(),
         home: home.as_ref().map(ToString::to_string),
         seen_by: seen_by.clone().unwrap_or_default(),
@@ -220,6 +225,7 @@ fn decode_receipt(receipt: ReceiptPb) -> Option<Receipt> {
             repeats: receipt.repeats,
             key: receipt.key.map(Key::new).transpose().ok()?,
             count: receipt.count,
+            tag: receipt.tag.try_into().ok().map(u128::from_le_bytes),
             answers: receipt
                 .answers
                 .into_iter()
@@ -361,6 +367,11 @@ fn encode_rejection(rejection: &Rejection) -> ErrorPb {
         Rejection::InvalidValue(why) => coded("invalid-value", &[why], &[]),
         Rejection::TooLarge(why) => coded("too-large", &[why], &[]),
         Rejection::PreconditionFailed(why) => coded("precondition-failed", &[why], &[]),
+        // Earlier versions pass over the number.
+        Rejection::Of { operation, cause } => ErrorPb {
+            numbers: vec![*operation as u64],
+            ..encode_rejection(cause)
+        },
         Rejection::NoTimeLeft => coded("no-time-left", &[], &[]),
         Rejection::Joining => coded("joining", &[], &[]),
         Rejection::Leaving => coded("leaving", &[], &[]),
@@ -384,6 +395,13 @@ fn encode_rejection(rejection: &Rejection) -> ErrorPb {
 
 fn decode_rejection(error: &ErrorPb) -> Option<Rejection> {
     Some(match (&*error.code, &*error.texts, &*error.numbers) {
+        ("invalid-value" | "precondition-failed", _, &[operation]) => {
+            let cause = ErrorPb {
+                numbers: Vec::new(),
+                ..error.clone()
+            };
+            decode_rejection(&cause)?.of(operation.try_into().ok()?)
+        }
         ("unknown-collection", [name], _) => Rejection::UnknownCollection(name.clone()),
         ("type-mismatch", [why], _) => Rejection::TypeMismatch(why.clone()),
         ("invalid-value", [why], _) => Rejection::InvalidValue(why.clone()),

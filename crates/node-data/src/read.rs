@@ -80,14 +80,14 @@ impl Data {
         wanted: Wanted,
         show: impl Fn(&Found<'_>) -> T + Send + 'static,
     ) -> Result<T, DataError> {
-        let (catalog, name) = (self.node().catalog(), collection.clone());
+        let (catalog, name, asked) = (self.node().catalog(), collection.clone(), key.clone());
         let (mut slots, vector) = self
             .read_items(
                 1,
                 move |read| {
                     catalog
                         .lens(&name)
-                        .map_or(Ok(Vec::new()), |lens| slots_of(read, &lens, &key))
+                        .map_or(Ok(Vec::new()), |lens| slots_of(read, &lens, &asked))
                 },
                 Ok,
             )
@@ -98,7 +98,7 @@ impl Data {
         }
         let catalog = self.node().catalog();
         let failure = self
-            .merge(&lens(&catalog, &collection)?, &mut slots)
+            .merge(&lens(&catalog, &collection)?, &key, &mut slots)
             .await?;
         let is_small = query::size_of(&slots) <= READ_AT_ONCE_BYTES;
         let answer = move |_: &Data| {
@@ -173,8 +173,8 @@ impl Data {
         let (mut all, vector) = self
             .read_all(Arc::clone(&catalog), keys.clone(), bytes_max, stored)
             .await?;
-        for ((collection, _), slots) in keys.iter().zip(&mut all) {
-            Box::pin(self.merge(&lens(&catalog, collection)?, slots)).await?;
+        for ((collection, key), slots) in keys.iter().zip(&mut all) {
+            Box::pin(self.merge(&lens(&catalog, collection)?, key, slots)).await?;
         }
         let items = self.run(move |_| {
             keys.iter()

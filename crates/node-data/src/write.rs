@@ -12,7 +12,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use atoll_client::otlp::Within;
-use atoll_core::intent::{Intent, Precondition};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::{CollectionName, Level};
 use atoll_store::Catalog;
 
@@ -103,6 +103,11 @@ impl Data {
                 self.node()
                     .check_level(Level::EXPIRY, "keys that expire")
                     .map_err(DataError::from)?;
+            }
+            let is_new = |intent: &Intent| matches!(intent.action, Action::Check | Action::Touch);
+            if catalog.level < Level::CHECKS && intents.iter().any(is_new) {
+                let checked = self.node().check_level(Level::CHECKS, "check and touch");
+                checked.map_err(DataError::from)?;
             }
             Ok(intents)
         };

@@ -94,9 +94,7 @@ impl IntoResponse for Refused {
 impl From<Rejection> for Refused {
     fn from(rejection: Rejection) -> Refused {
         let mut refused = Refused::new(reason_of_rejection(&rejection), rejection.to_string());
-        if let Rejection::Rule { operation, .. } = rejection {
-            refused.0.operation = operation;
-        }
+        refused.0.operation = rejection.operation();
         refused
     }
 }

@@ -68,6 +68,9 @@ impl From<Malformed> for Close {
 impl From<DataError> for Close {
     fn from(error: DataError) -> Close {
         match error {
+            DataError::Write(WriteError::Rejected(Rejection::Of { cause, .. })) => {
+                DataError::from(*cause).into()
+            }
             DataError::Write(WriteError::Rejected(Rejection::PreconditionFailed(why))) => {
                 Code::Deleted.because(why)
             }

@@ -188,6 +188,7 @@ mod tests {
                 idempotency: None,
                 generates_key: false,
                 is_away: false,
+                merged: Vec::new(),
             },
             answer: oneshot::channel().0,
             followed: None,

@@ -173,6 +173,7 @@ impl Published {
             texts,
             damaged,
             expired,
+            dropped,
         } = group;
         self.metrics.expired(expired);
         self.chunks.add(chunks);
@@ -213,6 +214,11 @@ impl Published {
         }
         self.end_change();
         self.waiters.wake(&databases);
+        if !dropped.is_empty() {
+            let _ = self.noticed.send(None);
+            self.waiters.wake_all();
+            self.texts.end_all();
+        }
         for (text, notice) in texts {
             self.texts.send(&text, notice);
         }

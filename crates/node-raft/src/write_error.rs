@@ -87,6 +87,7 @@ pub fn reason_of_rejection(rejection: &Rejection) -> Reason {
         Rejection::Leaving | Rejection::Retired => Reason::Draining,
         Rejection::RolledBack(_) => Reason::RolledBack,
         Rejection::IdempotencyKeyReused(_) => Reason::IdempotencyKeyReused,
+        Rejection::Of { cause, .. } => reason_of_rejection(cause),
         Rejection::Rule { refusal, .. } => match refusal {
             Refusal::NotUnique => Reason::NotUnique,
             Refusal::MissingReference => Reason::MissingReference,

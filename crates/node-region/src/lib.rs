@@ -18,6 +18,7 @@ mod clock_check;
 mod collections;
 pub mod comparing;
 mod concern;
+mod dropping;
 pub mod ephemeral;
 mod expiry;
 pub mod founding;

@@ -292,7 +292,7 @@ impl LocalRegion {
     }
 
     /// Half of the reserve stays for flushing, compacting and truncating.
-    fn has_reserve(&self) -> bool {
+    pub(crate) fn has_reserve(&self) -> bool {
         match self.engine.writable() {
             Err(EngineError::DiskFull {
                 free_bytes,
@@ -303,7 +303,10 @@ impl LocalRegion {
         }
     }
 
-    fn may_originate_if(&self, takes_reserve: impl FnOnce() -> bool) -> Result<(), WriteError> {
+    pub(crate) fn may_originate_if(
+        &self,
+        takes_reserve: impl FnOnce() -> bool,
+    ) -> Result<(), WriteError> {
         if self.draining.load(Ordering::Relaxed) {
             return Err(WriteError::Draining);
         }

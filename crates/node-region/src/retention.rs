@@ -63,7 +63,7 @@ pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
         let work = move || {
             engine
                 .flush()
-                .map(|()| engine.compact(Family::Arrival, &arrival::key(dropped)))
+                .map(|()| engine.compact(Family::Arrival, b"", &arrival::key(dropped)))
         };
         if let Ok(Err(error)) = inner.surroundings.work.run(work).await {
             tracing::warn!(%error, "the room of the truncated log was not given back");

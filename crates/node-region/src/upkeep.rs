@@ -62,6 +62,8 @@ impl LocalRegion {
         self.chore("compare", comparing::walk(me()));
         self.chore("repair", comparing::judging::drive(me()));
         self.chore("keep-rules", rules::drive(me()));
+        self.chore("clear-dropped", crate::dropping::drive(me()));
+        self.chore("reclaim-dropped", crate::dropping::reclaim(me()));
         self.chore("keep-revisions", revisions::drive(me()));
         self.chore("flush-chunks", pacing::flush_chunks(me()));
         self.chore("recover", recovery::drive(me()));

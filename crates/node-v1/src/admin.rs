@@ -10,6 +10,8 @@ use atoll_api::http::{DefinitionList, REQUEST_BYTES_MAX, Reason};
 use atoll_api::manifest::{
     CollectionDefinition, DeclaredCollection, RegionName, declare_collections,
 };
+use atoll_core::drops::Dropping;
+use atoll_node_data::Receipt;
 
 use super::head::Head;
 use super::query::invalid;
@@ -54,6 +56,28 @@ pub(crate) async fn put_collections(State(http): State<V1>, request: Request) ->
     let collections = specs.map(|spec| CollectionDefinition::from(DeclaredCollection::from(spec)));
     let collections = collections.collect();
     reply::json(StatusCode::OK, &DefinitionList { collections })
+}
+
+#[derive(Default, serde::Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+struct DropQuery {
+    keep_declared: bool,
+}
+
+pub(crate) async fn drop_collection(State(http): State<V1>, request: Request) -> Answer {
+    let DropQuery { keep_declared } = query::read(request.uri())?;
+    let name = request.uri().path().rsplit('/').next().unwrap_or_default();
+    let dropping = Dropping {
+        collection: path::collection_name(name)?,
+        stays_declared: keep_declared,
+        discarded: 0,
+    };
+    let committed = Receipt {
+        written: http.node().drop_collection(dropping).await?,
+        seen_by: None,
+        home: None,
+    };
+    Ok(super::write::receipt(&http, &committed, ""))
 }
 
 /// What a request of an administrator asks for.

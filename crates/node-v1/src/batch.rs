@@ -8,12 +8,14 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 
 use atoll_api::http::{
-    BatchItem, BatchItems, Change, REQUEST_BYTES_MAX, RawJson, Reason, VALUE_BYTES_MAX, media_type,
+    BatchFault, BatchItem, BatchItems, Change, REQUEST_BYTES_MAX, RawJson, Reason, VALUE_BYTES_MAX,
+    media_type,
 };
 use atoll_core::Value;
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent};
 use atoll_core::token::{self, TokenKind};
+use atoll_core::{Key, Level};
 use atoll_store::Catalog;
 
 use super::head::Head;
@@ -29,13 +31,15 @@ const DEPTH_OF_VALUES: usize = 3;
 
 pub(crate) async fn batch(State(http): State<V1>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
-    let head = Head::read(http.node().identity().store, &parts.headers)?;
+    let mut head = Head::read(http.node().identity().store, &parts.headers)?;
     super::query::none(&parts.uri)?;
     check_head(&head)?;
     let depth_max = JSON_DEPTH_MAX + DEPTH_OF_VALUES;
     let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, depth_max).await?;
-    let BatchItems { operations } = json::shape(&body)?;
+    let BatchItems { mut operations } = json::shape(&body)?;
     check_count(operations.len())?;
+    let chosen = choose_key(&http, &mut operations)?;
+    head.generates_key = chosen.is_some();
     let intents = |catalog: &Catalog| {
         let made = operations.iter().enumerate().map(|(index, operation)| {
             intent(&http, &head, catalog, operation, body.len())
@@ -43,12 +47,53 @@ pub(crate) async fn batch(State(http): State<V1>, request: Request) -> Answer {
         });
         made.collect()
     };
-    let intents = http.data().prepare(intents).await?;
+    let mut intents: Vec<Intent> = http.data().prepare(intents).await?;
     drop(operations);
     check_contexts(&intents)?;
-    let more = format!(r#","operations":{}"#, intents.len());
-    let answer = |committed: Receipt| Ok(write::receipt(&http, &committed, &more));
-    Ok(write::submit(&http, head, intents, answer).await)
+    if let Some(place) = chosen {
+        intents[place].precondition = None;
+        intents[..=place].rotate_right(1);
+    }
+    let count = intents.len();
+    let answer = |committed: Receipt| {
+        let key = committed.written.key.as_ref().map(Key::as_str);
+        let key = key.map_or_else(String::new, |key| format!(r#","key":"{key}""#));
+        let more = format!(r#","operations":{count}{key}"#);
+        Ok(write::receipt(&http, &committed, &more))
+    };
+    let place = |mut refused: Refused| {
+        refused.0.operation = match (refused.0.operation, chosen) {
+            (None, _) if count == 1 && refused.0.reason() == Some(Reason::PreconditionFailed) => {
+                Some(0)
+            }
+            (Some(0), Some(chosen)) => Some(chosen),
+            (Some(moved), Some(chosen)) if moved <= chosen => Some(moved - 1),
+            (operation, _) => operation,
+        };
+        refused
+    };
+    Ok(write::submit_and(&http, head, intents, |result| {
+        result.map_err(place).and_then(answer)
+    })
+    .await)
+}
+
+/// Gives the one `create` without a key a UUID, and answers with its place. It is written first, as the store chooses the key
+/// of a request's first intent.
+fn choose_key(http: &V1, operations: &mut [BatchItem]) -> Result<Option<usize>, Refused> {
+    let is_keyless =
+        |(_, one): &(usize, &mut BatchItem)| one.create.is_some() && one.key.is_empty();
+    let mut keyless = operations.iter_mut().enumerate().filter(is_keyless);
+    let Some((place, first)) = keyless.next() else {
+        return Ok(None);
+    };
+    if let Some((second, _)) = keyless.next() {
+        let detail = "the store chooses one key in a batch; give the other creates a key";
+        return Err(Refused::new(Reason::InvalidValue, detail).operation(second));
+    }
+    (http.node()).check_level(Level::CHECKS, "generated keys in a batch")?;
+    first.key = write::new_uuid(http);
+    Ok(Some(place))
 }
 
 fn check_head(head: &Head) -> Result<(), Refused> {
@@ -106,14 +151,11 @@ fn intent(
 ) -> Result<Intent, Refused> {
     let collection = path::collection_name(&operation.collection)?;
     let spec = data::lens(catalog, &collection)?.spec;
-    let change = operation
-        .change()
-        .map_err(|fault| Refused::new(fault.reason(), fault.to_string()))?;
-    let action = action(change)?;
+    let action = action_of(operation)?;
     let parsed = action.check(spec.data_type)?.if_short(request_bytes);
     let (if_match, if_none_match) = (
         operation.if_match.as_deref(),
-        operation.if_none_match.as_deref(),
+        (operation.if_none_match.as_deref()).or(operation.create.as_ref().map(|_| "*")),
     );
     let precondition = condition::precondition(spec, if_match, if_none_match).map_err(in_body)?;
     let context = match &operation.context {
@@ -143,6 +185,7 @@ fn expiry_of(http: &V1, operation: &BatchItem) -> Result<Option<Expiry>, Refused
     match (operation.expires_after, operation.expires_at) {
         (None, None) => Ok(None),
         _ if operation.delete => invalid("a delete takes no expiry"),
+        _ if operation.check => invalid("a check takes no expiry"),
         (Some(_), Some(_)) => invalid("give expiresAfter or expiresAt, not both"),
         (Some(after), None) => Ok(Some(after.into())),
         (None, Some(at)) if at.as_millis() > http.node().clock.wall_ms() + expiry::AFTER_MS_MAX => {
@@ -160,13 +203,35 @@ fn in_body(refused: Refused) -> Refused {
     }
 }
 
+fn action_of(operation: &BatchItem) -> Result<Action, Refused> {
+    let invalid = |detail: &str| Err(Refused::new(Reason::InvalidValue, detail));
+    let create = operation.create.as_ref();
+    let later = [
+        create.map(|json| action(Change::Put(json))).transpose()?,
+        operation.check.then_some(Action::Check),
+        operation.touch.then_some(Action::Touch),
+    ];
+    let mut later = later.into_iter().flatten();
+    let has_condition = operation.if_match.is_some() || operation.if_none_match.is_some();
+    match (operation.change(), later.next(), later.count()) {
+        _ if operation.check && !has_condition => invalid("a check needs ifMatch or ifNoneMatch"),
+        (Ok(change), None, _) => action(change),
+        (Err(fault), None, _) => invalid(&fault.to_string()),
+        (Err(BatchFault::NoChange), Some(_), 0) if operation.media_type.is_some() => {
+            invalid(&BatchFault::MediaTypeUnused.to_string())
+        }
+        (Err(BatchFault::NoChange), Some(action), 0) => Ok(action),
+        _ => invalid("create, check and touch stand alone: give one change"),
+    }
+}
+
 fn action(change: Change<'_>) -> Result<Action, Refused> {
     Ok(match change {
         Change::Put(json) => Action::Put(Value::json(text(json)?)),
         Change::PutBase64 { data, media_type } => Action::Put(bytes(data, media_type)?),
         Change::Patch(json) => Action::Patch(text(json)?),
         Change::Delete => Action::Delete,
-        Change::Ops(json) => Action::Ops(text(json)?),
+        Change::Ops(json) => write::operations(text(json)?),
     })
 }
 

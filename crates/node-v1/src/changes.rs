@@ -152,7 +152,7 @@ fn line(change: &Change<'_>, out: &mut Vec<u8>) {
     let line = ChangeLine {
         cursor: cursor.write(*store),
         collection: collection.to_string(),
-        key: key.as_str().to_owned(),
+        key: (*key).to_owned(),
         dot: dot.to_string(),
         region: catalog.regions.shown(dot.replica),
         time: time.to_string(),

@@ -15,7 +15,12 @@ use atoll_node_http::problem::Refused;
 
 /// The tag of what `slots` show.
 pub(crate) fn tag(lens: &Lens<'_>, slots: &Slots) -> u128 {
-    view::fingerprint(slots) ^ salt(lens.spec)
+    tag_of(lens.spec, view::fingerprint(slots))
+}
+
+/// The same of their fingerprint.
+pub(crate) fn tag_of(spec: &CollectionSpec, fingerprint: u128) -> u128 {
+    fingerprint ^ salt(spec)
 }
 
 /// The tag as text: 32 hexadecimal digits.

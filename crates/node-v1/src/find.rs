@@ -6,8 +6,10 @@ use http::{StatusCode, Uri};
 
 use atoll_api::http::{FindQuery, FoundPage};
 use atoll_core::Key;
+use atoll_core::field::{Field, FieldType};
 use atoll_core::scalar::Scalar;
 use atoll_core::view::Lens;
+use atoll_core::{CollectionSpec, Path};
 use atoll_store::lookup::Lookup;
 use atoll_store::query::Slots;
 
@@ -19,7 +21,7 @@ use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
 
 /// Keys that one request counts.
-const COUNTED_MAX: usize = 100_000;
+pub(super) const COUNTED_MAX: usize = 100_000;
 
 pub(super) fn is_asked_for(uri: &Uri) -> bool {
     uri.query()
@@ -28,7 +30,8 @@ pub(super) fn is_asked_for(uri: &Uri) -> bool {
 
 pub(super) async fn find_keys(http: &V1, head: &Head, uri: &Uri) -> Answer {
     let query: FindQuery = query::read(uri)?;
-    let (collection, lookup) = (path::collection(uri.path())?, lookup(&query)?);
+    let (collection, catalog) = (path::collection(uri.path())?, http.node().catalog());
+    let lookup = lookup(&query, catalog.collections.get(&collection))?;
     session::reach(http, head).await?;
     session::reach_homes(http, head, || vec![(collection.clone(), None)]).await?;
     let show = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, next: Option<Vec<u8>>| FoundPage {
@@ -49,16 +52,48 @@ pub(super) async fn find_keys(http: &V1, head: &Head, uri: &Uri) -> Answer {
     Ok(response)
 }
 
-fn lookup(query: &FindQuery) -> Result<Lookup, Refused> {
-    if query.equals.is_some() && (query.from.is_some() || query.to.is_some()) {
-        return Err(invalid("give equals, or from and to, not both"));
+/// Text that is no JSON is a string. So is all but null where the field holds strings.
+fn value(text: &str, field: Option<&Field>) -> Result<Option<Scalar>, Refused> {
+    let is_reference = field.is_some_and(|field| field.references.is_some());
+    let kind = field.and_then(|field| field.kind);
+    let kind = kind.or(is_reference.then_some(FieldType::String));
+    let parsed = Scalar::parse(text.as_bytes());
+    let kind = kind.map(|kind| match kind {
+        FieldType::Integer => FieldType::Number,
+        kind => kind,
+    });
+    match (
+        parsed.filter(|value| kind.is_none_or(|kind| kind.takes(value.json()))),
+        kind,
+    ) {
+        (Some(value), _) => Ok(Some(value)),
+        (None, None | Some(FieldType::String)) => Ok(Scalar::new(text.into())),
+        (None, Some(kind)) => Err(invalid(format!(
+            "the field holds {}, and {text:.100?} is none",
+            kind.in_words()
+        ))),
+    }
+}
+
+fn lookup(query: &FindQuery, spec: Option<&CollectionSpec>) -> Result<Lookup, Refused> {
+    let declared = |path: Option<&Path>| spec?.field(path?);
+    let field = declared(Path::from_pointer(&query.field).as_ref());
+    let then = field.and_then(|field| field.then.as_ref());
+    if query.equals.is_some() && (query.from.is_some() || query.to.is_some()) && then.is_none() {
+        return Err(invalid(
+            "give equals, or from and to, not both; together they need a field with `then`",
+        ));
     }
     if query.count && query.values {
         return Err(invalid("give count or values, not both"));
     }
-    let bound = |given: &Option<String>| {
-        let text = given.as_ref().or(query.equals.as_ref())?;
-        Scalar::parse(text.as_bytes()).or_else(|| Scalar::new(text.as_str().into()))
+    let bound = |given: &Option<String>| match (&query.equals, given) {
+        (None, None) => Ok(None),
+        (Some(text), None) | (None, Some(text)) => value(text, field),
+        (Some(first), Some(second)) => {
+            let both = value(first, field)?.zip(value(second, declared(then))?);
+            Ok(both.map(|(first, second)| first.then(&second)))
+        }
     };
     let start = query
         .start
@@ -66,8 +101,8 @@ fn lookup(query: &FindQuery) -> Result<Lookup, Refused> {
         .map(|start| URL_SAFE_NO_PAD.decode(start))
         .transpose();
     Ok(Lookup {
-        from: bound(&query.from),
-        to: bound(&query.to),
+        from: bound(&query.from)?,
+        to: bound(&query.to)?,
         reverse: query.reverse,
         start: start.map_err(|_| invalid("with field, start is the next of a page"))?,
         limit: if query.count && query.limit.is_none() {

@@ -147,6 +147,7 @@ impl Head {
                 idempotency: self.idempotency,
                 generates_key: self.generates_key,
                 is_away: false,
+                merged: Vec::new(),
             },
             is_at_home: false,
             seen: self.session.into_iter().chain(self.context).collect(),

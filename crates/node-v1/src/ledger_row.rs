@@ -3,6 +3,7 @@
 use atoll_api::http::{Conflict, ConflictVersion};
 use atoll_core::collection::Regions;
 use atoll_core::constraint::Constraint;
+use atoll_core::drops::Dropped;
 use atoll_core::provenance::Precedence;
 use atoll_core::revisions::Stored;
 use atoll_core::slot::Partner;
@@ -19,6 +20,34 @@ pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
         Row::Versions(versions) => of_versions(catalog, versions),
         Row::Broken(violation) => of_constraint(catalog, violation),
         Row::Branches(branches) => of_branches(catalog, branches),
+        Row::Dropped(collection, dropped) => of_drop(catalog, collection, dropped),
+    }
+}
+
+fn of_drop(catalog: &Catalog, collection: &CollectionName, dropped: &Dropped) -> Conflict {
+    let (regions, deleted) = (&catalog.regions, Some(&Content::Tombstone));
+    Conflict {
+        id: format!("{:032x}", dropped.row_id().0),
+        kind: atoll_node_data::DROP.to_owned(),
+        collection: collection.to_string(),
+        key: String::new(),
+        field: None,
+        versions: vec![version(
+            regions,
+            dropped.dot,
+            dropped.time,
+            deleted,
+            Some(true),
+        )],
+        policy: "DropWins".to_owned(),
+        outcome: "dropped".to_owned(),
+        detected: dropped.time.to_string(),
+        resolved: Some(dropped.time.to_string()),
+        seen_here: None,
+        base: None,
+        failure: None,
+        keys: dropped.discarded.try_into().ok(),
+        replaced: false,
     }
 }
 

@@ -1,11 +1,11 @@
-//! `GET …/keys`: keys in order, from one snapshot.
+//! `GET …/keys`: keys in order, from one snapshot. `DELETE` deletes such a page.
 
 use std::collections::BTreeMap;
 
 use axum::extract::{Request, State};
 use http::StatusCode;
 
-use atoll_api::http::{KeyItem, KeyPage, KeyQuery};
+use atoll_api::http::{DeletedKeys, KeyItem, ListPage, ListQuery, Reason};
 use atoll_api::manifest::{self, Moment};
 use atoll_core::types::FieldKind;
 use atoll_core::view::{Answer as View, Lens};
@@ -13,11 +13,15 @@ use atoll_core::{Key, expiry, types};
 use atoll_store::query::{PageBounds, Slots};
 
 use super::head::Head;
+use super::query::invalid;
 use super::shown::{self, Shown};
 use super::{Answer, V1, find, reply, session};
+use atoll_core::CollectionName;
 use atoll_node_http::bounds::ANSWER_BYTES_MAX;
 use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
+
+const DELETED_AT_ONCE: usize = 1000;
 
 pub(crate) async fn list_keys(State(http): State<V1>, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
@@ -25,29 +29,93 @@ pub(crate) async fn list_keys(State(http): State<V1>, request: Request) -> Answe
     if find::is_asked_for(&parts.uri) {
         return Box::pin(find::find_keys(&http, &head, &parts.uri)).await;
     }
-    let query: KeyQuery = super::query::read(&parts.uri)?;
+    let query: ListQuery = super::query::read(&parts.uri)?;
     let collection = path::collection(parts.uri.path())?;
     let bounds = page_bounds(&query)?;
+    if query.reverse {
+        check_has_keys(&http, &collection, "reverse")?;
+    }
     session::reach(&http, &head).await?;
     session::reach_homes(&http, &head, || vec![(collection.clone(), None)]).await?;
-    let show = move |lens: &Lens<'_>, keys, next| shown_page(lens, keys, next, query.values);
+    let with_values = query.values;
+    let show = move |lens: &Lens<'_>, keys, next| shown_page(lens, keys, next, &query);
     let (page, vector) = http
         .data()
-        .list(collection, bounds, query.values, show)
+        .list(collection, bounds, with_values, show)
         .await?;
     let mut response = reply::json(StatusCode::OK, &page)?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)
 }
 
-fn page_bounds(query: &KeyQuery) -> Result<PageBounds, Refused> {
+#[derive(Default, serde::Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct DeleteQuery {
+    prefix: String,
+    start: String,
+    limit: Option<usize>,
+}
+
+/// `DELETE …/keys?prefix=`.
+pub(crate) async fn delete_keys(State(http): State<V1>, request: Request) -> Answer {
+    let (parts, _) = request.into_parts();
+    let head = Head::read(http.node().identity().store, &parts.headers)?;
+    let query: DeleteQuery = super::query::read(&parts.uri)?;
+    let collection = path::collection(parts.uri.path())?;
+    if query.prefix.is_empty() {
+        return Err(invalid(
+            "give a prefix; to delete all keys, drop the collection",
+        ));
+    }
+    if head.if_match.is_some() || head.if_none_match.is_some() || head.context.is_some() {
+        let detail = "conditions and contexts are about one key; remove the header";
+        return Err(Refused::new(Reason::InvalidHeader, detail));
+    }
+    check_has_keys(&http, &collection, "deleting by prefix")?;
+    let bounds = PageBounds {
+        prefix: query.prefix.into(),
+        start: query.start.into(),
+        limit: super::query::limit(query.limit.or(Some(DELETED_AT_ONCE)))?,
+        bytes_max: ANSWER_BYTES_MAX,
+        ..PageBounds::default()
+    };
+    session::reach(&http, &head).await?;
+    let mut like = head.write(Vec::new());
+    // A repeat finds other keys, or none.
+    like.request.idempotency = None;
+    let deleted = Box::pin(http.data().delete_page(collection, bounds, like)).await?;
+    let mut answer = DeletedKeys::default();
+    answer.deleted = deleted.keys;
+    answer.next = deleted.next.map(|key| key.as_str().to_owned());
+    let mut response = reply::json(StatusCode::OK, &answer)?;
+    reply::saw(&http, &mut response, &deleted.session);
+    Ok(response)
+}
+
+fn check_has_keys(http: &V1, collection: &CollectionName, what: &str) -> Result<(), Refused> {
+    let catalog = http.node().catalog();
+    if catalog.has_revisions(collection) || catalog.has_texts(collection) {
+        let detail = format!("{what} is not for the types Revisions and Text");
+        return Err(Refused::new(Reason::TypeMismatch, detail));
+    }
+    Ok(())
+}
+
+fn page_bounds(query: &ListQuery) -> Result<PageBounds, Refused> {
+    if query.count && query.values {
+        return Err(invalid("give count or values, not both"));
+    }
     let bytes = |text: &Option<String>| text.clone().unwrap_or_default().into();
     Ok(PageBounds {
         prefix: bytes(&query.prefix),
         start: bytes(&query.start),
         end: bytes(&query.end),
-        with_soft_deleted: false,
-        limit: super::query::limit(query.limit)?,
+        with_soft_deleted: query.deleted,
+        reverse: query.reverse,
+        limit: match (query.count, query.limit) {
+            (true, None) => find::COUNTED_MAX,
+            (_, limit) => super::query::limit(limit)?,
+        },
         bytes_max: ANSWER_BYTES_MAX / 2, // base64 and names take their share
         ..PageBounds::default()
     })
@@ -57,13 +125,19 @@ fn shown_page(
     lens: &Lens<'_>,
     keys: Vec<(Key, Slots)>,
     next: Option<Key>,
-    with_values: bool,
-) -> KeyPage {
-    let item = |(key, slots): (Key, Slots)| item(lens, &key, &slots, with_values);
-    KeyPage {
-        items: keys.into_iter().map(item).collect(),
-        next: next.map(|key| key.as_str().to_owned()),
+    query: &ListQuery,
+) -> ListPage {
+    let mut page = ListPage::default();
+    page.next = next.map(|key| key.as_str().to_owned());
+    page.count = query.count.then_some(keys.len());
+    for (key, mut slots) in keys.into_iter().filter(|_| !query.count) {
+        if query.deleted && !types::is_present(lens, &slots) {
+            slots.iter_mut().take(1).for_each(|(_, root)| root.reveal());
+            page.deleted.push(key.as_str().to_owned());
+        }
+        page.items.push(item(lens, &key, &slots, query.values));
     }
+    page
 }
 
 pub(super) fn item(lens: &Lens<'_>, key: &Key, slots: &Slots, with_values: bool) -> KeyItem {

@@ -106,6 +106,8 @@ fn handler(route: &Route) -> Option<MethodRouter<V1>> {
         "createKey" => routing::post(write::create_key),
         "previewPolicy" => routing::post(preview::preview),
         "listKeys" => routing::get(page::list_keys),
+        "deleteKeys" => routing::delete(page::delete_keys),
+        "dropCollection" => routing::delete(admin::drop_collection),
         "readKeys" => routing::post(read_many::read_keys),
         "batch" => routing::post(batch::batch),
         "changes" => routing::get(changes::changes),

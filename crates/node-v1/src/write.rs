@@ -30,18 +30,15 @@ pub(crate) async fn put_key(State(http): State<V1>, request: Request) -> Answer 
     put(&http, target, body).await
 }
 
+pub(crate) fn new_uuid(http: &V1) -> String {
+    let now = http.node().clock.timestamp().millis();
+    let uuid = uuid::Builder::from_unix_timestamp_millis(now, &rand::random());
+    uuid.into_uuid().to_string()
+}
+
 pub(crate) async fn create_key(State(http): State<V1>, request: Request) -> Answer {
-    let uuid = uuid::Builder::from_unix_timestamp_millis(
-        http.node().clock.timestamp().millis(),
-        &rand::random(),
-    )
-    .into_uuid();
-    let name = |address: &str| {
-        Ok((
-            path::collection(address)?,
-            path::key_in_body(uuid.to_string())?,
-        ))
-    };
+    let uuid = new_uuid(&http);
+    let name = |address: &str| Ok((path::collection(address)?, path::key_in_body(uuid)?));
     let (mut target, body) = Target::of(&http, request, name).await?;
     target.head.generates_key = true;
     // A leader of an older version would take it for a PUT.
@@ -108,7 +105,21 @@ pub(crate) async fn operate_on_key(State(http): State<V1>, request: Request) -> 
         JSON_DEPTH_MAX,
     )
     .await?;
-    commit(&http, target, |_, _| Ok(Action::Ops(body.clone()))).await
+    commit(&http, target, |_, _| Ok(operations(body.clone()))).await
+}
+
+/// `touch` is the one operation that all types have.
+pub(crate) fn operations(text: Bytes) -> Action {
+    #[derive(serde::Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Touch {
+        touch: bool,
+    }
+    let may_be = text.len() < 64 && text.windows(7).any(|word| word == br#""touch""#);
+    match may_be && serde_json::from_slice(&text).is_ok_and(|Touch { touch }| touch) {
+        true => Action::Touch,
+        false => Action::Ops(text),
+    }
 }
 
 async fn operate_on_text(http: &V1, target: Target, body: Body) -> Answer {
@@ -230,11 +241,17 @@ async fn commit(
             let detail = "there was nothing to delete under this key";
             return Err(Refused::new(Reason::NotFound, detail));
         }
-        Ok(match (&committed.written.key, committed.written.count) {
+        let mut response = match (&committed.written.key, committed.written.count) {
             (Some(key), _) => created(http, &committed, &target.collection, key),
             (None, Some(count)) => receipt(http, &committed, &format!(r#","value":{count}"#)),
             (None, None) => receipt(http, &committed, ""),
-        })
+        };
+        if let Some(fingerprint) = committed.written.tag
+            && let Some(spec) = http.node().catalog().collections.get(&target.collection)
+        {
+            reply::tag(&mut response, condition::tag_of(spec, fingerprint));
+        }
+        Ok(response)
     };
     Ok(submit(http, target.head, intents, answer).await)
 }
@@ -258,12 +275,22 @@ pub(crate) async fn submit(
     intents: Vec<Intent>,
     answer: impl FnOnce(Receipt) -> Answer,
 ) -> Response {
+    submit_and(http, head, intents, |result| result.and_then(answer)).await
+}
+
+/// The same where `answer` also gets a refusal.
+pub(crate) async fn submit_and(
+    http: &V1,
+    head: Head,
+    intents: Vec<Intent>,
+    answer: impl FnOnce(Result<Receipt, Refused>) -> Answer,
+) -> Response {
     let outcome = if head.was_forwarded {
         http.data().write_here(head.write(intents)).await.into()
     } else {
         http.data().write(head.write(intents)).await
     };
-    let answered = outcome.result.map_err(Refused::from).and_then(answer);
+    let answered = answer(outcome.result.map_err(Refused::from));
     let mut response = answered.unwrap_or_else(IntoResponse::into_response);
     if let Some(vector) = outcome.leader_vector {
         response

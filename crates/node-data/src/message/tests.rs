@@ -29,6 +29,7 @@ fn write() -> Write {
             idempotency: Some("once".parse().unwrap()),
             generates_key: false,
             is_away: false,
+            merged: Vec::new(),
         },
         seen: vec![vector(2)],
         concern: WriteConcern::Regions(2),
@@ -40,6 +41,7 @@ fn write() -> Write {
 fn receipts() -> [Receipt; 2] {
     let receipt = |entry, repeats, seen_by| Receipt {
         written: Written {
+            tag: Some(7),
             answers: Vec::new(),
             entry,
             session: vector(3),

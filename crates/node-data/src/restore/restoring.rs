@@ -320,8 +320,8 @@ impl Restore {
                 Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;
                 continue;
             }
-            self.data.merge(&then, &mut old).await?;
-            self.data.merge(&now, &mut live).await?;
+            self.data.merge(&then, &key, &mut old).await?;
+            self.data.merge(&now, &key, &mut live).await?;
             let (old, live) = (Shown::of(&then, old), Shown::of(&now, live));
             let Some(change) = reverting::decide(old.as_ref(), live.as_ref()) else {
                 continue;

@@ -167,7 +167,7 @@ impl KeyWrite {
         self.intents.iter().map(|intent| match &intent.action {
             Action::Put(value) => &value.data[..],
             Action::Ops(text) | Action::Patch(text) => &text[..],
-            Action::Delete => &[],
+            Action::Delete | Action::Check | Action::Touch => &[],
         })
     }
 
@@ -200,7 +200,7 @@ async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
         Err(DataError::Write(WriteError::Rejected(rejection)))
             if data.node().may_originate().is_ok() =>
         {
-            Ok(Sent::Refused(rejection))
+            Ok(Sent::Refused(rejection.cause().clone()))
         }
         Err(error) => Err(error.into()),
     }

@@ -57,7 +57,8 @@ impl LocalRegion {
             ConstraintStatus {
                 field: field.path.pointer(),
                 kind: constraint.name().to_owned(),
-                exact: is_exact(catalog, spec, field, constraint),
+                exact: is_exact(catalog, spec, field, constraint)
+                    && !(constraint == Constraint::Reference && self.may_expire(catalog, field)),
                 broken: broken
                     .get(&(spec.name.clone(), field.path.clone(), constraint))
                     .copied()
@@ -75,6 +76,15 @@ impl LocalRegion {
                 .unsettled_homes(catalog, spec)
                 .or_else(|| Some(building?.progress())),
             constraints: constraints.collect(),
+        })
+    }
+
+    /// Whether a key that a field refers to may end by itself, which nothing refuses.
+    fn may_expire(&self, catalog: &Catalog, field: &Field) -> bool {
+        let target = (field.references.as_ref()).and_then(|name| catalog.collections.get(name));
+        target.is_some_and(|target| {
+            target.rules.expires_after_ms.is_some()
+                || query::has_expiry(&*self.engine, &target.name).unwrap_or(true)
         })
     }
 

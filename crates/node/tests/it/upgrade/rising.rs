@@ -87,7 +87,7 @@ async fn an_upgraded_store_stays_as_it_was_until_the_longest_window_has_passed()
     for running in [&eu, &us] {
         until(running, |level| level.now == 8).await;
     }
-    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 8"; 2]);
+    assert_eq!(REGIONS.map(|region| store.format(region)), ["format 9"; 2]);
 
     // The ledger keeps its values when the first release's entries leave the log.
     let ledger = async || {

@@ -1,0 +1,157 @@
+//! Makes conditions hold where a field chooses the home, so that any home could write a key.
+//!
+//! A home that creates a key notes that, asks every other home, and writes when it has all that they have. Of two that do so
+//! at once, at least one finds the other's note or its key.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use atoll_core::home::{HomeBy, Homes, Subject};
+use atoll_core::intent::{Action, Intent, Precondition, Refusal};
+use atoll_core::state::SlotName;
+use atoll_core::{Level, RegionName};
+use atoll_store::Catalog;
+use atoll_store::command::Request;
+use atoll_store::placement::home_by;
+use futures_util::future::try_join_all;
+
+use super::{Data, DataError, Receipt, Write};
+
+/// The keys that this leader is about to create.
+#[derive(Default)]
+pub(super) struct Creating(Mutex<Vec<SlotName>>);
+
+struct Noted<'a> {
+    creating: &'a Creating,
+    keys: Vec<SlotName>,
+}
+
+impl Creating {
+    fn keys(&self) -> MutexGuard<'_, Vec<SlotName>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Has another home that asks about such a key try again.
+    pub(super) fn check(&self, request: &Request) -> Result<(), DataError> {
+        let is_noted = |intent: &&Intent| self.keys().contains(&root(intent));
+        let Some(intent) = request.intents.iter().find(is_noted) else {
+            return Ok(());
+        };
+        let key = intent.key.as_str();
+        let detail = format!("another home is creating key {key:?} just now; try again");
+        Err(Refusal::NotInForce.because(detail).into())
+    }
+}
+
+impl Drop for Noted<'_> {
+    fn drop(&mut self) {
+        let mut all = self.creating.keys();
+        for key in &self.keys {
+            if let Some(place) = all.iter().position(|one| one == key) {
+                all.swap_remove(place);
+            }
+        }
+    }
+}
+
+impl Data {
+    /// Commits a write in this region, which is its home.
+    pub(super) async fn commit_as_home(&self, mut write: Write) -> Result<Receipt, DataError> {
+        let catalog = self.node().catalog();
+        let (mut asked, mut others) = (Vec::new(), BTreeSet::<RegionName>::new());
+        for (place, intent) in write.request.intents.iter().enumerate() {
+            let homes = self.homes_by_field(&catalog, &write.request, intent);
+            match (homes, intent.precondition) {
+                (Some(homes), Some(Precondition::Absent)) => {
+                    others.extend(homes.regions.iter().cloned());
+                    asked.push(Intent {
+                        action: Action::Check,
+                        precondition: None,
+                        context: None,
+                        expiry: None,
+                        ..intent.clone()
+                    });
+                }
+                (Some(homes), Some(Precondition::Matches(tag))) => {
+                    self.check_stays_at_home(&catalog, homes, intent, tag, place)?;
+                }
+                _ => {}
+            }
+        }
+        if asked.is_empty() {
+            return self.commit_here(write).await;
+        }
+        let noted = Noted {
+            creating: &self.0.creating,
+            keys: asked.iter().map(root).collect(),
+        };
+        noted.creating.keys().extend_from_slice(&noted.keys);
+        others.remove(&self.node().identity.region);
+        let question = Write {
+            within: write.within,
+            ..Write::of(asked)
+        };
+        let answers = others.iter().map(|home| self.commit_there(home, &question));
+        let answers = try_join_all(answers).await.map_err(explained)?;
+        (write.seen).extend(answers.into_iter().map(|answer| answer.written.session));
+        self.commit_here(write).await
+    }
+
+    fn homes_by_field<'a>(
+        &self,
+        catalog: &'a Catalog,
+        request: &Request,
+        intent: &Intent,
+    ) -> Option<&'a Homes> {
+        let rules = &catalog.collections.get(&intent.collection)?.rules;
+        let homes = (catalog.claims).homes(self.node().replica(), &intent.collection)?;
+        let holds = catalog.level >= Level::CHECKS && !(request.is_away && rules.writes_when_away);
+        (holds && matches!(homes.by, HomeBy::Field(_)) && homes.regions.len() > 1).then_some(homes)
+    }
+
+    /// The home that a key leaves would go on taking the same `ETag`.
+    fn check_stays_at_home(
+        &self,
+        catalog: &Catalog,
+        homes: &Homes,
+        intent: &Intent,
+        tag: u128,
+        place: usize,
+    ) -> Result<(), DataError> {
+        let (lens, read) = (
+            super::lens(catalog, &intent.collection)?,
+            self.node().engine(),
+        );
+        let stored = home_by(&**read, &lens, homes, Subject::Key(&intent.key))?;
+        let written = home_by(&**read, &lens, homes, Subject::Write(intent))?;
+        match stored.zip(written) {
+            // A restore demands that a key has no slots.
+            Some((from, to)) if from != to && tag != atoll_core::view::fingerprint(&[]) => {
+                let detail = format!(
+                    "the write would move key {:?} from its home {from} to {to}, and If-Match cannot hold at two homes; change \
+                     the field that chooses the home in a write without If-Match",
+                    intent.key.as_str()
+                );
+                Err(Refusal::SeveralHomes.of(Some(place), detail).into())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Nothing was written, whatever became of the question.
+fn explained(error: DataError) -> DataError {
+    if error.refusal() == Some(Refusal::NotInForce) {
+        return error;
+    }
+    let cause = match error {
+        DataError::Unanswered => "one did not answer".to_owned(),
+        error => error.to_string(),
+    };
+    let detail = format!("If-None-Match needs all homes, since any could have the key: {cause}");
+    Refusal::HomeAway.because(detail).into()
+}
+
+fn root(intent: &Intent) -> SlotName {
+    SlotName::root(&intent.collection, &intent.key)
+}

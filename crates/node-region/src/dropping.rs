@@ -1,0 +1,171 @@
+//! Drops collections, and clears up after drops. See docs/develop/dropping.md.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use atoll_api::http::{MemberState, Status};
+use atoll_api::manifest::{CollectionDefinition, CollectionSettings, Names};
+use atoll_core::drops::{Dropping, Drops};
+use atoll_core::{CollectionName, CollectionSpec, Level};
+use atoll_node_host::chores;
+use atoll_node_raft::Proposal;
+use atoll_node_raft::write_error::WriteError;
+use atoll_store::command::{Command, Upkeep};
+use atoll_store::engine::{Family, prefix_end};
+use atoll_store::records::slot_key;
+use atoll_store::region::{Outcome, Written};
+
+use crate::node::LocalRegion;
+use crate::overview::regions_statuses;
+
+const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
+
+/// Every node gives the room back to its disk, also for drops from before its start: that is cheap once it is done.
+pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
+    let mut known = Arc::<Drops>::default();
+    loop {
+        chores::rest(LOOKED_AT_EVERY).await;
+        let record = inner.catalog().dropped.clone();
+        if record.clearing.is_some() || inner.published.is_recovering() {
+            continue;
+        }
+        let is_new = |name: &&CollectionName| {
+            known.0.get(*name).map(|one| &one.dots) != Some(&record.drops.0[*name].dots)
+        };
+        let names = Vec::from_iter(record.drops.0.keys().filter(is_new).cloned());
+        known = record.drops;
+        if names.is_empty() {
+            continue;
+        }
+        let engine = Arc::clone(&inner.engine);
+        let work = move || {
+            engine.flush()?;
+            for prefix in names.iter().map(slot_key::collection_prefix) {
+                for (family, table) in [
+                    (Family::State, &b""[..]),
+                    (Family::History, b""),
+                    (Family::Meta, b"field/"),
+                    (Family::Meta, b"revisions/"),
+                ] {
+                    let from = [table, &prefix].concat();
+                    engine.compact(family, &from, &prefix_end(&from).unwrap_or_default());
+                }
+            }
+            engine.flush()
+        };
+        if let Ok(Err(error)) = inner.surroundings.work.run(work).await {
+            tracing::warn!(%error, "the room of a dropped collection was not given back");
+            chores::failed(error);
+        }
+    }
+}
+
+/// The leader's part.
+pub(crate) async fn drive(inner: Arc<LocalRegion>) {
+    let (mut known, mut has_joined) = (Arc::clone(&inner.catalog().dropped.drops), false);
+    loop {
+        chores::rest(LOOKED_AT_EVERY).await;
+        has_joined |= inner.published.lacks_data();
+        if !inner.group.leads() || inner.published.lacks_data() {
+            continue;
+        }
+        let (catalog, me) = (inner.catalog(), inner.replica());
+        let is_late = |name: &CollectionName| {
+            let mut drops = catalog
+                .dropped
+                .drops
+                .0
+                .get(name)
+                .into_iter()
+                .flat_map(|d| &d.all);
+            let is_known = |dot| {
+                known
+                    .0
+                    .get(name)
+                    .is_some_and(|drops| drops.dots.covers(dot))
+            };
+            drops.any(|one| one.dot.replica != me && !is_known(one.dot))
+        };
+        // The operator declares only what has an object. A region with a file has what that says.
+        let takes_all = has_joined && inner.config.collections.is_none();
+        if takes_all || catalog.dropped.drops.0.keys().any(is_late) {
+            let taken = inner.declare_as_others(|name| takes_all || is_late(name));
+            if let Err(why) = Box::pin(taken).await {
+                chores::failed(why);
+            }
+        }
+        (known, has_joined) = (Arc::clone(&catalog.dropped.drops), false);
+        let mut goes_on = catalog.dropped.clearing.is_some();
+        while goes_on && inner.group.leads() {
+            let step = inner.propose_upkeep(Upkeep::ClearDropped).await;
+            goes_on = step.inspect_err(|why| chores::failed(why)).unwrap_or(false);
+        }
+    }
+}
+
+impl LocalRegion {
+    /// Drops a collection in all regions.
+    pub async fn drop_collection(&self, dropping: Dropping) -> Result<Written, WriteError> {
+        self.check_level(Level::DROPS, "drops of collections")?;
+        self.ask_for_the_past().await;
+        self.may_originate_if(|| self.has_reserve())?;
+        let (now, name) = (self.clock.timestamp(), dropping.collection.clone());
+        let proposal = Proposal::new(Command::Upkeep(Upkeep::Drop { now, dropping }));
+        match Box::pin(self.group.propose_as_leader(&proposal)).await? {
+            Outcome::Written(mut written) if written.len() == 1 => {
+                let written = written.remove(0)?;
+                tracing::info!(collection = %name, "the collection is dropped");
+                Ok(written)
+            }
+            other => Err(WriteError::Failed(format!("a drop ended in {other:?}"))),
+        }
+    }
+
+    /// Declares collections as a region has them that knows of all their drops: one that hears of a drop late may have missed
+    /// the declaration that followed it.
+    async fn declare_as_others(
+        &self,
+        is_wanted: impl Fn(&CollectionName) -> bool,
+    ) -> Result<(), WriteError> {
+        let statuses = regions_statuses(self).await;
+        let catalog = self.catalog();
+        let mut collections = catalog.collections.clone();
+        for (_, status) in statuses
+            .iter()
+            .filter(|(_, one)| one.state == Some(MemberState::Active))
+        {
+            let has =
+                |(replica, seq)| status.vector.get(&catalog.regions.shown(replica)) >= Some(&seq);
+            for spec in declared(status).filter(|spec| is_wanted(&spec.name)) {
+                let drops = catalog.dropped.drops.0.get(&spec.name);
+                if drops.is_none_or(|drops| drops.dots.iter().all(has)) {
+                    collections.entry(spec.name.clone()).or_insert(spec);
+                }
+            }
+        }
+        if collections.len() == catalog.collections.len() {
+            return Ok(());
+        }
+        self.configure(collections.into_values().collect()).await
+    }
+}
+
+/// Whether a collection goes with its object is left to whoever has that object.
+fn declared(status: &Status) -> impl Iterator<Item = CollectionSpec> {
+    status.collections.iter().filter_map(|one| {
+        let mut definition = match &one.rules {
+            Some(rules) => rules.definition.clone(),
+            None => CollectionDefinition::from(CollectionSettings {
+                name: one.name.parse().ok()?,
+                data_type: one.data_type,
+                conflicts: one.conflicts.clone(),
+            }),
+        };
+        definition.deletion_policy = None;
+        let names = Names {
+            regions: None,
+            documents: &[],
+        };
+        Some(definition.declare(names).0.into())
+    })
+}
