@@ -1,10 +1,11 @@
 //! Trying again: which server comes next, after which pause, and when to give up.
 //!
-//! Pure: the time and the dice are arguments. A request is sent again only when that is safe (it was not
+//! The time and the dice of a request are arguments. A request is sent again only when that is safe (it was not
 //! sent, it changes nothing, or it carries an idempotency key) and may help (nobody refused it for good).
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
 
 use url::Url;
 
@@ -18,6 +19,30 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 pub(crate) struct Servers {
     urls: Vec<Url>,
     preferred: AtomicUsize,
+    /// Set if they are of several regions.
+    ranks: Option<Ranks>,
+}
+
+#[derive(Debug)]
+struct Ranks {
+    /// Which session each server gets.
+    sessions: Vec<usize>,
+    failed: Mutex<Vec<Option<Instant>>>,
+    return_after: Duration,
+}
+
+impl Ranks {
+    fn failed(&self) -> MutexGuard<'_, Vec<Option<Instant>>> {
+        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The first one that has not failed lately; else the one that failed first.
+    fn first(&self) -> usize {
+        let lately = |at: &Option<Instant>| at.filter(|at| at.elapsed() < self.return_after);
+        let failed = self.failed();
+        let places = failed.iter().map(lately).zip(0..);
+        places.min().map_or(0, |(_, place)| place)
+    }
 }
 
 impl Servers {
@@ -26,7 +51,33 @@ impl Servers {
         Servers {
             urls,
             preferred: AtomicUsize::new(0),
+            ranks: None,
         }
+    }
+
+    /// In order of preference: one that has failed is asked again after a while.
+    pub(crate) fn ranked(urls: Vec<Url>, sessions: Vec<usize>, return_after: Duration) -> Self {
+        let failed = Mutex::new(vec![None; urls.len()]);
+        Servers {
+            ranks: Some(Ranks {
+                sessions,
+                failed,
+                return_after,
+            }),
+            ..Servers::new(urls)
+        }
+    }
+
+    /// Which of the client's sessions is that of an address.
+    pub(crate) fn session_at(&self, url: &Url) -> usize {
+        let Some(ranks) = &self.ranks else {
+            return 0;
+        };
+        let place = self
+            .urls
+            .iter()
+            .position(|one| one.origin() == url.origin());
+        ranks.sessions[place.unwrap_or_else(|| self.preferred())]
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -35,7 +86,10 @@ impl Servers {
 
     /// The place of the server that answered last.
     pub(crate) fn preferred(&self) -> usize {
-        self.preferred.load(Ordering::Relaxed) % self.urls.len()
+        match &self.ranks {
+            Some(ranks) => ranks.first(),
+            None => self.preferred.load(Ordering::Relaxed) % self.urls.len(),
+        }
     }
 
     pub(crate) fn url(&self, place: usize) -> &Url {
@@ -49,6 +103,9 @@ impl Servers {
 
     /// The next request begins with another server, unless somebody has found one already.
     pub(crate) fn leave(&self, place: usize) {
+        if let Some(ranks) = &self.ranks {
+            ranks.failed()[place] = Some(Instant::now());
+        }
         let next = (place + 1) % self.urls.len();
         let _ = self
             .preferred

@@ -92,9 +92,10 @@ pub struct Client {
     http: legacy::Client<Connector, Full<Bytes>>,
     /// What every request carries.
     headers: Arc<HeaderMap>,
-    servers: Arc<Servers>,
+    pub(crate) servers: Arc<Servers>,
     settings: Arc<Settings>,
-    session: Option<Arc<Session>>,
+    /// None, one, or one for each region.
+    pub(crate) sessions: Arc<[Session]>,
 }
 
 impl Client {
@@ -169,13 +170,13 @@ impl Client {
             .pool_idle_timeout(IDLE_TIMEOUT)
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .build(connector);
-        let session = settings.keeps_session.then(Arc::default);
+        let sessions = Arc::from_iter(settings.keeps_session.then(Session::default));
         Ok(Client {
             http,
             headers: Arc::new(headers),
             servers: Arc::new(Servers::new(urls)),
             settings: Arc::new(settings),
-            session,
+            sessions,
         })
     }
 
@@ -193,7 +194,12 @@ impl Client {
     /// The session so far, for a client of another region; absent when none is kept or nothing was seen.
     #[must_use]
     pub fn session(&self) -> Option<String> {
-        self.session.as_ref().and_then(|session| session.token())
+        self.session_at(self.servers.url(self.servers.preferred()))?
+            .token()
+    }
+
+    fn session_at(&self, url: &Url) -> Option<&Session> {
+        self.sessions.get(self.servers.session_at(url))
     }
 
     /// Whatever `path` answers, as text; `path` begins with a slash. For `/metrics` and the like.
@@ -323,9 +329,10 @@ impl Client {
             return Err(too_slow(server, head_timeout).into());
         };
         let response = sent?;
-        if let (Some(session), Some(token)) =
-            (&self.session, text(response.headers(), header::SESSION))
-        {
+        if let (Some(session), Some(token)) = (
+            self.session_at(self.servers.url(place)),
+            text(response.headers(), header::SESSION),
+        ) {
             session.note(&token);
         }
         match response.status().as_u16() {
@@ -408,7 +415,7 @@ impl Client {
         let headers = message.headers_mut();
         headers.extend(request.headers.clone());
         if !headers.contains_key(header::SESSION)
-            && let Some(token) = self.session()
+            && let Some(token) = self.session_at(url).and_then(Session::token)
         {
             let token = to_value(header::SESSION, &token)?;
             headers.insert(header::SESSION, token);

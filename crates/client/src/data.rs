@@ -1,8 +1,9 @@
 //! Keys: read, written, listed, and followed.
 
 use atoll_api::http::{
-    BatchAnswer, BatchItems, BatchRequest, ChangeLine, ChangesQuery, KeyPage, KeyQuery, Operations,
-    RawJson, ReadAnswer, ReadRequest, Reason, Receipt, Sibling, Siblings, header, media_type,
+    BatchAnswer, BatchItems, BatchRequest, ChangeLine, ChangesQuery, KeyPage, KeyQuery, ListPage,
+    ListQuery, Operations, RawJson, ReadAnswer, ReadRequest, Reason, Receipt, Sibling, Siblings,
+    header, media_type,
 };
 use bytes::{Buf, Bytes, BytesMut};
 use http::{HeaderMap, Method, Response, StatusCode};
@@ -292,23 +293,12 @@ impl Client {
         query: &KeyQuery,
         options: &ReadOptions,
     ) -> Result<KeyPage, ClientError> {
-        let KeyQuery {
-            prefix,
-            start,
-            end,
-            limit,
-            values,
-        } = query;
-        let url = self.address(&["v1", "collections", collection, "keys"])?;
-        let request = Request::new(Method::GET, url)
-            .headers(options.headers()?)
-            .patience(options.timeout)
-            .query("prefix", prefix.as_deref())
-            .query("start", start.as_deref())
-            .query("end", end.as_deref())
-            .query("limit", limit.map(|limit| limit.to_string()).as_deref())
-            .query("values", values.then_some("true"));
-        self.json(&self.ask(request).await?)
+        let mut asked = ListQuery::default();
+        (asked.prefix, asked.start, asked.end) =
+            (query.prefix.clone(), query.start.clone(), query.end.clone());
+        (asked.limit, asked.values) = (query.limit, query.values);
+        let ListPage { items, next, .. } = self.list(collection, &asked, options).await?;
+        Ok(KeyPage { items, next })
     }
 
     /// Every change in arrival order, from `since`; with `follow`, for as long as the server lives.

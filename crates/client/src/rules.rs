@@ -1,8 +1,8 @@
 //! What the rules of collections add: declaring them, lookups, generated keys, soft deletes, reads at home, previews.
 
 use atoll_api::http::{
-    Consistency, DefinitionList, FindQuery, FoundPage, PreviewPage, PreviewRequest, Receipt,
-    header, media_type,
+    Consistency, DefinitionList, DeletedKeys, FindQuery, FoundPage, ListPage, ListQuery,
+    PreviewPage, PreviewRequest, Receipt, header, media_type,
 };
 use bytes::Bytes;
 use http::{HeaderValue, Method};
@@ -26,6 +26,78 @@ impl Client {
         self.ask(request.body(media_type::JSON, to_json(collections)))
             .await
             .map(drop)
+    }
+
+    /// Drops a collection with all its keys, in all regions. It `stays_declared` and empty, or its name is free.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn drop_collection(
+        &self,
+        collection: &str,
+        stays_declared: bool,
+    ) -> Result<Receipt, ClientError> {
+        let url = self.address(&["v1", "admin", "collections", collection])?;
+        let request = Request::new(Method::DELETE, url);
+        let request = request.query("keepDeclared", stays_declared.then_some("true"));
+        self.json(&self.ask(request).await?)
+    }
+
+    /// Deletes a page of the keys that begin with `prefix`, from `start` on.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn delete_keys(
+        &self,
+        collection: &str,
+        prefix: &str,
+        start: Option<&str>,
+    ) -> Result<DeletedKeys, ClientError> {
+        let url = self.address(&["v1", "collections", collection, "keys"])?;
+        let request = Request::new(Method::DELETE, url).query("prefix", Some(prefix));
+        self.json(&self.ask(request.query("start", start)).await?)
+    }
+
+    /// A page of keys in order, or their number.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn list(
+        &self,
+        collection: &str,
+        query: &ListQuery,
+        options: &ReadOptions,
+    ) -> Result<ListPage, ClientError> {
+        let url = self.address(&["v1", "collections", collection, "keys"])?;
+        let request = Request::new(Method::GET, url)
+            .headers(options.headers()?)
+            .patience(options.timeout)
+            .query("prefix", query.prefix.as_deref())
+            .query("start", query.start.as_deref())
+            .query("end", query.end.as_deref())
+            .query(
+                "limit",
+                query.limit.map(|limit| limit.to_string()).as_deref(),
+            )
+            .query("values", query.values.then_some("true"))
+            .query("reverse", query.reverse.then_some("true"))
+            .query("count", query.count.then_some("true"))
+            .query("deleted", query.deleted.then_some("true"));
+        self.json(&self.ask(request).await?)
+    }
+
+    /// Gives a key that is there the expiry of [`Client::expiring`], or its collection's.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn touch(
+        &self,
+        collection: &str,
+        key: &str,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.post_operations(collection, key, r#"{"touch":true}"#.into(), options)
+            .await
     }
 
     /// A page of keys, in order of a declared field.
