@@ -260,6 +260,15 @@ impl Applier {
                 let has = said.map_or(&[][..], |said| &said.collections);
                 return declaring::put(&client, region, has, collections).await;
             }
+            Chore::DropCollection { region, collection } => {
+                let what = format!("dropping collection {collection} in region {region}");
+                match self.region(declared, observed, clients, region, &what) {
+                    Ok(client) => (client.drop_collection(collection, false).await)
+                        .map(drop)
+                        .map_err(|error| PassError::node(what, error)),
+                    Err(failure) => Err(failure),
+                }
+            }
             Chore::PutSettings { region, settings } => {
                 let what = format!("declaring settings to region {region}");
                 match self.region(declared, observed, clients, region, &what) {

@@ -42,6 +42,8 @@ pub struct Declared {
     pub update: UpdateStrategySpec,
     /// The collections that make sense.
     pub collections: Vec<CollectionDefinition>,
+    /// The names of all that have an object.
+    pub collection_names: Vec<String>,
     /// The name of this cluster.
     pub cluster: Option<String>,
     /// The certificates; absent: everybody talks plainly.
@@ -111,6 +113,9 @@ pub(crate) fn validate(
         update: store.spec.update_strategy.clone().unwrap_or_default(),
         uid: store.uid().unwrap_or_default(),
         collections: good,
+        collection_names: (collections.iter())
+            .map(|one| names::collection(one.as_ref()))
+            .collect(),
         cluster: settings.cluster.clone(),
         namespace,
         name,

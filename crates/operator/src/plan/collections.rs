@@ -4,7 +4,9 @@
 //! region keeps the types that it has, and learns those that are new to it from the others, whatever is declared by now.
 
 use atoll_api::http::DefinitionList;
-use atoll_api::manifest::{CollectionDefinition, DataType, DeclaredRegion, RegionName};
+use atoll_api::manifest::{
+    CollectionDefinition, CollectionDeletionPolicy, DataType, DeclaredRegion, RegionName, Role,
+};
 
 use super::{Chore, World};
 use crate::observe::{NodeReport, Observed};
@@ -33,6 +35,32 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
     })
 }
 
+/// Drops a collection that was to go with its object. Only the store's first region is asked: a second drop would take what
+/// was written after the first. The type of an object never changes, so one of another type is a new one.
+pub(super) fn dropping(world: &World<'_>, region: &DeclaredRegion) -> Option<Chore> {
+    let mut writers = world.declared.manifest.regions.iter();
+    (writers.find(|one| one.role == Role::Leader)).filter(|first| first.name == region.name)?;
+    let seen = world.seen(&region.name).filter(|seen| seen.is_active())?;
+    let all = &seen.said()?.collections;
+    let is_gone = |has: &&CollectionDefinition| {
+        let mut declared = world.declared.collections.iter();
+        let mut fields = all
+            .iter()
+            .filter(|other| other.name != has.name)
+            .flat_map(|other| other.fields.iter().flatten());
+        has.deletion_policy == Some(CollectionDeletionPolicy::Delete)
+            && !fields.any(|field| field.references.as_ref() == Some(&has.name))
+            && match declared.find(|wanted| wanted.name == has.name) {
+                Some(wanted) => wanted.data_type != has.data_type,
+                None => !(world.declared.collection_names).contains(&has.name.to_string()),
+            }
+    };
+    Some(Chore::DropCollection {
+        region: region.name.clone(),
+        collection: all.iter().find(is_gone)?.name.to_string(),
+    })
+}
+
 /// What a region is to have in place of what is declared: the same, unless the store has another type.
 fn taken<'a>(
     wanted: &'a CollectionDefinition,
@@ -40,8 +68,10 @@ fn taken<'a>(
     observed: &'a Observed,
 ) -> &'a CollectionDefinition {
     let known = said.collection(&wanted.name).or_else(|| {
-        let mut others = observed.answering();
-        others.find_map(|(_, other)| other.collection(&wanted.name))
+        let others = observed.answering();
+        // One that goes with its object is being dropped, and must not come back.
+        let mut others = others.filter_map(|(_, other)| other.collection(&wanted.name));
+        others.find(|other| other.deletion_policy != Some(CollectionDeletionPolicy::Delete))
     });
     known
         .filter(|known| known.data_type != wanted.data_type)

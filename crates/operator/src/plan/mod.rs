@@ -65,6 +65,13 @@ pub enum Chore {
         /// All of them.
         collections: DefinitionList,
     },
+    /// Drop a collection whose object is gone.
+    DropCollection {
+        /// The region that is asked.
+        region: RegionName,
+        /// Which.
+        collection: String,
+    },
     /// Tell a region its settings.
     PutSettings {
         /// Whom.
@@ -351,7 +358,10 @@ impl World<'_> {
             .here()
             .filter(|region| !is_restoring(&region.name));
         here.flat_map(|region| {
-            let collections = collections::declaring(self, region).into_iter();
+            let dropping = collections::dropping(self, region);
+            let collections = dropping
+                .or_else(|| collections::declaring(self, region))
+                .into_iter();
             collections
                 .chain(settings::declaring(self, region))
                 .chain(volumes::chores(self, region))

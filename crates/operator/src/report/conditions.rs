@@ -214,6 +214,10 @@ fn unsettled(found: &Found<'_>) -> Option<Explanation> {
             ConditionReason::DeclaringCollections,
             format!("declaring collections to region {region}"),
         )),
+        Chore::DropCollection { collection, .. } => Some((
+            ConditionReason::DeclaringCollections,
+            format!("dropping collection {collection}"),
+        )),
         // No node is changed by it, and it may have to wait for the end of an upgrade.
         Chore::PutSettings { .. } => None,
         Chore::GrowClaim { claim, size } => Some((
