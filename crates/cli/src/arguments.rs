@@ -63,6 +63,8 @@ pub(crate) enum StoreCommand {
     Patch(commands::patch::PatchCommand),
     /// Delete a key
     Delete(commands::delete::DeleteCommand),
+    /// Drop a collection with all its keys, in all regions
+    Drop(crate::commands::drop::DropCommand),
     /// Apply typed operations to a Counter, a Set or a Map; restore or purge a Document
     Op(commands::op::OpCommand),
     /// List the keys of a collection

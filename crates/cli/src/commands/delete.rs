@@ -1,5 +1,8 @@
 //! `atoll delete`: deletes what the caller has seen.
 
+use crate::{output, wording};
+use atoll_api::http::DeletedKeys;
+use atoll_client::WriteOptions;
 use clap::Args;
 
 use super::conditions::{self, WriteArguments};
@@ -11,7 +14,11 @@ pub(crate) struct DeleteCommand {
     /// Collection
     collection: String,
     /// Key
-    key: String,
+    #[arg(required_unless_present = "prefix")]
+    key: Option<String>,
+    /// Delete all keys that begin so, 1,000 at a time
+    #[arg(long, conflicts_with = "key")]
+    prefix: Option<String>,
     #[command(flatten)]
     write: WriteArguments,
 }
@@ -20,7 +27,31 @@ impl DeleteCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         let client = target.client().await?;
         let options = self.write.options();
-        let receipt = client.delete(&self.collection, &self.key, &options).await?;
-        conditions::show_receipt(target, &receipt)
+        let Some(prefix) = &self.prefix else {
+            let key = self.key.unwrap_or_default();
+            let receipt = client.delete(&self.collection, &key, &options).await?;
+            return conditions::show_receipt(target, &receipt);
+        };
+        if options != WriteOptions::default() {
+            return Err(Failure::usage(
+                "--prefix takes no conditions, context or write concern",
+            ));
+        }
+        let mut all = DeletedKeys::default();
+        loop {
+            let so_far = format!(
+                "{} deleted",
+                wording::counted(all.deleted as u64, "key", "keys")
+            );
+            let page = client.delete_keys(&self.collection, prefix, all.next.as_deref());
+            let page = page
+                .await
+                .map_err(|error| Failure::from(error).more_help(so_far))?;
+            (all.deleted, all.next) = (all.deleted + page.deleted, page.next);
+            if all.next.is_none() {
+                let told = wording::counted(all.deleted as u64, "key", "keys");
+                return output::show(target.format(), &all, |_| format!("{told} deleted"));
+            }
+        }
     }
 }

@@ -23,6 +23,9 @@ pub(crate) struct ExportCommand {
     /// First key
     #[arg(long, value_name = "KEY")]
     start: Option<String>,
+    /// Also Documents that are soft-deleted; an import makes them so again
+    #[arg(long)]
+    deleted: bool,
     /// Keys asked for at once
     #[arg(long, value_name = "NUMBER", default_value = "1000", value_parser = clap::value_parser!(u16).range(1..=10_000))]
     page: u16,
@@ -36,6 +39,7 @@ impl ExportCommand {
             file: file.clone(),
             prefix: self.prefix,
             start: self.start,
+            with_deleted: self.deleted,
             page_keys: usize::from(self.page),
         };
         let exported = export.run(&target.client().await?).await?;

@@ -3,6 +3,8 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
+use crate::transfer::cells::{Cells, Column};
+use atoll_api::manifest::FieldType;
 use clap::Args;
 use encoding_rs::Encoding;
 
@@ -34,6 +36,12 @@ pub(crate) struct ImportCommand {
     /// every cell is text, as it stands
     #[arg(long)]
     numbers: bool,
+    /// The type of a column, such as zip=string: string, number, integer or boolean. Default: that of its declared field
+    #[arg(long = "type", value_name = "COLUMN=TYPE", value_parser = column)]
+    types: Vec<(String, Column)>,
+    /// Leave empty cells out of their Documents. Default: only those of declared fields and of columns with a --type
+    #[arg(long)]
+    skip_empty: bool,
     /// Begin with this line, or this element of a JSON array, whatever was imported before
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     from_line: Option<u64>,
@@ -45,6 +53,23 @@ pub(crate) struct ImportCommand {
     parallel: u16,
     #[command(flatten)]
     certificate: CertificateBesideKey,
+}
+
+fn column(text: &str) -> Result<(String, Column), String> {
+    let (name, kind) = text.rsplit_once('=').unwrap_or_default();
+    let kind = match kind.to_lowercase().as_str() {
+        "string" => FieldType::String,
+        "number" => FieldType::Number,
+        "integer" => FieldType::Integer,
+        "boolean" => FieldType::Boolean,
+        _ => return Err("write a column, =, and string, number, integer or boolean".to_owned()),
+    };
+    let column = Column {
+        kind: Some(kind),
+        is_array: false,
+        is_named: true,
+    };
+    Ok((name.to_owned(), column))
 }
 
 fn encoding(name: &str) -> Result<&'static Encoding, String> {
@@ -66,7 +91,11 @@ impl ImportCommand {
                 format: self.format,
                 key: field,
                 encoding: self.encoding,
-                are_numbers_read: self.numbers,
+                cells: Cells {
+                    are_numbers_read: self.numbers,
+                    are_empty_absent: self.skip_empty,
+                    columns: self.types.into_iter().collect(),
+                },
             },
             from_line: self.from_line,
             batch_lines: usize::from(self.batch),

@@ -1,6 +1,6 @@
 //! `atoll list`: the keys of a collection, in order.
 
-use atoll_api::http::{KeyItem, KeyPage, KeyQuery};
+use atoll_api::http::{KeyItem, ListPage, ListQuery};
 use atoll_client::ReadOptions;
 use clap::Args;
 
@@ -32,11 +32,26 @@ pub(crate) struct ListCommand {
     /// Show values, too
     #[arg(long)]
     values: bool,
+    /// The greatest key first
+    #[arg(long)]
+    reverse: bool,
+    /// Also Documents that are soft-deleted
+    #[arg(long)]
+    deleted: bool,
+    /// Only count the keys
+    #[arg(long, conflicts_with_all = ["values", "limit"])]
+    count: bool,
 }
 
 impl ListCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         let format = target.format();
+        if self.count {
+            let count = self.count_all(target).await?;
+            return output::show(format, &serde_json::json!({ "count": count }), |_| {
+                count.to_string()
+            });
+        }
         let shown = if self.values {
             let listing = Listing::new(format, Json::Whole, ["KEY", "VALUE"], [0; 2]);
             self.show(target, listing, |item| [item.key.clone(), value(item)])
@@ -56,6 +71,28 @@ impl ListCommand {
         Ok(())
     }
 
+    fn query(&self) -> ListQuery {
+        let mut query = ListQuery::default();
+        (query.prefix, query.start, query.end) =
+            (self.prefix.clone(), self.start.clone(), self.end.clone());
+        (query.values, query.reverse, query.deleted, query.count) =
+            (self.values, self.reverse, self.deleted, self.count);
+        query
+    }
+
+    async fn count_all(&self, target: &TargetArguments) -> Result<usize, Failure> {
+        let (client, options) = (target.client().await?, ReadOptions::default());
+        let (mut query, mut count) = (self.query(), 0);
+        loop {
+            let page = client.list(&self.collection, &query, &options).await?;
+            count += page.count.unwrap_or_default();
+            query.start = page.next;
+            if query.start.is_none() {
+                return Ok(count);
+            }
+        }
+    }
+
     /// Shows page after page; answers with how many there were, and the next key if there is one.
     async fn show<const N: usize>(
         &self,
@@ -64,18 +101,13 @@ impl ListCommand {
         row: impl Fn(&KeyItem) -> [String; N],
     ) -> Result<(u64, Option<String>), Failure> {
         let client = target.client().await?;
-        let mut query = KeyQuery {
-            prefix: self.prefix.clone(),
-            start: self.start.clone(),
-            end: self.end.clone(),
-            limit: None,
-            values: self.values,
-        };
+        let mut query = self.query();
         loop {
             let left = self.limit.unwrap_or(u64::MAX) - listing.count();
             query.limit = usize::try_from(left.min(PAGE_KEYS)).ok();
             let options = ReadOptions::default();
-            let KeyPage { items, next } = client.page(&self.collection, &query, &options).await?;
+            let ListPage { items, next, .. } =
+                client.list(&self.collection, &query, &options).await?;
             listing.show(&items, &row)?;
             let is_enough = self.limit.is_some_and(|limit| listing.count() >= limit);
             if next.is_none() || is_enough {

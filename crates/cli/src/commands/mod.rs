@@ -13,6 +13,7 @@ pub(crate) mod demo;
 pub(crate) mod dev;
 pub(crate) mod differences;
 pub(crate) mod doctor;
+pub(crate) mod drop;
 pub(crate) mod export;
 pub(crate) mod find;
 pub(crate) mod get;
@@ -67,6 +68,7 @@ pub(crate) async fn run_on(command: StoreCommand, target: &TargetArguments) -> R
         StoreCommand::Put(command) => command.run(target).await,
         StoreCommand::Patch(command) => command.run(target).await,
         StoreCommand::Delete(command) => command.run(target).await,
+        StoreCommand::Drop(command) => command.run(target).await,
         StoreCommand::Op(command) => command.run(target).await,
         StoreCommand::Create(command) => command.run(target).await,
         StoreCommand::Find(command) => command.run(target).await,

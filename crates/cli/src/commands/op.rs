@@ -48,6 +48,9 @@ pub(crate) struct OpCommand {
     /// Delete a Document for good
     #[arg(long, conflicts_with_all = TYPED, conflicts_with = "restore")]
     purge: bool,
+    /// Change only the expiry of a key, to --expires-after or its collection's
+    #[arg(long, conflicts_with_all = TYPED, conflicts_with_all = ["restore", "purge"])]
+    touch: bool,
     #[command(flatten)]
     write: WriteArguments,
     #[command(flatten)]
@@ -56,7 +59,7 @@ pub(crate) struct OpCommand {
 
 impl OpCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
-        let operations = (!self.restore && !self.purge)
+        let operations = (!self.restore && !self.purge && !self.touch)
             .then(|| self.operations())
             .transpose()?;
         let client = self.expiry.client(target).await?;
@@ -68,6 +71,7 @@ impl OpCommand {
                     .operate(collection, key, &operations, &options)
                     .await?
             }
+            None if self.touch => client.touch(collection, key, &options).await?,
             None if self.restore => client.restore(collection, key, &options).await?,
             None => client.purge(collection, key, &options).await?,
         };

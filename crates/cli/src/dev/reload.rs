@@ -36,6 +36,18 @@ impl Running<'_> {
 
     async fn apply(&mut self, files: &[PathBuf]) -> Result<String, Failure> {
         let new = files::read(files)?;
+        let first = self
+            .entry
+            .regions
+            .first()
+            .map(|region| Client::new(&region.server));
+        let first = first.transpose()?;
+        if let Some(client) = &first {
+            // What `atoll drop` has taken is free.
+            let has = client.status().await?.collections;
+            let is_there = |name: &str| has.iter().any(|one| one.name == name);
+            (self.manifest.collections).retain(|one| is_there(one.name.as_str()));
+        }
         let refused = not_possible_online(self.manifest, &new);
         if !refused.is_empty() {
             return Err(Failure::usage(refused.join("; ")).help(
@@ -45,6 +57,13 @@ impl Running<'_> {
         let mut told = Vec::new();
         if Change::between(self.manifest, &new).is_some() {
             told.push(self.change_regions(&new).await?);
+        }
+        let gone = self.manifest.collections.iter();
+        for (gone, client) in (gone.filter(|one| new.collection(one.name.as_str()).is_none()))
+            .zip(first.iter().cycle())
+        {
+            client.drop_collection(gone.name.as_str(), false).await?;
+            told.push(format!("{} is dropped", gone.name));
         }
         if self.manifest.collection_definitions() != new.collection_definitions() {
             let collections = DefinitionList {
@@ -114,11 +133,12 @@ fn not_possible_online(old: &StoreManifest, new: &StoreManifest) -> Vec<String> 
     for collection in &old.collections {
         let name = &collection.name;
         match new.collection(name.as_str()) {
+            None if collection.rules.is_dropped_with_object => {}
             None => refused.push(format!(
-                "collection {name} is gone, and cannot be dropped yet"
+                "collection {name} is gone, and has data: `atoll drop {name}` first"
             )),
             Some(changed) if changed.data_type != collection.data_type => refused.push(format!(
-                "collection {name} changed its type from {} to {}, which is never possible",
+                "collection {name} changed its type from {} to {}, which is never possible; `atoll drop {name}` first",
                 collection.data_type.name(),
                 changed.data_type.name()
             )),

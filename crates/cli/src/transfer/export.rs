@@ -5,7 +5,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{BufRead as _, BufReader, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
-use atoll_api::http::{KeyItem, KeyPage, KeyQuery, RawJson};
+use atoll_api::http::{KeyItem, ListPage, ListQuery, RawJson};
 use atoll_api::manifest::DataType;
 use atoll_client::{Client, ReadOptions};
 
@@ -27,6 +27,8 @@ pub(crate) struct Export {
     /// The first key.
     pub(crate) start: Option<String>,
     pub(crate) page_keys: usize,
+    /// Also Documents that are soft-deleted.
+    pub(crate) with_deleted: bool,
 }
 
 /// What an export did.
@@ -55,21 +57,30 @@ impl Export {
             let fault = format!("type {} does not fit into a table", data_type.name());
             return Err(Failure::usage(fault).help("name the file .ndjson"));
         }
+        if self.with_deleted && form.separator.is_some() {
+            let fault = "a table cannot say which Documents are soft-deleted";
+            return Err(Failure::usage(fault).help("name the file .ndjson"));
+        }
         let mut sink = match &self.file {
             Some(path) => Sink::open(path, &self.source(client).await?)?,
             None => Sink::default(),
         };
+        let rules = collection.and_then(|one| one.rules.as_ref());
+        sink.says_never = rules.is_some_and(|rules| rules.definition.expires_after.is_some());
         let bar = progress::open_ended();
         bar.set_message(format!("exporting {}", self.collection));
         bar.set_position(sink.kept);
         let (mut written, resume_at) = (0, sink.resume_at());
-        let write = |items: &[KeyItem]| {
+        let mut write = |items: &[KeyItem], deleted: &[String]| {
             written += items.len() as u64;
             bar.set_position(sink.kept + written);
-            sink.write(items)
+            sink.write(items, deleted)
         };
         match data_type {
-            Some(DataType::Revisions) => self.databases(client, resume_at, write).await?,
+            Some(DataType::Revisions) => {
+                self.databases(client, resume_at, |items| write(items, &[]))
+                    .await?;
+            }
             data_type => {
                 self.keys(client, data_type == Some(DataType::Text), resume_at, write)
                     .await?;
@@ -92,18 +103,20 @@ impl Export {
         client: &Client,
         are_texts: bool,
         resume_at: Option<String>,
-        mut write: impl FnMut(&[KeyItem]) -> Result<(), Failure>,
+        mut write: impl FnMut(&[KeyItem], &[String]) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let mut query = KeyQuery {
-            prefix: self.prefix.clone(),
-            start: resume_at.or_else(|| self.start.clone()),
-            end: None,
-            limit: Some(self.page_keys),
-            values: !are_texts,
-        };
+        let mut query = ListQuery::default();
+        (query.prefix, query.limit) = (self.prefix.clone(), Some(self.page_keys));
+        query.start = resume_at.or_else(|| self.start.clone());
+        (query.values, query.deleted) = (!are_texts, self.with_deleted);
         loop {
-            let KeyPage { items, next } = client
-                .page(&self.collection, &query, &ReadOptions::default())
+            let ListPage {
+                items,
+                deleted,
+                next,
+                ..
+            } = client
+                .list(&self.collection, &query, &ReadOptions::default())
                 .await?;
             if are_texts {
                 for item in items {
@@ -111,10 +124,11 @@ impl Export {
                         texts::read(client, &self.collection, item.key)
                             .await?
                             .as_slice(),
+                        &[],
                     )?;
                 }
             } else {
-                write(&items)?;
+                write(&items, &deleted)?;
             }
             if next.is_none() {
                 return Ok(());
@@ -177,6 +191,8 @@ impl Export {
 /// Where lines go.
 #[derive(Default)]
 struct Sink {
+    /// Whether a key that stays has to say so, as its collection has a default expiry.
+    says_never: bool,
     part: Option<(PathBuf, BufWriter<File>)>,
     kept: u64,
     unresolved: u64,
@@ -224,6 +240,7 @@ impl Sink {
         }
         file.set_len(whole_bytes).map_err(unusable)?;
         Ok(Sink {
+            says_never: false,
             part: Some((part, BufWriter::new(file))),
             kept,
             unresolved,
@@ -236,7 +253,7 @@ impl Sink {
         self.last_key.as_ref().map(|key| format!("{key}\0"))
     }
 
-    fn write(&mut self, items: &[KeyItem]) -> Result<(), Failure> {
+    fn write(&mut self, items: &[KeyItem], deleted: &[String]) -> Result<(), Failure> {
         let mut lines = Vec::new();
         for item in items {
             self.unresolved += u64::from(is_unresolved(item));
@@ -249,7 +266,14 @@ impl Sink {
                     *byte = b' ';
                 }
             }
-            lines.push(b'\n');
+            lines.pop();
+            if self.says_never && item.expires_at.is_none() {
+                lines.extend_from_slice(br#","expiresAfter":"never""#);
+            }
+            if deleted.binary_search(&item.key).is_ok() {
+                lines.extend_from_slice(br#","deleted":true"#);
+            }
+            lines.extend_from_slice(b"}\n");
         }
         match &mut self.part {
             Some((_, file)) => {
@@ -311,14 +335,15 @@ mod tests {
         let path = directory.path().join("all.ndjson");
         let mut sink = Sink::open(&path, &source("pages")).unwrap();
         let items = [r#"{"key":"a","value":1}"#, r#"{"key":"b","value":2}"#];
-        sink.write(&items.map(item)).unwrap();
+        sink.write(&items.map(item), &[]).unwrap();
         drop(sink);
         let part = part_of(&path);
         let torn = fs::read_to_string(&part).unwrap() + "{\"key\":\"c\",\"val";
         fs::write(&part, torn).unwrap();
         let mut sink = Sink::open(&path, &source("pages")).unwrap();
         assert_eq!((sink.kept, sink.resume_at().as_deref()), (2, Some("b\0")));
-        sink.write(&[item(r#"{"key":"c","value":3}"#)]).unwrap();
+        sink.write(&[item(r#"{"key":"c","value":3}"#)], &[])
+            .unwrap();
         sink.finish(&path).unwrap();
         let text = fs::read_to_string(&path).unwrap();
         assert_eq!(
@@ -334,7 +359,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("all.ndjson");
         let mut sink = Sink::open(&path, &source("pages")).unwrap();
-        sink.write(&[item(r#"{"key":"z","value":1}"#)]).unwrap();
+        sink.write(&[item(r#"{"key":"z","value":1}"#)], &[])
+            .unwrap();
         drop(sink);
         let sink = Sink::open(&path, &source("votes")).unwrap();
         assert_eq!((sink.kept, sink.resume_at()), (0, None));
@@ -349,7 +375,7 @@ mod tests {
         let path = directory.path().join("all.ndjson");
         let mut sink = Sink::open(&path, &source("pages")).unwrap();
         let pretty = "{\"key\":\"a\",\"value\":{\r\n  \"text\": \"one\\ntwo\"\n}}";
-        sink.write(&[item(pretty)]).unwrap();
+        sink.write(&[item(pretty)], &[]).unwrap();
         sink.finish(&path).unwrap();
         let text = fs::read_to_string(&path).unwrap();
         assert_eq!(text.lines().count(), 1, "{text}");

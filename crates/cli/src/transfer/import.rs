@@ -2,11 +2,13 @@
 
 use std::collections::{HashSet, VecDeque};
 
-use atoll_api::http::{BatchItem, BatchItems, Reason};
+use super::sending::{Numbered, Sender, range};
+use atoll_api::http::CollectionStatus;
 use atoll_api::manifest::DataType;
-use atoll_client::{Client, ClientError, WriteOptions};
+use atoll_api::manifest::{CollectionDefinition, Deletes};
+use atoll_client::Client;
 use futures_util::StreamExt as _;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesOrdered;
 use indicatif::ProgressBar;
 
@@ -16,9 +18,6 @@ use super::source::Origin;
 use super::{leaves, texts};
 use crate::failure::Failure;
 use crate::wording;
-
-/// Writes of one batch that are on their way to different homes at once.
-const WRITES_AT_ONCE: usize = 32;
 
 /// What to import, and how.
 #[derive(Clone, Debug)]
@@ -60,7 +59,18 @@ fn is_none(count: &u64) -> bool {
 impl Import {
     /// Writes every record, or says which one could not be.
     pub(crate) async fn run(&self, client: &Client) -> Result<Imported, Failure> {
-        let data_type = data_type_of(client, &self.collection).await?;
+        let collection = collection_of(client, &self.collection).await?;
+        let (data_type, rules) = (
+            collection.data_type,
+            collection.rules.map(|rules| rules.definition),
+        );
+        let mut origin = self.origin.clone();
+        if let Some(fields) = rules
+            .as_ref()
+            .and_then(CollectionDefinition::field_definitions)
+        {
+            origin.cells.declare(&fields);
+        }
         let store = client.members().await?.store;
         let checkpoint = self.origin.file.as_deref().map(Checkpoint::beside);
         let earlier = match (&checkpoint, self.from_line) {
@@ -68,9 +78,10 @@ impl Import {
             _ => None,
         };
         let start = Reached::nothing(&store, &self.collection);
-        let (origin, from) = (&self.origin, self.from_line);
+        let (origin, from) = (&origin, self.from_line);
         let reading = Reading::open(origin, data_type, &start, earlier.as_ref(), from);
         let mut reading = reading.map_err(|failure| failure.more_help("nothing was written"))?;
+        reading.has_soft_deletes = rules.is_some_and(|rules| rules.deletes == Some(Deletes::Soft));
         (self.tell)(&reading.told(origin));
         let skipped = reading.reached.lines;
         let mut flight = Flight {
@@ -82,6 +93,8 @@ impl Import {
             keys: VecDeque::new(),
             reached: skipped,
             written: 0,
+            waiting: Vec::new(),
+            has_waited: false,
         };
         let bar = reading.bar();
         let sent = self.send_all(&mut reading, &mut flight, &bar).await;
@@ -117,7 +130,8 @@ impl Import {
                     while !flight.sent.is_empty() {
                         flight.land(bar).await?;
                     }
-                    return end.map(|_| ());
+                    end?;
+                    return flight.finish().await;
                 }
             };
             while flight.sent.len() >= self.batches_in_flight || flight.overlaps(&batch) {
@@ -139,28 +153,45 @@ struct Flight<'a> {
     /// Everything up to this line or element is written.
     reached: u64,
     written: u64,
+    waiting: Vec<Numbered>,
+    /// From the first record on that waits, the checkpoint stays.
+    has_waited: bool,
 }
 
 /// A batch that is written.
 struct Landed {
     keys: u64,
+    waiting: Vec<Numbered>,
     reached: Reached,
     bytes_read: u64,
 }
 
-impl Flight<'_> {
+impl<'a> Flight<'a> {
     fn launch(&mut self, batch: Batch) {
         let keys = batch
             .operations
             .iter()
             .map(|operation| operation.key.clone());
-        self.keys.push_back(keys.collect());
-        self.sent.push_back(Box::pin(send(
-            self.client,
-            self.data_type,
-            batch,
-            self.unit,
-        )));
+        let (keys, before) = (HashSet::from_iter(keys), self.waiting.len());
+        self.waiting
+            .retain(|earlier| !keys.contains(&earlier.write.key));
+        self.written += (before - self.waiting.len()) as u64;
+        self.keys.push_back(keys);
+        let sent = send(self.sender(), self.data_type, batch);
+        self.sent.push_back(Box::pin(sent));
+    }
+
+    fn sender(&self) -> Sender<'a> {
+        let (client, unit) = (self.client, self.unit);
+        Sender { client, unit }
+    }
+
+    /// Writes the records that have waited for the targets of their references.
+    async fn finish(&mut self) -> Result<(), Failure> {
+        let before = self.waiting.len();
+        let finished = self.sender().finish(&mut self.waiting).await;
+        self.written += (before - self.waiting.len()) as u64;
+        finished
     }
 
     /// Whether a key of the batch is on its way: of two records of one key the later must stand. Revisions keep their
@@ -181,12 +212,18 @@ impl Flight<'_> {
         self.keys.pop_front();
         let Landed {
             keys,
+            waiting,
             reached,
             bytes_read,
         } = sent?;
         self.written += keys;
-        self.reached = reached.lines;
         bar.set_position(bytes_read);
+        self.has_waited |= !waiting.is_empty();
+        if self.has_waited {
+            self.waiting.extend(waiting);
+            return self.sender().check_room(&self.waiting);
+        }
+        self.reached = reached.lines;
         match &self.checkpoint {
             Some(checkpoint) => Ok(checkpoint.write(&reached)?),
             None => Ok(()),
@@ -219,12 +256,8 @@ impl Flight<'_> {
     }
 }
 
-async fn send(
-    client: &Client,
-    data_type: DataType,
-    batch: Batch,
-    unit: &str,
-) -> Result<Landed, Failure> {
+async fn send(sender: Sender<'_>, data_type: DataType, batch: Batch) -> Result<Landed, Failure> {
+    let (Sender { client, unit }, mut waiting) = (sender, Vec::new());
     let Batch {
         operations,
         numbers,
@@ -244,74 +277,29 @@ async fn send(
         }
         operations.len()
     } else {
-        let batch = BatchItems { operations };
-        match client.batch_items(&batch, &WriteOptions::default()).await {
-            Ok(answer) => answer.operations,
-            Err(error) if error.reason() == Some(Reason::SeveralHomes) => {
-                send_each(client, batch.operations, &numbers, unit).await?;
-                numbers.len()
-            }
-            Err(error) => return Err(failed(error, &numbers, unit)),
-        }
+        let writes =
+            (numbers.iter().zip(operations)).map(|(&number, write)| Numbered { number, write });
+        waiting = sender.send(writes.collect()).await?;
+        numbers.len() - waiting.len()
     };
     Ok(Landed {
         keys: keys as u64,
+        waiting,
         reached,
         bytes_read,
     })
 }
 
-/// Sends each write by itself, since only nodes know its home. Writes of one key keep their order.
-async fn send_each(
-    client: &Client,
-    operations: Vec<BatchItem>,
-    numbers: &[u64],
-    unit: &str,
-) -> Result<(), Failure> {
-    let mut rest = operations.into_iter().zip(numbers).peekable();
-    while rest.peek().is_some() {
-        let (mut keys, mut sent) = (HashSet::new(), Vec::new());
-        while keys.len() < WRITES_AT_ONCE
-            && let Some((operation, number)) = rest.next_if(|(next, _)| !keys.contains(&next.key))
-        {
-            keys.insert(operation.key.clone());
-            sent.push(async move {
-                let operations = vec![operation];
-                let (batch, options) = (BatchItems { operations }, WriteOptions::default());
-                let answer = client.batch_items(&batch, &options).await;
-                answer.map_err(|error| Failure::from(error).during(format!("{unit} {number}")))
-            });
-        }
-        for answer in join_all(sent).await {
-            answer?;
-        }
-    }
-    Ok(())
-}
-
-fn failed(error: ClientError, numbers: &[u64], unit: &str) -> Failure {
-    let operation = error.problem().and_then(|problem| problem.operation);
-    let place = match operation.and_then(|operation| numbers.get(operation)) {
-        Some(number) => format!("{unit} {number}"),
-        None => range(numbers, unit),
-    };
-    Failure::from(error).during(place)
-}
-
-fn range(numbers: &[u64], unit: &str) -> String {
-    format!(
-        "{unit}s {} to {}",
-        numbers.first().copied().unwrap_or_default(),
-        numbers.last().copied().unwrap_or_default()
-    )
-}
-
 /// The collection's type, by which records are read.
 pub(crate) async fn data_type_of(client: &Client, collection: &str) -> Result<DataType, Failure> {
+    Ok(collection_of(client, collection).await?.data_type)
+}
+
+async fn collection_of(client: &Client, collection: &str) -> Result<CollectionStatus, Failure> {
     let status = client.status().await?;
     let known = status.collections.iter();
     let found = known.clone().find(|known| known.name == collection);
-    found.map(|found| found.data_type).ok_or_else(|| {
+    found.cloned().ok_or_else(|| {
         let names: Vec<_> = known.map(|known| known.name.as_str()).collect();
         Failure::usage(format!(
             "there is no collection {collection} in store {}",

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use atoll_api::http::{BatchItem, KeyItem, RawJson};
+use atoll_api::http::{BatchItem, ExpiresAfter, KeyItem, RawJson};
 use atoll_api::manifest::DataType;
 use serde_json::{Map, Value, json};
 
@@ -45,6 +45,30 @@ pub(crate) fn operation(
         (None, None) => return Err("it holds no value".to_owned()),
     }
     Ok(operation)
+}
+
+/// Adds what a line of ours says beside a [`KeyItem`]. See [`Numbered`](super::sending::Numbered) for `deleted`.
+pub(crate) fn add_state(
+    operation: &mut BatchItem,
+    line: &str,
+    is_soft: bool,
+) -> Result<(), String> {
+    #[derive(serde::Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct State {
+        expires_after: Option<ExpiresAfter>,
+        #[serde(default)]
+        deleted: bool,
+    }
+    if !line.contains("expiresAfter") && !line.contains("deleted") {
+        return Ok(());
+    }
+    let state: State = serde_json::from_str(line).map_err(|error| crate::json::fault(&error))?;
+    if state.deleted && !is_soft {
+        return Err("it is soft-deleted, and the collection has no `deletes: Soft`".to_owned());
+    }
+    (operation.expires_after, operation.delete) = (state.expires_after, state.deleted);
+    Ok(())
 }
 
 fn set_json(

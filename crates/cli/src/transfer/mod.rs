@@ -11,6 +11,7 @@
 //! `leaves` has the lines of type Revisions, both ways;
 //! `texts` those of type Text.
 
+pub(crate) mod cells;
 mod checkpoint;
 mod elements;
 pub(crate) mod export;
@@ -23,6 +24,7 @@ mod line;
 mod reading;
 mod records;
 mod repeats;
+mod sending;
 mod shape;
 pub(crate) mod source;
 mod table;

@@ -10,7 +10,7 @@ use super::checkpoint::Reached;
 use super::format::Framing;
 use super::line;
 use super::repeats::Repeats;
-use super::shape::Taken;
+use super::shape::{Shape, Taken};
 use super::source::{Origin, Source};
 use crate::failure::Failure;
 use crate::input;
@@ -35,6 +35,8 @@ pub(crate) struct Reading {
     /// The keys so far, of a column that was taken for the key because it is the first.
     guessed: Option<HashSet<String>>,
     pub(crate) passed_over: u64,
+    /// Whether the collection takes soft-deleted Documents.
+    pub(crate) has_soft_deletes: bool,
     names_passed_over: Vec<String>,
     pub(crate) repeats: Repeats,
 }
@@ -114,6 +116,7 @@ impl Reading {
             refused: None,
             guessed: is_guessed.then(HashSet::new),
             passed_over: 0,
+            has_soft_deletes: false,
             names_passed_over: Vec::new(),
             repeats: Repeats::default(),
         })
@@ -185,7 +188,14 @@ impl Reading {
                 _ => None,
             };
             let operation = match taken {
-                Some(Taken::Item(item)) => Some(self.write(item).map_err(refused)?),
+                Some(Taken::Item(item)) => {
+                    let mut operation = self.write(item).map_err(refused)?;
+                    if matches!(self.source.shape, Some(Shape::Pairs { .. })) {
+                        line::add_state(&mut operation, text, self.has_soft_deletes)
+                            .map_err(refused)?;
+                    }
+                    Some(operation)
+                }
                 Some(Taken::PassedOver(name)) => {
                     self.pass_over(name);
                     None

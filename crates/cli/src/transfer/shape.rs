@@ -20,6 +20,9 @@ const OURS: [&str; 6] = [
     "expiresAt",
 ];
 
+/// What such a line says of its key beside that; other records often have these names, too.
+const LATER: [&str; 2] = ["expiresAfter", "deleted"];
+
 /// Members of CouchDB's rows: `value` is a revision, `error` that there is no such document.
 const ROW: [&str; 5] = ["id", "key", "value", "doc", "error"];
 
@@ -171,7 +174,7 @@ fn pair(members: &[(&str, &str)], key: &str) -> Result<KeyItem, String> {
         let name = json::unquoted(quoted).unwrap_or_default();
         if name == key {
             line.push(("\"key\"", json::quoted(&key_of(members, key)?)));
-        } else if OURS.contains(&name.as_str()) {
+        } else if OURS.contains(&name.as_str()) || LATER.contains(&name.as_str()) {
             line.push((*quoted, (*value).to_owned()));
         } else {
             return Err(format!(
@@ -265,7 +268,7 @@ fn names(members: &[(&str, &str)]) -> Vec<String> {
 }
 
 /// The column that is the key when nobody named one: `key`, `id` or `_id`, else the first.
-fn key_column(names: &[String]) -> String {
+pub(super) fn key_column(names: &[String]) -> String {
     let called = |wanted: &&str| names.iter().find(|name| name.eq_ignore_ascii_case(wanted));
     let found = ["key", "id", "_id"].iter().find_map(called);
     found.or(names.first()).cloned().unwrap_or_default()

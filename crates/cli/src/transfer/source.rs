@@ -31,8 +31,8 @@ pub(crate) struct Origin {
     /// The field that is the key.
     pub(crate) key: Option<String>,
     pub(crate) encoding: Option<&'static Encoding>,
-    /// Whether cells of a table that are numbers become such.
-    pub(crate) are_numbers_read: bool,
+    /// How the cells of a table are read.
+    pub(crate) cells: super::cells::Cells,
 }
 
 /// Records still to come.
@@ -106,9 +106,12 @@ impl Origin {
             Framing::Printed => Box::new(Elements::new(text, Around::Nothing)),
             Framing::Array => Box::new(Elements::new(text, Around::Array)),
             Framing::Rows => Box::new(Elements::new(text, Around::Member("rows"))),
-            Framing::Table { separator } => {
-                Box::new(Table::open(text, separator, self.are_numbers_read)?)
-            }
+            Framing::Table { separator } => Box::new(Table::open(
+                text,
+                separator,
+                self.cells.clone(),
+                self.key.as_deref(),
+            )?),
         })
     }
 }

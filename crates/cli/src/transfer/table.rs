@@ -1,12 +1,11 @@
 //! Rows of CSV and TSV as JSON objects: a member for each column.
-//!
-//! A cell is text as it stands, so `007` and `1e5` stay what they are.
 
 use std::collections::VecDeque;
 use std::io::{self, Read};
 
 use csv::{ErrorKind, Reader, ReaderBuilder, StringRecord};
 
+use super::cells::Cells;
 use super::records::{RECORD_BYTES_MAX, Record, Records, unreadable};
 use crate::failure::Failure;
 use crate::json;
@@ -15,15 +14,21 @@ use crate::wording;
 /// Rows still to come.
 pub(crate) struct Table<R> {
     reader: Reader<Bounded<R>>,
-    /// Names of columns, in quotes.
     header: Vec<String>,
-    are_numbers_read: bool,
+    /// The column that is never left out.
+    key: String,
+    cells: Cells,
     row: StringRecord,
 }
 
 impl<R: Read> Table<R> {
-    /// Reads the header. With `are_numbers_read`, cells that are numbers, `true` or `false` become such.
-    pub(crate) fn open(text: R, separator: u8, are_numbers_read: bool) -> Result<Self, Failure> {
+    /// Reads the header. `key` is the column that was named as such.
+    pub(crate) fn open(
+        text: R,
+        separator: u8,
+        cells: Cells,
+        key: Option<&str>,
+    ) -> Result<Self, Failure> {
         let reader = ReaderBuilder::new()
             .delimiter(separator)
             .has_headers(false)
@@ -32,7 +37,8 @@ impl<R: Read> Table<R> {
         let mut table = Table {
             reader,
             header: Vec::new(),
-            are_numbers_read,
+            key: String::new(),
+            cells,
             row: StringRecord::new(),
         };
         let mut first = table.read()?;
@@ -42,7 +48,16 @@ impl<R: Read> Table<R> {
         }
         if first.is_some() {
             let names = names(&table.row).map_err(Failure::new)?;
-            table.header = names.iter().map(|name| json::quoted(name)).collect();
+            let mut columns = table.cells.columns.iter();
+            if let Some((name, _)) =
+                columns.find(|(name, one)| one.is_named && !names.contains(name))
+            {
+                return Err(Failure::usage(format!(
+                    "--type names `{name}`, and there is no such column"
+                )));
+            }
+            table.key = key.map_or_else(|| super::shape::key_column(&names), str::to_owned);
+            table.header = names;
         }
         Ok(table)
     }
@@ -76,7 +91,7 @@ impl<R: Read + Send> Records for Table<R> {
         let Some(number) = self.read()? else {
             return Ok(None);
         };
-        let text = object(&self.header, &self.row, self.are_numbers_read);
+        let text = object(&self.header, &self.row, &self.cells, &self.key);
         let text = text.map_err(|fault| Failure::new(format!("line {number}: {fault}")))?;
         Ok(Some(Record { number, text }))
     }
@@ -109,7 +124,12 @@ fn names(header: &StringRecord) -> Result<Vec<String>, String> {
 }
 
 /// A row as an object. Cells that are missing at its end are empty: spreadsheets leave them out.
-fn object(header: &[String], row: &StringRecord, are_numbers_read: bool) -> Result<String, String> {
+fn object(
+    header: &[String],
+    row: &StringRecord,
+    cells: &Cells,
+    key: &str,
+) -> Result<String, String> {
     if !is_empty(row.iter().skip(header.len())) {
         let advice = match header.len() {
             1 => "remove what stands above the names of columns",
@@ -121,21 +141,15 @@ fn object(header: &[String], row: &StringRecord, are_numbers_read: bool) -> Resu
             wording::counted(header.len() as u64, "column", "columns"),
         ));
     }
-    let cell = |index: usize| match row.get(index).unwrap_or_default() {
-        cell if are_numbers_read && is_plain(cell) => cell.to_owned(),
-        cell => json::quoted(cell),
-    };
-    let cells = header.iter().enumerate();
-    Ok(json::object(cells.map(|(index, name)| (name, cell(index)))))
-}
-
-/// Whether JSON writes a value so, and people mean it so: `007`, `1e5` and what has twenty digits are names of things.
-fn is_plain(cell: &str) -> bool {
-    let is_number = json::is_exact(cell)
-        && cell
-            .bytes()
-            .all(|byte| matches!(byte, b'0'..=b'9' | b'-' | b'.'));
-    is_number || matches!(cell, "true" | "false")
+    let mut members = Vec::new();
+    for (index, name) in header.iter().enumerate() {
+        let cell = cells.json(name, row.get(index).unwrap_or_default())?;
+        let cell = cell.or_else(|| (name == key).then(|| json::quoted("")));
+        members.extend(cell.map(|cell| (json::quoted(name), cell)));
+    }
+    Ok(json::object(
+        members.iter().map(|(name, cell)| (name, cell)),
+    ))
 }
 
 fn unreadable_row(line: u64, error: csv::Error) -> Failure {
@@ -228,8 +242,16 @@ mod tests {
     use super::*;
 
     fn read(text: &str, are_numbers_read: bool) -> Result<Vec<(u64, String)>, String> {
-        let mut table = Table::open(text.as_bytes(), b';', are_numbers_read)
-            .map_err(|failure| failure.to_string())?;
+        let mut table = Table::open(
+            text.as_bytes(),
+            b';',
+            Cells {
+                are_numbers_read,
+                ..Cells::default()
+            },
+            None,
+        )
+        .map_err(|failure| failure.to_string())?;
         let mut rows = Vec::new();
         while let Some(row) = table.next().map_err(|failure| failure.to_string())? {
             rows.push((row.number, row.text));

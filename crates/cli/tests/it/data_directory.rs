@@ -79,7 +79,7 @@ async fn a_newer_format_is_refused() {
     let region = &mut store.regions[0];
     let format = region.data.join("FORMAT");
     let ours = fs::read_to_string(&format).unwrap();
-    let newer = ours.replace("format 8", "format 9");
+    let newer = ours.replace("format 9", "format 10");
     assert_ne!(newer, ours);
     fs::write(&format, newer).unwrap();
     let directory = region
@@ -91,7 +91,7 @@ async fn a_newer_format_is_refused() {
     check_refused(
         region,
         |_| {},
-        &[&directory, "data format 9", "formats up to 8"],
+        &[&directory, "data format 10", "formats up to 9"],
     )
     .await;
 

@@ -239,3 +239,36 @@ async fn a_handler_gets_the_open_rows_and_then_each_new_one() {
         "{rows:?}"
     );
 }
+
+/// Each region reads, adds one and writes, as fast as it can.
+#[tokio::test]
+async fn a_function_that_adds_differences_counts_like_a_counter() {
+    let source = "const merge = (base, all, at) => at.key + at.path === 'tea/sold' ? all.reduce((n, v) => n + v.value - base, base) : undefined";
+    let spec =
+        format!(r#"type: Document, conflicts: {{policy: Custom, merge: {{source: "{source}"}}}}"#);
+    let store = Store::start(&manifest(&[("stock", &spec)])).await;
+    store
+        .play("eu PUT stock/keys/tea {\"sold\": 0}\n settle")
+        .await;
+    let sell = async |region: &str| {
+        for _ in 0..40 {
+            let read = store.send(&format!("{region} GET stock/keys/tea")).await;
+            let context = read.headers()["atoll-context"].to_str().unwrap().to_owned();
+            let sold = read.json::<Value>().await.unwrap()["sold"]
+                .as_i64()
+                .unwrap()
+                + 1;
+            let put = format!(
+                r#"{region},atoll-context={context} PUT stock/keys/tea {{"sold": {sold}}}"#
+            );
+            store.play(&put).await;
+        }
+    };
+    for step in ["settle", "cut us", "atoll dev heal"] {
+        store.play(step).await;
+        tokio::join!(sell("eu"), sell("us"), sell("ap"));
+    }
+    store
+        .play("settle\n us GET stock/keys/tea => 200 {\"sold\":360}")
+        .await;
+}

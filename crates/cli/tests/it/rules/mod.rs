@@ -7,10 +7,14 @@
 
 mod constraints;
 mod files;
+mod first_day;
 mod homes;
 mod ids;
+mod lifetimes;
 mod lookups;
 mod merges;
+mod moving;
 mod pages;
 mod resolving;
+mod round_trip;
 mod terminal;

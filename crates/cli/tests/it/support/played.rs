@@ -58,7 +58,7 @@ impl Store {
     }
 
     /// By the names of regions and of their nodes.
-    fn servers(&self) -> BTreeMap<String, String> {
+    pub(crate) fn servers(&self) -> BTreeMap<String, String> {
         let file: Value =
             serde_json::from_slice(&fs::read(self.dev.directory.path().join("dev.json")).unwrap())
                 .unwrap();

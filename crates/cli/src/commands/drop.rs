@@ -1,0 +1,34 @@
+//! `atoll drop`: removes a collection with all its keys, in all regions.
+
+use clap::Args;
+
+use super::conditions;
+use crate::failure::Failure;
+use crate::target::TargetArguments;
+
+#[derive(Args, Debug)]
+pub(crate) struct DropCommand {
+    /// Collection
+    collection: String,
+    /// Keep it declared, and empty
+    #[arg(long)]
+    keep_declared: bool,
+    /// Do it; only an archive can bring the keys back
+    #[arg(long)]
+    yes: bool,
+}
+
+impl DropCommand {
+    pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
+        if !self.yes {
+            let what = format!(
+                "this would delete all keys of {} in all regions",
+                self.collection
+            );
+            return Err(Failure::usage(what).help("add --yes to do it"));
+        }
+        let client = target.client().await?;
+        let dropped = client.drop_collection(&self.collection, self.keep_declared);
+        conditions::show_receipt(target, &dropped.await?)
+    }
+}
