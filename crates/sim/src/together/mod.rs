@@ -51,7 +51,7 @@ pub fn simulate(seed: u64, trace: Option<Box<Trace>>) -> Result<Report, Violatio
     let mut dice = Dice::new(seed);
     let first = *dice.pick(&Kind::ALL);
     let kinds = Kind::ALL.into_iter();
-    let kinds = Vec::from_iter(kinds.filter(|kind| *kind == first || dice.one_in(3)));
+    let kinds = Vec::from_iter(kinds.filter(|kind| *kind == first || dice.one_in(5)));
     let faults = Vec::from_iter(Fault::ALL.into_iter().filter(|_| dice.one_in(2)));
     let workloads = kinds.iter().map(|kind| kind.draw(Dice::new(dice.draw())));
     let workloads = workloads.collect::<Result<_, _>>()?;

@@ -144,12 +144,23 @@ impl Trio {
         place: usize,
         intents: Vec<Intent>,
     ) -> Result<Result<Written, Rejection>, Violation> {
+        self.write_merged(place, intents, Vec::new())
+    }
+
+    /// The same with what a merge function has shown that client.
+    pub(super) fn write_merged(
+        &mut self,
+        place: usize,
+        intents: Vec<Intent>,
+        merged: Vec<atoll_core::merge::Merged>,
+    ) -> Result<Result<Written, Rejection>, Violation> {
         let requests = vec![Request {
             intents,
             trace: None,
             idempotency: None,
             generates_key: false,
             is_away: false,
+            merged,
         }];
         let now = self.now();
         let Outcome::Written(mut all) = self.apply(place, Command::Write { now, requests })? else {
@@ -243,7 +254,10 @@ impl Trio {
         {
             self.entries.push(Logged {
                 entry: wire::decode_entry(&arrival.frame).map_err(Violation::broken)?,
-                is_of_client: matches!(command, Command::Write { .. }),
+                is_of_client: matches!(
+                    command,
+                    Command::Write { .. } | Command::Upkeep(Upkeep::Drop { .. })
+                ),
             });
         }
         let seat = &mut self.seats[place];

@@ -59,6 +59,8 @@ impl Before {
             let is_untouched = others
                 .iter()
                 .all(|other| is_one_object && only_deletes(other));
+            // The drops workload judges its own keys.
+            let is_plain = is_plain && at.collection.as_str() != "drafts";
             if is_plain && is_untouched && !has_old_context {
                 keys.push(Shown {
                     answer: store.answer(place, &at, store.now_ms)?,

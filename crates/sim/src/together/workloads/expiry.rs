@@ -124,7 +124,9 @@ impl Workload for Expiry {
     fn check_at_rest(&mut self, store: &mut Trio) -> Result<(), Violation> {
         let key = KEY.parse().map_err(Violation::broken)?;
         for place in 0..REGIONS {
-            let records = store.records(place, Family::Meta, b"expiry/")?;
+            let mut records = store.records(place, Family::Meta, b"expiry/")?;
+            records
+                .retain(|(record, _)| record.windows(KEY.len()).any(|part| part == KEY.as_bytes()));
             equal("expired-is-gone", &Vec::new(), &records)?;
             for spec in &self.collections {
                 let slots = query::slots(&**store.region(place).engine(), &spec.name, &key)?;

@@ -1,8 +1,11 @@
 //! A workload is the collections that it declares, what its clients do, and what must be true of what they were told.
 
+mod drops;
 pub(super) mod expiry;
+mod merges;
 mod revisions;
 mod rules;
+mod staying;
 mod texts;
 
 use atoll_core::collection::Rules;
@@ -23,11 +26,25 @@ pub enum Kind {
     Texts,
     /// Keys of the other types, which expire and are renewed.
     Expiry,
+    /// A Register with a merge function.
+    Merges,
+    /// A collection that is dropped and declared anew.
+    Drops,
+    /// Operations that meet an expiry.
+    Staying,
 }
 
 impl Kind {
     /// In the order of their numbers.
-    pub const ALL: [Kind; 4] = [Kind::Rules, Kind::Revisions, Kind::Texts, Kind::Expiry];
+    pub const ALL: [Kind; 7] = [
+        Kind::Rules,
+        Kind::Revisions,
+        Kind::Texts,
+        Kind::Expiry,
+        Kind::Merges,
+        Kind::Drops,
+        Kind::Staying,
+    ];
 
     pub(super) fn draw(self, dice: Dice) -> Result<Box<dyn Workload>, Violation> {
         Ok(match self {
@@ -35,6 +52,9 @@ impl Kind {
             Kind::Revisions => Box::new(revisions::Notes::new(dice)?),
             Kind::Texts => Box::new(texts::Pad::new(dice)?),
             Kind::Expiry => Box::new(expiry::Expiry::new(dice)),
+            Kind::Merges => Box::new(merges::Stock::new(dice)?),
+            Kind::Drops => Box::new(drops::Drafts::new(dice)?),
+            Kind::Staying => Box::new(staying::Logins::new(dice)?),
         })
     }
 }

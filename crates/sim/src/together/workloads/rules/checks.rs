@@ -34,7 +34,11 @@ pub(super) fn no_address_twice(store: &Trio, place: usize) -> Result<(), Violati
 
 impl People {
     pub(super) fn indexes_follow_documents(&self, store: &mut Trio) -> Result<(), Violation> {
-        let indexes = |store: &Trio, place| store.records(place, Family::Meta, b"field/");
+        let indexes = |store: &Trio, place| {
+            let mut records = store.records(place, Family::Meta, b"field/")?;
+            records.retain(|(key, _)| !key.starts_with(b"field/drafts"));
+            Ok::<_, Violation>(records)
+        };
         let first = indexes(store, 0)?;
         store.report.conflicts += rows_follow_documents(store.region(0))?;
         for place in 1..REGIONS {
@@ -78,7 +82,7 @@ impl People {
 /// Lookups find, and the ledger lists, exactly what readers see. Answers with the number of rows.
 fn rows_follow_documents(region: &Region) -> Result<u64, Violation> {
     let (catalog, read, mut rows) = (region.catalog(), &**region.engine(), 0);
-    for index in &catalog.indexes {
+    for index in (catalog.indexes.iter()).filter(|index| index.collection.as_str() != "drafts") {
         let (pointer, all) = (
             index.field.path.pointer(),
             documents(region, &index.collection, true)?,

@@ -42,6 +42,7 @@ fn manifest(dice: &mut Dice) -> Result<Vec<CollectionSpec>, Violation> {
         is_unique: pointer == EMAIL,
         references: PEOPLE.parse().ok().filter(|_| pointer == BOSS),
         is_enforced: true,
+        ..Field::default()
     };
     let homes = |dice: &mut Dice, by| Homes {
         by,
