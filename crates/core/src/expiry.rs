@@ -77,6 +77,12 @@ pub fn hide(slots: &mut Vec<(Path, Slot)>, now_ms: impl FnOnce() -> u64) {
     }
 }
 
+/// Whether a type has no version at its root, and gets a mark there for its expiry.
+#[must_use]
+pub fn has_marks(data_type: DataType) -> bool {
+    matches!(data_type, DataType::Counter | DataType::Set | DataType::Map)
+}
+
 /// Refuses an expiry for a type that has none.
 ///
 /// # Errors
@@ -159,8 +165,9 @@ pub fn make_way<S: ReadState>(
     })
 }
 
-/// A Counter, Set or Map that never had an expiry has no mark, so that it costs nothing. If `operation`, which is not applied
-/// yet, gives it one without having seen what `origin` has put there, this is the mark by which that origin lets the key stay.
+/// A Counter, Set or Map that never had an expiry has no mark, so that it costs nothing. Where a write without a mark meets one
+/// that gives the key its first expiry, the origin of either answers with this mark, which lets the key stay. `operation` is not
+/// applied yet.
 ///
 /// # Errors
 /// When the state cannot be read.
@@ -170,14 +177,8 @@ pub fn objection<S: ReadState>(
     operation: &Operation,
     is_origin: impl Fn(ReplicaId) -> bool,
 ) -> Result<Option<Operation>, S::Error> {
-    if operation.expires.is_none() || !operation.writes.iter().any(SlotWrite::sets_expiry) {
-        return Ok(None);
-    }
     let at = operation.slot(&Path::root());
     let root = state.slot(&at)?;
-    if root.has_live_sibling() || state.is_void(entry, operation) {
-        return Ok(None);
-    }
     let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
     let is_unseen = |dot: Dot| is_origin(dot.replica) && !context.covers(dot);
     let has_unseen = |slot: &Slot| {
@@ -187,7 +188,16 @@ pub fn objection<S: ReadState>(
                 sum.position != sum.floor && is_unseen(Dot::new(sum.replica, sum.position.seq))
             })
     };
-    let objects = has_unseen(&root) || state.below(&at)?.iter().any(|(_, slot)| has_unseen(slot));
+    let objects = if state.is_void(entry, operation) {
+        false
+    } else if operation.writes.iter().any(SlotWrite::sets_expiry) {
+        operation.expires.is_some()
+            && !root.has_live_sibling()
+            && (has_unseen(&root) || state.below(&at)?.iter().any(|(_, slot)| has_unseen(slot)))
+    } else {
+        let mut marks = root.siblings.iter();
+        !operation.deletes() && root.expires().is_some() && marks.any(|mark| is_unseen(mark.dot))
+    };
     Ok(objects.then(|| at.operation(vec![SlotWrite::Mark { path: Path::root() }])))
 }
 
@@ -233,10 +243,7 @@ pub(crate) fn decide<S: ReadState>(
                 .into())
         });
     }
-    let has_marks = matches!(
-        spec.data_type,
-        DataType::Counter | DataType::Set | DataType::Map
-    );
+    let has_marks = has_marks(spec.data_type);
     let is_everywhere = keyed.entry.level >= Level::EXPIRY_EVERYWHERE;
     if intent.action == Action::Touch && said.is_none() {
         let problem = "a touch needs an expiry: give one, or declare expiresAfter";

@@ -14,6 +14,7 @@ use atoll_store::Catalog;
 use atoll_store::command::Request;
 use atoll_store::placement::home_by;
 use futures_util::future::try_join_all;
+use tokio::time::Instant;
 
 use super::{Data, DataError, Receipt, Write};
 
@@ -59,23 +60,18 @@ impl Data {
     pub(super) async fn commit_as_home(&self, mut write: Write) -> Result<Receipt, DataError> {
         let catalog = self.node().catalog();
         let (mut asked, mut others) = (Vec::new(), BTreeSet::<RegionName>::new());
-        for (place, intent) in write.request.intents.iter().enumerate() {
-            let homes = self.homes_by_field(&catalog, &write.request, intent);
-            match (homes, intent.precondition) {
-                (Some(homes), Some(Precondition::Absent)) => {
-                    others.extend(homes.regions.iter().cloned());
-                    asked.push(Intent {
-                        action: Action::Check,
-                        precondition: None,
-                        context: None,
-                        expiry: None,
-                        ..intent.clone()
-                    });
-                }
-                (Some(homes), Some(Precondition::Matches(tag))) => {
-                    self.check_stays_at_home(&catalog, homes, intent, tag, place)?;
-                }
-                _ => {}
+        for intent in &write.request.intents {
+            if intent.precondition == Some(Precondition::Absent)
+                && let Some(homes) = self.homes_by_field(&catalog, &write.request, intent)
+            {
+                others.extend(homes.regions.iter().cloned());
+                asked.push(Intent {
+                    action: Action::Check,
+                    precondition: None,
+                    context: None,
+                    expiry: None,
+                    ..intent.clone()
+                });
             }
         }
         if asked.is_empty() {
@@ -92,7 +88,18 @@ impl Data {
             ..Write::of(asked)
         };
         let answers = others.iter().map(|home| self.commit_there(home, &question));
-        let answers = try_join_all(answers).await.map_err(explained)?;
+        let began = Instant::now();
+        let answers = match try_join_all(answers).await {
+            Ok(answers) => answers,
+            Err(error) if error.refusal() == Some(Refusal::NotInForce) => {
+                // Two that have met must not come back together.
+                drop(noted);
+                let pause = began.elapsed().mul_f64(4.0 * rand::random::<f64>());
+                tokio::time::sleep(pause.min(write.within)).await;
+                return Err(error);
+            }
+            Err(error) => return Err(explained(error)),
+        };
         (write.seen).extend(answers.into_iter().map(|answer| answer.written.session));
         self.commit_here(write).await
     }
@@ -109,41 +116,39 @@ impl Data {
         (holds && matches!(homes.by, HomeBy::Field(_)) && homes.regions.len() > 1).then_some(homes)
     }
 
-    /// The home that a key leaves would go on taking the same `ETag`.
-    fn check_stays_at_home(
-        &self,
-        catalog: &Catalog,
-        homes: &Homes,
-        intent: &Intent,
-        tag: u128,
-        place: usize,
-    ) -> Result<(), DataError> {
-        let (lens, read) = (
-            super::lens(catalog, &intent.collection)?,
-            self.node().engine(),
-        );
-        let stored = home_by(&**read, &lens, homes, Subject::Key(&intent.key))?;
-        let written = home_by(&**read, &lens, homes, Subject::Write(intent))?;
-        match stored.zip(written) {
-            // A restore demands that a key has no slots.
-            Some((from, to)) if from != to && tag != atoll_core::view::fingerprint(&[]) => {
+    /// Refuses a client's write that moves a key on the condition of an `ETag`: the home that it leaves would go on taking that.
+    pub async fn check_moves(&self, write: &Write) -> Result<(), DataError> {
+        let catalog = self.node().catalog();
+        for (place, intent) in write.request.intents.iter().enumerate() {
+            let has_tag = matches!(intent.precondition, Some(Precondition::Matches(_)));
+            let homes = self.homes_by_field(&catalog, &write.request, intent);
+            let Some(homes) = homes.filter(|_| has_tag) else {
+                continue;
+            };
+            for seen in &write.seen {
+                self.reach(seen, write.within).await?;
+            }
+            let (lens, read) = (
+                super::lens(&catalog, &intent.collection)?,
+                self.node().engine(),
+            );
+            let stored = home_by(&**read, &lens, homes, Subject::Key(&intent.key))?;
+            let written = home_by(&**read, &lens, homes, Subject::Write(intent))?;
+            if let Some((from, to)) = stored.zip(written).filter(|(from, to)| from != to) {
                 let detail = format!(
                     "the write would move key {:?} from its home {from} to {to}, and If-Match cannot hold at two homes; change \
                      the field that chooses the home in a write without If-Match",
                     intent.key.as_str()
                 );
-                Err(Refusal::SeveralHomes.of(Some(place), detail).into())
+                return Err(Refusal::SeveralHomes.of(Some(place), detail).into());
             }
-            _ => Ok(()),
         }
+        Ok(())
     }
 }
 
 /// Nothing was written, whatever became of the question.
 fn explained(error: DataError) -> DataError {
-    if error.refusal() == Some(Refusal::NotInForce) {
-        return error;
-    }
     let cause = match error {
         DataError::Unanswered => "one did not answer".to_owned(),
         error => error.to_string(),

@@ -62,14 +62,19 @@ pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
 
 /// The leader's part.
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
-    let (mut known, mut has_joined) = (Arc::clone(&inner.catalog().dropped.drops), false);
+    let (mut known, mut has_joined) = (
+        Arc::clone(&inner.catalog().dropped.drops),
+        inner.is_joiner(),
+    );
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
-        has_joined |= inner.published.lacks_data();
-        if !inner.group.leads() || inner.published.lacks_data() {
+        let (catalog, me) = (inner.catalog(), inner.replica());
+        let is_joining = inner.published.lacks_data();
+        has_joined |= is_joining;
+        let is_announced = catalog.regions.state(me).is_some();
+        if !inner.group.leads() || inner.published.is_recovering() || !is_announced {
             continue;
         }
-        let (catalog, me) = (inner.catalog(), inner.replica());
         let is_late = |name: &CollectionName| {
             let mut drops = catalog
                 .dropped
@@ -94,7 +99,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
                 chores::failed(why);
             }
         }
-        (known, has_joined) = (Arc::clone(&catalog.dropped.drops), false);
+        (known, has_joined) = (Arc::clone(&catalog.dropped.drops), is_joining);
         let mut goes_on = catalog.dropped.clearing.is_some();
         while goes_on && inner.group.leads() {
             let step = inner.propose_upkeep(Upkeep::ClearDropped).await;

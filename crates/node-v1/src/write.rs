@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 
 use atoll_api::http::{Reason, VALUE_BYTES_MAX, media_type};
-use atoll_core::intent::{Action, Intent, Parsed};
+use atoll_core::intent::{Action, Intent, Parsed, Precondition};
 use atoll_core::token::TokenKind;
 use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value, expiry};
 use atoll_store::Catalog;
@@ -285,10 +285,16 @@ pub(crate) async fn submit_and(
     intents: Vec<Intent>,
     answer: impl FnOnce(Result<Receipt, Refused>) -> Answer,
 ) -> Response {
-    let outcome = if head.was_forwarded {
-        http.data().write_here(head.write(intents)).await.into()
-    } else {
-        http.data().write(head.write(intents)).await
+    let has_tag = |intent: &Intent| matches!(intent.precondition, Some(Precondition::Matches(_)));
+    let (was_forwarded, write) = (head.was_forwarded, head.write(intents));
+    let may_stay = match write.request.intents.iter().any(has_tag) {
+        true => Box::pin(http.data().check_moves(&write)).await,
+        false => Ok(()),
+    };
+    let outcome = match may_stay {
+        Err(error) => Err(error).into(),
+        Ok(()) if was_forwarded => http.data().write_here(write).await.into(),
+        Ok(()) => http.data().write(write).await,
     };
     let answered = answer(outcome.result.map_err(Refused::from));
     let mut response = answered.unwrap_or_else(IntoResponse::into_response);

@@ -191,6 +191,7 @@ fn tools(
         statuses: Default::default(),
         events: Events::new(client.clone(), &settings.identity, settings.timeout),
         rates: Mutex::default(),
+        deleted: crate::deleted::Deleted::default(),
         certificates: Default::default(),
         told: Default::default(),
         settings: settings.clone(),

@@ -24,6 +24,7 @@ mod cache;
 mod certificates;
 mod controller;
 mod declaring;
+mod deleted;
 mod error;
 mod events;
 mod happened;

@@ -42,6 +42,7 @@ pub(crate) struct Tools {
     pub(crate) events: Events,
     pub(crate) rates: Mutex<Rates>,
     pub(crate) certificates: Certificates,
+    pub(crate) deleted: crate::deleted::Deleted,
     /// What events have told.
     pub(crate) told: Mutex<happened::Reported>,
 }
@@ -62,7 +63,7 @@ impl Tools {
             return Ok(self.settings.look_every);
         }
         let collections = self.caches.collections(&namespace, &name);
-        let (declared, verdicts) = match validate(store, &collections, &self.settings) {
+        let (mut declared, verdicts) = match validate(store, &collections, &self.settings) {
             Ok(valid) => valid,
             Err(errors) => {
                 let words: Vec<String> = errors.iter().map(ToString::to_string).collect();
@@ -74,6 +75,7 @@ impl Tools {
                 return Ok(self.settings.look_every);
             }
         };
+        declared.deleted_collections = self.deleted.note(&declared, &collections);
         span.step(Step::Observe);
         let children = self.caches.children(&namespace, &name);
         if self.applier.label_strays(&declared, &children).await? {

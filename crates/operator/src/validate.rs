@@ -44,6 +44,8 @@ pub struct Declared {
     pub collections: Vec<CollectionDefinition>,
     /// The names of all that have an object.
     pub collection_names: Vec<String>,
+    /// Those of which an object was seen deleted.
+    pub deleted_collections: Vec<String>,
     /// The name of this cluster.
     pub cluster: Option<String>,
     /// The certificates; absent: everybody talks plainly.
@@ -113,6 +115,7 @@ pub(crate) fn validate(
         update: store.spec.update_strategy.clone().unwrap_or_default(),
         uid: store.uid().unwrap_or_default(),
         collections: good,
+        deleted_collections: Vec::new(),
         collection_names: (collections.iter())
             .map(|one| names::collection(one.as_ref()))
             .collect(),

@@ -300,7 +300,9 @@ impl History {
             let later = (kept.earlier.iter()).rposition(|one| one.dot.replica == origin);
             let is_kept = match later {
                 _ if is_recent => true,
-                _ if is_stable && has_stable => false,
+                // A region that was let go may have seen just that of its origin.
+                None if is_stable && has_stable => fits(&UNSTABLE, more, &kept),
+                Some(_) if is_stable && has_stable => false,
                 None => bytes + more <= BYTES_MAX,
                 Some(later) if joins(&change, &kept.earlier[later]) => {
                     let run = &mut kept.earlier[later];

@@ -49,6 +49,7 @@ pub(super) fn dropping(world: &World<'_>, region: &DeclaredRegion) -> Option<Cho
             .filter(|other| other.name != has.name)
             .flat_map(|other| other.fields.iter().flatten());
         has.deletion_policy == Some(CollectionDeletionPolicy::Delete)
+            && (world.declared.deleted_collections).contains(&has.name.to_string())
             && !fields.any(|field| field.references.as_ref() == Some(&has.name))
             && match declared.find(|wanted| wanted.name == has.name) {
                 Some(wanted) => wanted.data_type != has.data_type,

@@ -428,17 +428,22 @@ fn a_collection_that_goes_with_its_object_is_dropped_once_and_only_then() {
         "isConverged: true",
         "isConverged: true\n      collections: [{name: tags, type: Set, deletionPolicy: Delete}]",
     );
-    let drops = |spec: Option<&str>| {
+    let drops_if = |spec: Option<&str>, was_deleted: bool| {
         let object = spec.map(|spec| format!(
             "---\napiVersion: atoll.dev/v1alpha1\nkind: Collection\nmetadata: {{ name: tags, namespace: team }}\n\
              spec: {{ storeRef: {{ name: shop }}, {spec} }}\n"
         ));
-        let store = declared(&format!("{STORE}{}", object.unwrap_or_default()));
+        let mut store = declared(&format!("{STORE}{}", object.unwrap_or_default()));
+        store
+            .deleted_collections
+            .extend(was_deleted.then(|| "tags".to_owned()));
         let chores = plan(&store, &world(&had)).chores.into_iter();
         chores
             .filter(|chore| matches!(chore, super::Chore::DropCollection { .. }))
             .count()
     };
+    assert_eq!(drops_if(None, false), 0, "a restore has brought it");
+    let drops = |spec| drops_if(spec, true);
     assert_eq!(drops(None), 1);
     assert_eq!(drops(Some("type: Counter")), 1);
     assert_eq!(drops(Some("type: Set")), 0);

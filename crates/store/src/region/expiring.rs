@@ -51,7 +51,7 @@ impl Work<'_> {
         Ok(outcome)
     }
 
-    /// What this region says to an entry of another that gives keys their first expiry: see [`expiry::objection`].
+    /// What this region says to an entry of another: see [`expiry::objection`].
     pub(super) fn objections(
         &self,
         entry: &Entry,
@@ -59,8 +59,10 @@ impl Work<'_> {
     ) -> Result<Vec<Operation>, StoreError> {
         let mut objections = Vec::new();
         let is_mine = |origin| sweep::responsible(origin, &self.catalog.regions) == Some(self.me());
-        for operation in entry.operations.iter().filter(|one| one.expires.is_some()) {
-            if entry.level >= Level::EXPIRY_EVERYWHERE
+        for operation in &entry.operations {
+            let spec = self.catalog.collections.get(&operation.collection);
+            if spec.is_some_and(|spec| expiry::has_marks(spec.data_type))
+                && entry.level >= Level::EXPIRY_EVERYWHERE
                 && now.is_some_and(|now| self.may_write(now).is_ok())
             {
                 objections.extend(expiry::objection(&self.tx, entry, operation, is_mine)?);
