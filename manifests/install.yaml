@@ -173,6 +173,14 @@ spec:
                 - Soft
                 nullable: true
                 type: string
+              deletionPolicy:
+                description: What becomes of a collection's keys when its object is
+                  deleted.
+                enum:
+                - Retain
+                - Delete
+                nullable: true
+                type: string
               expiresAfter:
                 description: 'How long a key lives after a write that gives no expiry.
                   Default: it stays.'
@@ -186,6 +194,11 @@ spec:
                 items:
                   description: A field that keys can be found by.
                   properties:
+                    each:
+                      description: 'Whether it holds an array, and keys are found
+                        by each element. Default: false.'
+                      nullable: true
+                      type: boolean
                     enforce:
                       description: 'If false, no write is refused, and the ledger
                         lists what breaks the constraints. Default: true.'
@@ -202,8 +215,30 @@ spec:
                       nullable: true
                       pattern: ^[a-z0-9][a-z0-9._-]*$
                       type: string
+                    required:
+                      description: 'Whether every Document needs a value there. Default:
+                        false.'
+                      nullable: true
+                      type: boolean
+                    then:
+                      description: A second field, such as /date, that orders the
+                        keys of one value.
+                      maxLength: 256
+                      nullable: true
+                      pattern: ^/
+                      type: string
+                    type:
+                      description: What a field holds.
+                      enum:
+                      - String
+                      - Number
+                      - Integer
+                      - Boolean
+                      nullable: true
+                      type: string
                     unique:
-                      description: Whether no two keys may have one value there.
+                      description: 'Whether no two keys may have one value there.
+                        Default: false.'
                       nullable: true
                       type: boolean
                   required:
