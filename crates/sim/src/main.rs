@@ -281,7 +281,7 @@ fn play_together(campaign: Campaign) -> ExitCode {
         "{acknowledged} writes accepted, {refused} refused, {conflicts} conflicts at rest, {joined} regions came back, {moments} moments restored"
     ));
     say(&table(&pairs));
-    if progress.schedules >= ALL_MEET_IN && pairs.as_flattened().contains(&0) {
+    if progress.schedules >= ALL_MEET_IN && !together::have_all_met(&pairs) {
         say("a workload has never met a fault");
         return ExitCode::FAILURE;
     }

@@ -170,12 +170,12 @@ mod tests {
 
     #[test]
     fn a_newer_format_is_refused_with_both_versions() {
-        let error = standing(&[(FILE, "atoll store\nformat 9\nsomething=new\n")]).unwrap_err();
+        let error = standing(&[(FILE, "atoll store\nformat 99\nsomething=new\n")]).unwrap_err();
         assert!(
             matches!(
                 error,
                 OpenError::NewerFormat {
-                    found: 9,
+                    found: 99,
                     known: VERSION,
                     ..
                 }
@@ -183,7 +183,7 @@ mod tests {
             "{error}"
         );
         assert!(
-            error.to_string().contains("data format 9")
+            error.to_string().contains("data format 99")
                 && error.to_string().contains(&format!("up to {VERSION}"))
         );
     }

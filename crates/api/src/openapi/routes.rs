@@ -872,6 +872,7 @@ mod tests {
             "compare",
             "createBackup",
             "drainRegion",
+            "dropCollection",
             "getSettings",
             "listBackups",
             "listDifferences",

@@ -81,7 +81,9 @@ fn rules() -> RulesStatus {
             "merge": {"engine": "JavaScript", "source": "x", "otherwise": "OriginPriority"},
         },
         "writes": {"at": "Home", "whenAway": "Refuse", "home": {"by": "Field", "separator": "-", "field": "/a", "regions": ["eu"]}},
-        "fields": [{"path": "/a", "unique": true, "references": "users", "enforce": false}],
+        "fields": [{"path": "/a", "unique": true, "references": "users", "enforce": false,
+            "type": "String", "required": true, "each": true, "then": "/b"}],
+        "deletionPolicy": "Delete",
         "ids": {"type": "Range", "ranges": [{"region": "eu", "from": 1, "to": 9}]},
     });
     RulesStatus {
@@ -387,6 +389,7 @@ fn batch_item() -> atoll_api::http::BatchItem {
     let mut item: atoll_api::http::BatchItem =
         serde_json::from_str(&serde_json::to_string(&batch_operation()).unwrap()).unwrap();
     (item.expires_after, item.expires_at) = ("30m".parse().ok(), TIME.parse().ok());
+    (item.create, item.check, item.touch) = (Some(raw("{}")), true, true);
     item
 }
 
@@ -438,6 +441,21 @@ fn of_backups() -> [(&'static str, Value); 12] {
             &json!({"nodes": ["eu-0"], "silent": ["us"], "slots": 1, "differences": [difference], "next": "x"}),
         ),
     ]
+}
+
+/// The same for a released type, whose answer has more fields by now. It is still read.
+fn with_later_fields<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(
+    name: &str,
+    sample: &T,
+    later: Value,
+) -> Value {
+    let (Value::Object(mut whole), Value::Object(later)) = (json!(sample), later) else {
+        panic!("{name} is no object");
+    };
+    whole.extend(later);
+    let whole = Value::Object(whole);
+    assert_eq!(read::<T>(&whole), *sample);
+    check(name, &whole)
 }
 
 /// Reads and writes a full sample, compares it to the schema of its name, and shows it.
@@ -526,10 +544,11 @@ fn every_shape_is_on_the_wire_as_promised() {
         "Receipt": check("Receipt", &Receipt { dot: "a:1".into(), session: "x".into(), seen_by: seen_by.clone(), key: text("eu-1"), value: Some(3) }),
         "BatchRequest": check("BatchRequest", &BatchRequest { operations: vec![batch_operation()] }),
         "BatchOperation": check("BatchOperation", &batch_item()),
-        "BatchAnswer": check("BatchAnswer", &BatchAnswer { dot: "a:1".into(), session: "x".into(), operations: 1, seen_by }),
+        "BatchAnswer": with_later_fields("BatchAnswer", &BatchAnswer { dot: "a:1".into(), session: "x".into(), operations: 1, seen_by }, json!({"key": "eu-1"})),
         "Siblings": check("Siblings", &Siblings { siblings: vec![sibling()] }),
         "Sibling": check("Sibling", &sibling()),
-        "KeyPage": check("KeyPage", &FoundPage { items: vec![item.clone()], count: 1, next: text("b") }),
+        "KeyPage": check("KeyPage", &read::<ListPage>(&json!(with_later_fields("KeyPage", &FoundPage { items: vec![item.clone()], count: 1, next: text("b") }, json!({"deleted": ["a"]}))))),
+        "DeletedKeys": check("DeletedKeys", &read::<DeletedKeys>(&json!({"deleted": 1, "next": "b"}))),
         "KeyItem": check("KeyItem", &item),
         "KeyRef": check("KeyRef", &key),
         "ReadRequest": check("ReadRequest", &ReadRequest { keys: vec![key.clone()] }),

@@ -41,7 +41,7 @@ fn write() -> Write {
 fn receipts() -> [Receipt; 2] {
     let receipt = |entry, repeats, seen_by| Receipt {
         written: Written {
-            tag: Some(7),
+            tag: None,
             answers: Vec::new(),
             entry,
             session: vector(3),
@@ -131,6 +131,14 @@ fn every_outcome_arrives_as_it_was_sent() {
         assert_eq!(format!("{:?}", outcome.result), format!("{result:?}"));
         assert_eq!(outcome.leader_vector, Some(vector(9)));
     }
+}
+
+#[test]
+fn a_tag_arrives_with_its_receipt() {
+    let [mut receipt, _] = receipts();
+    receipt.written.tag = Some(7);
+    let outcome = decode_outcome(encode_outcome(&Ok(receipt), &vector(9)), &write()).unwrap();
+    assert_eq!(outcome.result.unwrap().written.tag, Some(7));
 }
 
 #[test]

@@ -196,7 +196,7 @@ fn what_came_another_way_is_dropped_and_wakes_others() {
 fn a_poison_entry_stops_its_link_and_keeps_what_came_before() {
     let good = entry(A, 1, &[]);
     let mut newer = entry(A, 2, &[]).to_vec();
-    newer[2] = 9;
+    newer[2] = 99;
     let mut damaged = entry(A, 2, &[]).to_vec();
     *damaged.last_mut().unwrap() ^= 1;
     let cut = entry(A, 2, &[]).slice(..20);
@@ -216,7 +216,7 @@ fn a_poison_entry_stops_its_link_and_keeps_what_came_before() {
         assert_eq!(taken(&mut inbox), [(1, 1), (2, 1)]);
         poison.error
     };
-    assert_eq!(check(newer.into()), BadFrame::UnknownVersion(9));
+    assert_eq!(check(newer.into()), BadFrame::UnknownVersion(99));
     assert_eq!(check(damaged.into()), BadFrame::Checksum);
     assert!(matches!(check(cut), BadFrame::Cut { .. }));
     let beyond = BadFrame::BeyondClocks(hostile.time);

@@ -30,6 +30,18 @@ const ARCHIVED_ONE_IN: u64 = 4;
 /// In how many schedules each [`Kind`] of workload has met each [`Fault`].
 pub type Pairs = [[u64; Fault::ALL.len()]; Kind::ALL.len()];
 
+/// Whether every workload has met every fault that it can. One that needs the newest level sees none rise.
+#[must_use]
+pub fn have_all_met(pairs: &Pairs) -> bool {
+    Kind::ALL.into_iter().all(|kind| {
+        let drawn = kind.draw(Dice::new(0));
+        let needs_newest = drawn.is_ok_and(|workload| workload.level() == Level::NEWEST);
+        Fault::ALL.into_iter().all(|fault| {
+            pairs[kind as usize][fault as usize] > 0 || needs_newest && fault == Fault::RisingLevel
+        })
+    })
+}
+
 struct World {
     dice: Dice,
     store: Trio,
@@ -241,7 +253,7 @@ mod tests {
                 && sum.moments > 50,
             "{sum:?}"
         );
-        assert!(!sum.pairs.as_flattened().contains(&0), "{:?}", sum.pairs);
+        assert!(have_all_met(&sum.pairs), "{:?}", sum.pairs);
     }
 
     #[test]

@@ -46,13 +46,13 @@ async fn answers_as_the_first_release_did(eu: &Running) {
 async fn a_new_store_has_the_newest_level_before_its_other_founders_have_started() {
     let store = Store::empty();
     let eu = store.start("eu").await;
-    assert_eq!((level(&eu).now, level(&eu).next), (8, None));
+    assert_eq!((level(&eu).now, level(&eu).next), (9, None));
     assert_eq!(
         declare_a_field(&eu).await["collections"][0]["name"],
         "staff"
     );
     let us = store.start("us").await;
-    assert_eq!(level(&us).now, 8);
+    assert_eq!(level(&us).now, 9);
     for running in [&eu, &us] {
         // Two announcements, and the level from each.
         until(running, |_| running.node().vector().total() == 4).await;
@@ -85,7 +85,7 @@ async fn an_upgraded_store_stays_as_it_was_until_the_longest_window_has_passed()
 
     assert_eq!(set_window(&us, "1s").await, 200);
     for running in [&eu, &us] {
-        until(running, |level| level.now == 8).await;
+        until(running, |level| level.now == 9).await;
     }
     assert_eq!(REGIONS.map(|region| store.format(region)), ["format 9"; 2]);
 

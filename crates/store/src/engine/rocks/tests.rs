@@ -340,7 +340,7 @@ fn an_open_directory_is_locked() {
 #[test]
 fn a_newer_format_is_refused_before_anything_is_written() {
     let (left, _) = killed(3);
-    fs::write(left.path().join(format::FILE), "atoll store\nformat 9\n").unwrap();
+    fs::write(left.path().join(format::FILE), "atoll store\nformat 99\n").unwrap();
     // Even a file that only the newer program can read must not matter.
     fs::write(wal_file(left.path()), "something new").unwrap();
     let error = refused(left.path());
@@ -348,8 +348,8 @@ fn a_newer_format_is_refused_before_anything_is_written() {
         matches!(
             error,
             OpenError::NewerFormat {
-                found: 9,
-                known: 8,
+                found: 99,
+                known: format::VERSION,
                 ..
             }
         ),

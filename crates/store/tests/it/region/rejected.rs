@@ -110,9 +110,10 @@ fn a_refused_request_of_a_batch_changes_nothing() {
         };
         let rejected = written[1].clone().unwrap_err();
         assert!(
-            matches!(rejected, Rejection::PreconditionFailed(_)),
+            matches!(rejected.cause(), Rejection::PreconditionFailed(_)),
             "{rejected}"
         );
+        assert_eq!(rejected.operation(), Some(5));
         assert_eq!(seat.region().applied().ledger_rows, 2);
         assert_eq!(seat.everything(), twin.everything());
     });
