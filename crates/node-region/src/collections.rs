@@ -8,6 +8,7 @@ use atoll_core::collection::Rules;
 use atoll_core::intent::Rejection;
 use atoll_core::{CollectionSpec, DataType, Policy, RegionName, UpdateDelete};
 
+use crate::dropping::has_the_drops;
 use crate::node::LocalRegion;
 use crate::overview::regions_statuses;
 use atoll_node_raft::write_error::WriteError;
@@ -92,9 +93,12 @@ impl LocalRegion {
             return None;
         }
         for (region, status) in statuses {
-            for collection in status.collections {
-                let has = (collection.data_type.into(), region.clone());
-                known.entry(collection.name).or_insert(has);
+            for collection in &status.collections {
+                let name = collection.name.parse();
+                if name.is_ok_and(|name| has_the_drops(&status, &catalog, &name)) {
+                    let has = (collection.data_type.into(), region.clone());
+                    known.entry(collection.name.clone()).or_insert(has);
+                }
             }
         }
         known.retain(|name, _| {

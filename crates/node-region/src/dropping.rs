@@ -10,6 +10,7 @@ use atoll_core::{CollectionName, CollectionSpec, Level};
 use atoll_node_host::chores;
 use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
+use atoll_store::Catalog;
 use atoll_store::command::{Command, Upkeep};
 use atoll_store::engine::{Family, prefix_end};
 use atoll_store::records::slot_key;
@@ -139,11 +140,8 @@ impl LocalRegion {
             .iter()
             .filter(|(_, one)| one.state == Some(MemberState::Active))
         {
-            let has =
-                |(replica, seq)| status.vector.get(&catalog.regions.shown(replica)) >= Some(&seq);
             for spec in declared(status).filter(|spec| is_wanted(&spec.name)) {
-                let drops = catalog.dropped.drops.0.get(&spec.name);
-                if drops.is_none_or(|drops| drops.dots.iter().all(has)) {
+                if has_the_drops(status, &catalog, &spec.name) {
                     collections.entry(spec.name.clone()).or_insert(spec);
                 }
             }
@@ -173,4 +171,11 @@ fn declared(status: &Status) -> impl Iterator<Item = CollectionSpec> {
         };
         Some(definition.declare(names).0.into())
     })
+}
+
+/// Whether a region has applied the drops of a name that are known here. Until then, it has the collection that was dropped.
+pub(crate) fn has_the_drops(status: &Status, catalog: &Catalog, name: &CollectionName) -> bool {
+    let has = |(replica, seq)| status.vector.get(&catalog.regions.shown(replica)) >= Some(&seq);
+    let drops = catalog.dropped.drops.0.get(name);
+    drops.is_none_or(|drops| drops.dots.iter().all(has))
 }

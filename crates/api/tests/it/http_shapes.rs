@@ -454,7 +454,7 @@ fn with_later_fields<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Deb
     };
     whole.extend(later);
     let whole = Value::Object(whole);
-    assert_eq!(read::<T>(&whole), *sample);
+    assert_eq!(json!(read::<T>(&whole)), json!(sample));
     check(name, &whole)
 }
 
