@@ -125,7 +125,7 @@ async fn a_collection_is_dropped_while_a_region_writes_to_it_and_gets_another_ty
         let script = format!(
             r#"{region} GET items/keys?values=true => 200 "items":[{{"key":"a","value":5}}]
             {region} GET /v1/conflicts => 200 "kind":"drop" "keys":2
-            {region} GET /v1/changes?collection=items => 200 "key":"""#
+            {region} GET /v1/changes?collection=items => 200 \"key\":\"\""#
         );
         store.play(&script).await;
     }
