@@ -43,6 +43,10 @@ impl Level {
     pub const TYPED_FIELDS: Level = Level::NINTH;
     /// Collections can be dropped.
     pub const DROPS: Level = Level::NINTH;
+    /// All nodes merge whatever Yjs writes, and can keep deleted content.
+    pub const EXACT_TEXTS: Level = Level::NINTH;
+    /// A local document goes with a delete of its database that it has not seen, and half a character hides no field from an index.
+    pub const EXACT_REVISIONS: Level = Level::NINTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::NINTH;
 

@@ -39,6 +39,7 @@ pub mod idempotency;
 pub mod ids;
 pub mod intent;
 mod ledger_content;
+pub mod lenient;
 pub mod level;
 pub mod member;
 pub mod merge;

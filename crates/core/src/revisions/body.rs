@@ -7,6 +7,8 @@ use twox_hash::XxHash3_128;
 
 use super::rev::Rev;
 use crate::field::Field;
+use crate::lenient;
+use crate::level::Level;
 use crate::scalar::Scalar;
 
 /// Of each chunk of an attachment but the last. A multiple of three, so that chunks are turned into base64 one by one.
@@ -87,8 +89,12 @@ impl Body {
 
     /// Its rows in an index: the number of each field that it has, and the value. Arrays and objects sort last, unordered.
     #[must_use]
-    pub fn field_rows(&self, fields: &[Field]) -> Vec<Bytes> {
-        let json: Json = serde_json::from_slice(&self.json).unwrap_or_default();
+    pub fn field_rows(&self, fields: &[Field], level: Level) -> Vec<Bytes> {
+        let json = match level >= Level::EXACT_REVISIONS {
+            true => lenient::parse(&self.json),
+            false => serde_json::from_slice(&self.json).ok(),
+        };
+        let json = json.unwrap_or_default();
         let row = |(number, field): (u8, &Field)| {
             let value = Scalar::new(json.pointer(&field.path.pointer())?.clone());
             Some(

@@ -11,10 +11,13 @@ use crate::entry::{Entry, Operation, SlotWrite};
 use crate::extent::Extent;
 use crate::ids::{CollectionName, Key};
 use crate::intent::{Action, Intent, Parsed};
+use crate::level::Level;
 use crate::path::Path;
 use crate::piece;
 use crate::state::{ReadState, SlotName};
 use crate::types;
+use crate::version_vector::VersionVector;
+use crate::wire::pb;
 use crate::writer::Failure;
 
 /// One change of one key. A request names each key once.
@@ -88,6 +91,9 @@ pub struct Local {
     /// What it says.
     #[prost(message, required, tag = "2")]
     pub body: Body,
+    /// The deletes of its database that its writer knew of; from level 9 on.
+    #[prost(message, optional, tag = "3")]
+    emptied: Option<pb::Vector>,
 }
 
 /// One key, and what its region knows of it.
@@ -104,6 +110,8 @@ pub struct Writer<'a, S> {
     pub exists: bool,
     /// The document has no head, which spares looking for one.
     pub is_new: bool,
+    /// The store's.
+    pub level: Level,
 }
 
 impl Change {
@@ -152,10 +160,17 @@ impl Local {
         root: &SlotName,
         database: &Database,
     ) -> Result<Option<Local>, S::Error> {
-        Ok(piece::heads(state, root)?
+        Ok(piece::heads::<Local, S>(state, root)?
             .into_iter()
-            .rfind(|head| database.keeps(head.dot))
+            .rfind(|head| database.keeps(head.dot) && head.value.knows_of(database))
             .map(|head| head.value))
+    }
+
+    /// A checkpoint that has not seen a delete vouches for documents that are gone.
+    fn knows_of(&self, database: &Database) -> bool {
+        self.emptied.clone().is_none_or(|known| {
+            VersionVector::try_from(known).is_ok_and(|known| known.covers_all(&database.emptied))
+        })
     }
 
     /// `0-N`.
@@ -258,6 +273,8 @@ impl<S: ReadState> Writer<'_, S> {
                     Local {
                         number: local.number + 1,
                         body,
+                        emptied: (self.level >= Level::EXACT_REVISIONS)
+                            .then(|| (&self.database.emptied).into()),
                     }
                 };
                 Answer::Done(local.rev())

@@ -59,6 +59,7 @@ impl Work<'_> {
             database: &totals.database,
             exists: totals.exists(),
             is_new,
+            level: self.catalog.level,
         }
         .expand(action, extent, answers)
     }

@@ -199,7 +199,7 @@ impl Work<'_> {
         Ok(winner
             .body(&self.tx, root)?
             .unwrap_or_default()
-            .field_rows(fields))
+            .field_rows(fields, self.catalog.level))
     }
 
     pub(super) fn list_conflict(

@@ -1,6 +1,7 @@
 //! One of CouchDB's databases: clients edit, `devices` push and pull in any region, and it is deleted, compacted and made anew.
 //! `checks` has the invariants.
 
+mod checkpoints;
 mod checks;
 mod devices;
 
@@ -31,6 +32,8 @@ pub(super) struct Notes {
     /// Each delete of the database, and what it had seen.
     deletes: Vec<(Dot, VersionVector)>,
     is_ever_deleted: bool,
+    /// What the writer of each checkpoint had applied.
+    checkpoints: Vec<VersionVector>,
 }
 
 /// A revision, as its writer knows it.
@@ -62,7 +65,7 @@ impl Workload for Notes {
 
     fn step(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
         let device = self.dice.index(self.devices.len());
-        match self.dice.below(24) {
+        match self.dice.below(26) {
             0..=4 => self.edit_offline(device),
             _ if !store.has(place, &self.spec.name) => {}
             5..=8 => self.push(store, device, place)?,
@@ -70,6 +73,7 @@ impl Workload for Notes {
             14..=19 => self.edit(store, place)?,
             20 if self.is_ever_deleted => self.order(store, place, Order::Delete)?,
             21 => self.order(store, place, Order::Compact)?,
+            23 | 24 => self.write_checkpoint(store, place)?,
             22 => self.order(store, place, Order::Create)?,
             _ => store.now_ms += *self.dice.pick(&[20_000, HOURS_MS]),
         }
@@ -88,6 +92,7 @@ impl Workload for Notes {
     fn check(&self, store: &Trio, place: usize) -> Result<(), Violation> {
         if store.has(place, &self.spec.name) {
             self.check_region(store, place)?;
+            self.check_checkpoint(store, place)?;
         }
         Ok(())
     }
@@ -105,6 +110,7 @@ impl Notes {
             devices: Default::default(),
             written: Vec::new(),
             deletes: Vec::new(),
+            checkpoints: Vec::new(),
             is_ever_deleted: dice.one_in(2),
             dice,
         })
