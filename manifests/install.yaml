@@ -166,6 +166,13 @@ spec:
                 - message: 'policy Custom and merge belong together: write both, or
                     neither'
                   rule: has(self.merge) == (has(self.policy) && self.policy == 'Custom')
+              deletedContent:
+                description: What becomes of content that editors delete from a text.
+                enum:
+                - Remove
+                - Keep
+                nullable: true
+                type: string
               deletes:
                 description: What a delete does.
                 enum:
@@ -430,6 +437,8 @@ spec:
                 ids and homes'
               rule: self.type != 'Text' || !(has(self.conflicts) || has(self.ids)
                 || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home'))
+            - message: 'deletedContent is for the type Text: remove it'
+              rule: self.type == 'Text' || !has(self.deletedContent)
           status:
             default:
               observedGeneration: -1

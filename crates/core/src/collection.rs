@@ -168,6 +168,8 @@ impl CollectionSpec {
             Level::FIRST
         } else if self.rules.is_dropped_with_object {
             Level::DROPS
+        } else if self.rules.keeps_deleted_content {
+            Level::EXACT_TEXTS
         } else if self.rules.fields.iter().any(Field::is_typed) {
             Level::TYPED_FIELDS
         } else if self.rules.expires_after_ms.is_some() {
@@ -200,6 +202,8 @@ pub struct Rules {
     pub expires_after_ms: Option<u64>,
     /// Whether whoever declares collections drops this one when its manifest is gone; from level 9 on.
     pub is_dropped_with_object: bool,
+    /// Whether folds of its texts keep what editors have deleted; from level 9 on.
+    pub keeps_deleted_content: bool,
 }
 
 impl Rules {

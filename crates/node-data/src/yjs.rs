@@ -1,13 +1,22 @@
-//! Looks into the updates of Yjs. Nothing else does, so nodes with other versions of `yrs` stay equal.
+//! Looks into the updates of Yjs. Nothing else does, so nodes of different versions stay equal.
 //!
 //! | files | do |
 //! |---|---|
-//! | [`shape`], [`lib0`] | check an update before `yrs` sees it |
-//! | [`updates`], [`shown`], [`folding`] | merge updates, show them, and store few in place of many |
-//! | [`undo`] | takes a text back to what it was |
+//! | [`lib0`], [`run`], [`decode`], [`encode`] | an update's bytes |
+//! | [`shape`], [`clocks`] | what it inserts and deletes |
+//! | [`merged`], [`garbage`] | many updates as one, without what was deleted. Content is copied, and never interpreted |
+//! | [`updates`], [`folding`] | check and merge updates, and store few in place of many |
+//! | [`document`], [`shown`], [`undo`] | load them into `yrs`, to show a text or to take it back to what it was |
 
+mod clocks;
+mod decode;
+mod document;
+mod encode;
 pub mod folding;
+mod garbage;
 pub mod lib0;
+mod merged;
+mod run;
 pub mod shape;
 pub mod shown;
 pub(crate) mod undo;

@@ -265,8 +265,7 @@ impl Conversation {
                 held.get_or_insert(0);
             }
             Heard::Difference(update) | Heard::Update(update) => {
-                let work = self.data.work();
-                let mut update = Checked::of(message.slice_ref(update), work).await?;
+                let mut update = Checked::of(message.slice_ref(update), &self.data).await?;
                 if is_difference && !update.inserts && !update.is_empty() {
                     update = Box::pin(unless_known(text, update)).await?;
                 }

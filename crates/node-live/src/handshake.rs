@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
+use http::header::SEC_WEBSOCKET_PROTOCOL;
 use hyper::upgrade::OnUpgrade;
 use tokio_tungstenite::tungstenite::handshake::server::create_response_with_body;
 use tokio_util::sync::CancellationToken;
@@ -38,7 +39,7 @@ pub(crate) async fn serve(
     State(live): State<Live>,
     mut request: Request,
 ) -> Result<Response, Refused> {
-    let (Ok(response), Some(upgrade)) = (
+    let (Ok(mut response), Some(upgrade)) = (
         create_response_with_body(&request, Body::empty),
         request.extensions_mut().remove::<Upgrade>(),
     ) else {
@@ -48,6 +49,11 @@ pub(crate) async fn serve(
     if live.http.data().is_leaving() {
         return Err(DataError::from(WriteError::Draining).into());
     }
+    // A client that names subprotocols gives up unless one is chosen. Applications pass tokens to their proxies so.
+    let named = request.headers().get(SEC_WEBSOCKET_PROTOCOL);
+    let first: Option<http::HeaderValue> =
+        named.and_then(|named| named.to_str().ok()?.split(',').next()?.trim().parse().ok());
+    (response.headers_mut()).extend(first.map(|first| (SEC_WEBSOCKET_PROTOCOL, first)));
     let address = address(&live.http, &request);
     upgrade.go_on(|ending| Box::pin(run(live, hyper::upgrade::on(request), address, ending)));
     Ok(response)

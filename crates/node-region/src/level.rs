@@ -52,8 +52,8 @@ impl LocalRegion {
         if level == Level::FIRST && !spec.rules.is_empty() {
             return self.check_level(spec.level(), &format!("the rules of {}", spec.name));
         }
-        if spec.rules.is_dropped_with_object {
-            return self.check_level(Level::DROPS, &format!("the rules of {}", spec.name));
+        if spec.rules.is_dropped_with_object || spec.rules.keeps_deleted_content {
+            return self.check_level(spec.level(), &format!("the rules of {}", spec.name));
         }
         if self.published.catalog().level_of_nodes() >= level {
             return Ok(());

@@ -1,5 +1,5 @@
-//! Keys of type Text: `GET` shows one as text, JSON, XML or an update, now or as it was; `POST …/ops` adds an update or
-//! restores it.
+//! Keys of type Text: `GET` shows one as text, JSON, XML or an update, now or as it was; `POST …/ops` adds an update,
+//! restores it or purges it.
 
 use axum::body::Body;
 use axum::response::IntoResponse as _;
@@ -31,6 +31,14 @@ struct Operations {
     update: Option<String>,
     #[serde(default)]
     restore: bool,
+    #[serde(default)]
+    purge: bool,
+}
+
+/// What a request to `ops` asks for.
+pub(super) enum Asked {
+    Change(Change),
+    Purge,
 }
 
 pub(super) async fn get(http: &V1, head: Head, uri: &Uri, text: Text) -> Answer {
@@ -78,13 +86,13 @@ pub(super) async fn get(http: &V1, head: Head, uri: &Uri, text: Text) -> Answer 
     Ok(response)
 }
 
-/// The change that a request to `ops` asks for. Its body is JSON, or the update itself.
-pub(super) async fn change(
+/// The body is JSON, or the update itself.
+pub(super) async fn asked(
     http: &V1,
     head: &Head,
     body: Body,
-    text: Text,
-) -> Result<Change, Refused> {
+    text: &Text,
+) -> Result<Asked, Refused> {
     let body = body::read(http, body, TEXT_BYTES_MAX).await?;
     let update: Bytes = if matches!(&head.media, Media::Other(media) if **media == *media_type::BYTES)
     {
@@ -95,23 +103,30 @@ pub(super) async fn change(
             Operations {
                 update: None,
                 restore: true,
-            } => return Ok(Change::Restore(())),
+                purge: false,
+            } => return Ok(Asked::Change(Change::Restore(()))),
+            Operations {
+                update: None,
+                restore: false,
+                purge: true,
+            } => return Ok(Asked::Purge),
             Operations {
                 update: Some(update),
                 restore: false,
+                purge: false,
             } => STANDARD_PAD_INDIFFERENT
                 .decode(update)
                 .map_err(|error| query::invalid(format!("update is not base64: {error}")))?
                 .into(),
             Operations { .. } => {
                 return Err(query::invalid(
-                    r#"a Text takes {"update": "BASE64"} or {"restore": true}"#,
+                    r#"a Text takes {"update": "BASE64"}, {"restore": true} or {"purge": true}"#,
                 ));
             }
         }
     };
     let node = http.node();
-    let update = Checked::of(update, node.surroundings.work)
+    let update = Checked::of(update, http.data())
         .await
         .map_err(Rejection::from)?;
     let me = node.replica();
@@ -121,10 +136,10 @@ pub(super) async fn change(
     // What was deleted counts until there is a whole.
     fold = yjs::check_size(bytes, &update).map_or(Some(text::Fold::Whole), |()| fold);
     if fold.is_some() {
-        bytes = folding::fold(&text, fold).await.unwrap_or(bytes);
+        bytes = folding::fold(text, fold).await.unwrap_or(bytes);
     }
     yjs::check_size(bytes, &update)?;
-    Ok(Change::Update(update.bytes))
+    Ok(Asked::Change(Change::Update(update.bytes)))
 }
 
 fn content(

@@ -128,12 +128,16 @@ async fn operate_on_text(http: &V1, target: Target, body: Body) -> Answer {
         collection: target.collection.clone(),
         key: target.key.clone(),
     };
-    let change = text::change(http, &target.head, body, text).await?;
-    let intents = |catalog: &Catalog| {
-        let spec = data::lens(catalog, &target.collection)?.spec;
-        Ok::<_, Refused>(vec![target.unchecked(spec, change.clone().action())?])
+    let intents = match text::asked(http, &target.head, body, &text).await? {
+        text::Asked::Purge => Box::pin(data::yjs::folding::purge(&text)).await?,
+        text::Asked::Change(change) => {
+            let intents = |catalog: &Catalog| {
+                let spec = data::lens(catalog, &target.collection)?.spec;
+                Ok::<_, Refused>(vec![target.unchecked(spec, change.clone().action())?])
+            };
+            http.data().prepare(intents).await?
+        }
     };
-    let intents = http.data().prepare(intents).await?;
     Ok(submit(http, target.head, intents, |committed| {
         Ok(receipt(http, &committed, ""))
     })

@@ -38,6 +38,15 @@ impl<'a> Reader<'a> {
         })
     }
 
+    /// See [`Text::is_deleted_for_all`].
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn is_deleted_for_all(&self) -> Result<bool, StoreError> {
+        let stable = query::applied(self.read)?.stable;
+        Ok(self.text.is_deleted_for_all(&stable))
+    }
+
     /// The updates of some of its parts.
     ///
     /// # Errors

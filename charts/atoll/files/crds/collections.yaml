@@ -111,6 +111,13 @@ spec:
                   rule: '!has(self.origins) || (has(self.policy) && self.policy == ''OriginPriority'') || (has(self.merge) && has(self.merge.otherwise) && self.merge.otherwise == ''OriginPriority'')'
                 - message: 'policy Custom and merge belong together: write both, or neither'
                   rule: has(self.merge) == (has(self.policy) && self.policy == 'Custom')
+              deletedContent:
+                description: What becomes of content that editors delete from a text.
+                enum:
+                - Remove
+                - Keep
+                nullable: true
+                type: string
               deletes:
                 description: What a delete does.
                 enum:
@@ -344,6 +351,8 @@ spec:
               rule: self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))
             - message: 'a Text merges all edits, in every region: remove conflicts, ids and homes'
               rule: self.type != 'Text' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home'))
+            - message: 'deletedContent is for the type Text: remove it'
+              rule: self.type == 'Text' || !has(self.deletedContent)
           status:
             default:
               observedGeneration: -1

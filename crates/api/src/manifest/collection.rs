@@ -84,6 +84,19 @@ pub struct CollectionSpec {
     /// What becomes of its keys when this object is deleted. Default: Retain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<CollectionDeletionPolicy>,
+    /// Text: what becomes of content that editors delete. Default: Remove.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deleted_content: Option<DeletedContent>,
+}
+
+/// What becomes of content that editors delete from a text.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+pub enum DeletedContent {
+    /// It frees its space, unless a snapshot in the text shows it.
+    Remove,
+    /// It stays, as with Yjs' `gc: false`.
+    Keep,
 }
 
 /// What becomes of a collection's keys when its object is deleted.

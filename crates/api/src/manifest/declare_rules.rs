@@ -8,8 +8,7 @@ use atoll_core::generated::{IdRange, Ids};
 use atoll_core::home::{self, Homes};
 use atoll_core::{Path, expiry};
 
-use super::collection::CollectionDeletionPolicy;
-use super::collection::DataType;
+use super::collection::{CollectionDeletionPolicy, DataType, DeletedContent};
 use super::collection_rules::{
     Deletes, HomeBy, HomeSpec, IdKind, IdsSpec, PolicyKind, RangeSpec, ResolutionSpec, WhenAway,
     WritesAt, WritesSpec,
@@ -57,6 +56,7 @@ pub(super) fn declare(
         ids,
         expires_after,
         deletion_policy,
+        deleted_content,
         ..
     } = definition.clone();
     let mut check = Check {
@@ -73,6 +73,7 @@ pub(super) fn declare(
         ids: check.ids(ids.unwrap_or_default()),
         expires_after_ms: expires_after.map(TimeSpan::as_millis),
         is_dropped_with_object: deletion_policy == Some(CollectionDeletionPolicy::Delete),
+        keeps_deleted_content: deleted_content == Some(DeletedContent::Keep),
         keeps_base: conflicts.base == Some(true),
         merge: check.merge(conflicts),
     };
@@ -96,6 +97,11 @@ pub(super) fn declare(
     if let Some(Err(why)) = expires_after.map(|_| expiry::check_type(data_type.into())) {
         check.refuse_if(true, "expiresAfter", &why.to_string());
     }
+    check.refuse_if(
+        deleted_content.is_some() && data_type != DataType::Text,
+        "deletedContent",
+        "this is for the type Text: remove it",
+    );
     check.needs_documents(rules.has_soft_deletes, "deletes");
     check.refuse_if(!numbers_stay_at_home(&rules), "ids.type", "a numbered key would be made away from its home: write type Region with home.by Prefix, or home.by Field, or one home, or type UUID");
     (rules, check.faults)

@@ -6,7 +6,7 @@ use atoll_core::collection::Rules;
 use atoll_core::generated::{IdRange, Ids};
 use atoll_core::home::{self, Homes};
 
-use super::collection::CollectionDeletionPolicy;
+use super::collection::{CollectionDeletionPolicy, DeletedContent};
 use super::collection::{CollectionSpec, ConflictsSpec, DataType};
 use super::collection_rules::{
     Deletes, FieldSpec, HomeBy, HomeSpec, IdKind, IdsSpec, MergeSpec, PolicyKind, RangeSpec,
@@ -41,6 +41,8 @@ pub struct CollectionDefinition {
     pub expires_after: Option<TimeSpan>,
     /// What becomes of its keys when its manifest is gone.
     pub deletion_policy: Option<CollectionDeletionPolicy>,
+    /// What becomes of content that editors delete.
+    pub deleted_content: Option<DeletedContent>,
     /// Programs name every part of a [`FieldSpec`], so it cannot get another one.
     typed_fields: Vec<FieldDefinition>,
 }
@@ -66,6 +68,8 @@ struct Written {
     expires_after: Option<TimeSpan>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     deletion_policy: Option<CollectionDeletionPolicy>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    deleted_content: Option<DeletedContent>,
 }
 
 impl CollectionDefinition {
@@ -104,6 +108,7 @@ impl From<Written> for CollectionDefinition {
             ids: written.ids,
             expires_after: written.expires_after,
             deletion_policy: written.deletion_policy,
+            deleted_content: written.deleted_content,
             fields: None,
             typed_fields: Vec::new(),
         };
@@ -123,6 +128,7 @@ impl From<CollectionDefinition> for Written {
             ids: definition.ids,
             expires_after: definition.expires_after,
             deletion_policy: definition.deletion_policy,
+            deleted_content: definition.deleted_content,
         }
     }
 }
@@ -142,6 +148,7 @@ impl CollectionSpec {
             ids,
             expires_after,
             deletion_policy,
+            deleted_content,
         } = self.clone();
         CollectionDefinition::from(Written {
             name,
@@ -153,6 +160,7 @@ impl CollectionSpec {
             ids,
             expires_after,
             deletion_policy,
+            deleted_content,
         })
     }
 }
@@ -175,6 +183,7 @@ impl From<CollectionSettings> for CollectionDefinition {
             ids: None,
             expires_after: None,
             deletion_policy: None,
+            deleted_content: None,
             typed_fields: Vec::new(),
         }
     }
@@ -200,6 +209,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
             keeps_base,
             expires_after_ms,
             is_dropped_with_object,
+            keeps_deleted_content,
         } = rules;
         let built_in = ConflictsSpec::from(conflicts);
         let mut conflicts = ResolutionSpec {
@@ -216,6 +226,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
         }
         CollectionDefinition::from(Written {
             deletion_policy: is_dropped_with_object.then_some(CollectionDeletionPolicy::Delete),
+            deleted_content: keeps_deleted_content.then_some(DeletedContent::Keep),
             name,
             data_type,
             conflicts: (!data_type.merges()).then_some(conflicts),

@@ -310,6 +310,12 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         kind: "Collection",
+        path: "spec",
+        rule: "self.type == 'Text' || !has(self.deletedContent)",
+        message: "deletedContent is for the type Text: remove it",
+    },
+    Rule {
+        kind: "Collection",
         path: "spec.writes",
         rule: "(has(self.at) && self.at == 'Home') || !(has(self.home) || has(self.whenAway))",
         message: "home and whenAway belong to at Home: write that, or remove them",

@@ -115,6 +115,7 @@ fn definition() -> Shape {
         ("ids", ids),
         ("expiresAfter", text()),
         ("deletionPolicy", choice(&["Retain", "Delete"])),
+        ("deletedContent", choice(&["Remove", "Keep"])),
     ];
     (
         "CollectionDefinition",

@@ -12,9 +12,10 @@ use crate::ids::{Dot, Key, ReplicaId};
 use crate::intent::Rejection;
 use crate::path::Path;
 use crate::state::ReadState;
+use crate::version_vector::VersionVector;
 use crate::writer::{Keyed, Writes};
 
-/// So many updates make a bundle, and so many bundles a whole. Merging takes time by the square of what is merged at once.
+/// So many updates make a bundle, and so many bundles a whole.
 pub const FOLDED_AT: usize = 64;
 
 /// What to make of a text's pieces.
@@ -105,7 +106,7 @@ impl Text {
         let mut changes = vec![
             (
                 key.clone(),
-                folded(&self.folded_by(Fold::Whole), Bytes::new(), kept),
+                folded(&Vec::from_iter(&self.parts), Bytes::new(), kept),
             ),
             (newest.key(), Change::Keep(update)),
         ];
@@ -115,6 +116,18 @@ impl Text {
                 .map(|version| (version.key(), Change::Forget(()))),
         );
         changes
+    }
+
+    /// Whether it is deleted, and no update that would bring it back can be on its way.
+    #[must_use]
+    pub fn is_deleted_for_all(&self, stable: &VersionVector) -> bool {
+        self.is_deleted() && self.deletes.iter().all(|delete| stable.covers(delete.dot))
+    }
+
+    /// The changes that replace all parts and versions by an `empty` update. The deletes stay, and still cover it.
+    #[must_use]
+    pub fn purge(&self, key: &Key, empty: Bytes, id: u128) -> Vec<(Key, Change)> {
+        self.whole(key, empty, id, Timestamp(u64::MAX))
     }
 }
 

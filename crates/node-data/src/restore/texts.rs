@@ -89,9 +89,10 @@ fn difference(then: &Reader<'_>, now: &Reader<'_>) -> Result<Option<Difference>,
     if change == Change::Delete {
         actions.push(Action::Delete);
     } else {
-        let update: Option<Bytes> = match now.text.parts().is_empty() {
-            true => Some(merged(then)?),
-            false => undo::back_to(&merged(then)?, &merged(now)?)?,
+        let (was, is) = (merged(then)?, merged(now)?);
+        let update: Option<Bytes> = match is == updates::EMPTY {
+            true => Some(was),
+            false => undo::back_to(&was, &is)?,
         };
         let bytes = update.as_ref().map_or(0, Bytes::len);
         yjs::check_room(now.text.bytes(), bytes)?;

@@ -1,10 +1,19 @@
 //! Folds a text: reads its pieces, merges them away from the threads that serve requests, and writes the result.
 
-use atoll_core::Timestamp;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use atoll_core::intent::{Intent, Precondition, Rejection};
 use atoll_core::text::Fold;
+use atoll_core::{Timestamp, view};
 
 use super::updates;
 use crate::{DataError, Text};
+
+/// A purge waits so often, and so long each time, until all regions have the delete.
+const PURGE_TRIES: u32 = 50;
+const PURGE_PAUSE: Duration = Duration::from_millis(200);
 
 /// Makes the fold that is `wanted`, or else the one that is due. Answers with the bytes of the text afterwards.
 ///
@@ -33,18 +42,20 @@ async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
             .millis()
             .saturating_sub(node.config.conflict_retention.max_age.as_millis()),
     );
+    let keeps_deleted = (node.catalog().collections.get(&text.collection))
+        .is_some_and(|spec| spec.rules.keeps_deleted_content);
     let ((changes, bytes), _) = text
         .read(move |reader| {
             let stored = &reader.text;
             let Some(fold) = wanted
                 .or(stored.due(me))
-                .filter(|fold| !stored.folded_by(*fold).is_empty())
+                .filter(|fold| !stored.folded_by(*fold).is_empty() && !stored.is_deleted())
             else {
                 return Ok((Vec::new(), stored.bytes()));
             };
             let parts = reader.updates(stored.folded_by(fold))?;
             let update = if fold == Fold::Whole {
-                updates::whole(&parts)
+                updates::whole(&parts, keeps_deleted)
             } else {
                 updates::bundle(&parts)
             }?;
@@ -60,4 +71,34 @@ async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
         text.write(changes).await?;
     }
     Ok(bytes)
+}
+
+/// The write that removes a deleted text's content and versions. It holds only while the text stays as it is.
+pub async fn purge(text: &Text) -> Result<Vec<Intent>, DataError> {
+    let refusal = |why: &str| DataError::from(Rejection::PreconditionFailed(why.into()));
+    for _ in 0..PURGE_TRIES {
+        text.data.catch_up().await?;
+        let (collection, key) = text.name();
+        let read = text.read(move |reader| {
+            if !reader.text.is_deleted() {
+                return Err(refusal("only a deleted text is purged: delete it first"));
+            }
+            if !reader.is_deleted_for_all()? {
+                return Ok(None);
+            }
+            let empty = Bytes::from_static(updates::EMPTY);
+            let changes = reader.text.purge(&key, empty, rand::random()).into_iter();
+            let mut intents =
+                Vec::from_iter(changes.map(|(key, change)| change.intent(collection.clone(), key)));
+            intents[0].precondition = Some(Precondition::Matches(view::fingerprint(&reader.slots)));
+            Ok(Some(intents))
+        });
+        if let (Some(intents), _) = read.await? {
+            return Ok(intents);
+        }
+        tokio::time::sleep(PURGE_PAUSE).await;
+    }
+    Err(refusal(
+        "some region has not confirmed the delete, and may still write to the text: try again when all are reachable",
+    ))
 }

@@ -9,12 +9,12 @@ use yrs::{
 
 use atoll_api::http::RootKind;
 
-use super::updates;
+use super::document;
 use crate::DataError;
 
 /// A root that was never written is empty, as in Yjs.
 pub fn root(update: &[u8], kind: RootKind, name: &str) -> Result<String, DataError> {
-    updates::with_document(update, |doc: &Doc| match kind {
+    document::with_document(update, |doc: &Doc| match kind {
         RootKind::Text => doc.get_or_insert_text(name).get_string(&doc.transact()),
         RootKind::Map => json(&doc.get_or_insert_map(name).to_json(&doc.transact())),
         RootKind::Array => json(&doc.get_or_insert_array(name).to_json(&doc.transact())),

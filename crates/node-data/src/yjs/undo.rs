@@ -8,9 +8,10 @@ use yrs::types::text::YChange;
 use yrs::updates::decoder::Decode as _;
 use yrs::{
     Any, Array as _, ArrayRef, Doc, Map as _, MapRef, Out, ReadTxn, StateVector, Text as _,
-    TextRef, Transact as _, UndoManager, Update,
+    TextRef, Transact as _, UndoManager,
 };
 
+use super::document::{self, Readable};
 use super::updates;
 use crate::DataError;
 
@@ -21,13 +22,13 @@ pub(crate) fn back_to(then: &Bytes, now: &Bytes) -> Result<Option<Bytes>, DataEr
         return Ok(None);
     }
     let known = updates::state_vector(std::slice::from_ref(now))?;
-    let update = updates::with_room_for(then, now, |doc: &Doc| {
+    let since = Readable::of(now)?;
+    let update = document::with_room_for(then, Some(&since), |doc: &Doc| {
         let mut manager = UndoManager::new();
         for (name, _) in wanted.0.iter().chain(&shown.0) {
             manager.expand_scope(doc, &doc.get_or_insert_array(name.as_str()));
         }
-        let since = Update::decode_v1(now).ok()?;
-        doc.transact_mut().apply_update(since).ok()?;
+        since.apply_to(doc)?;
         manager.undo_blocking();
         let known = StateVector::decode_v1(&known).ok()?;
         Some(Bytes::from(
@@ -45,7 +46,7 @@ struct Content(Vec<(String, String)>);
 
 impl Content {
     fn of(update: &[u8]) -> Result<Content, DataError> {
-        updates::with_document(update, |doc| {
+        document::with_document(update, |doc| {
             let txn = doc.transact();
             let roots = txn.root_refs().map(|(name, root)| {
                 let mut shown = String::new();

@@ -1,27 +1,24 @@
 //! Updates as bytes: checked, merged, cut down to what a client lacks, and written anew without what was deleted.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-
 use bytes::Bytes;
-use yrs::updates::decoder::Decode as _;
-use yrs::{Doc, OffsetKind, Options, ReadTxn as _, StateVector, Transact as _, Update};
+use serde::de::IgnoredAny;
 
-use atoll_core::text::FOLDED_AT;
+use atoll_core::Level;
 
+use super::clocks::Clocks;
 use super::lib0::Malformed;
+use super::merged::Merged;
+use super::run::{Run, kind};
 use super::shape::{Shape, Typed};
-use crate::DataError;
-use atoll_node_host::surroundings::Work;
+use super::{decode, document, garbage};
+use crate::{Data, DataError};
 
 /// An update that has nothing.
-const EMPTY: &[u8] = &[0, 0];
+pub(crate) const EMPTY: &[u8] = &[0, 0];
 /// Updates up to this size are checked and merged on the threads that serve requests.
 pub const SMALL_BYTES: usize = 16 << 10;
-/// `yrs` recurses into nested types, and a stack that overflows ends the process. Only what is used of it takes memory.
-const STACK_BYTES: usize = 2 << 20;
-const STACK_BYTES_A_TYPE: usize = 4 << 10;
 
-/// An update that `yrs` and other editors can read.
+/// An update that all nodes and other editors can read.
 #[derive(Debug, Clone)]
 pub struct Checked {
     pub bytes: Bytes,
@@ -30,22 +27,36 @@ pub struct Checked {
 }
 
 impl Checked {
-    pub async fn of(bytes: Bytes, work: Work) -> Result<Checked, Malformed> {
+    pub async fn of(bytes: Bytes, data: &Data) -> Result<Checked, Malformed> {
+        let level = data.catalog().level;
         if bytes.len() <= SMALL_BYTES {
-            return Checked::at_once(bytes);
+            return Checked::at_once(bytes, level);
         }
-        let checked = Box::pin(work.run(move || Checked::at_once(bytes))).await;
+        let checked = Box::pin(data.work().run(move || Checked::at_once(bytes, level))).await;
         checked.unwrap_or(Err(Malformed("it cannot be read")))
     }
 
-    fn at_once(bytes: Bytes) -> Result<Checked, Malformed> {
-        let shape = Shape::of(&bytes)?;
-        guarded(|| Update::decode_v1(&bytes).ok())
-            .map_err(|_| Malformed("a format or an embedded object is no JSON"))?;
+    fn at_once(bytes: Bytes, level: Level) -> Result<Checked, Malformed> {
+        let (mut inserts, mut first, mut is_json, mut has_hook) = (false, None, true, false);
+        decode::update(&bytes, &mut Clocks::default(), |run| {
+            inserts = true;
+            first = first.or_else(|| Typed::of(&run));
+            is_json &= document::json_of(&run)
+                .is_none_or(|json| serde_json::from_slice::<IgnoredAny>(json).is_ok());
+            has_hook |= document::is_hook(&run);
+        })?;
+        if !is_json {
+            return Err(Malformed("a format or an embedded object is no JSON"));
+        }
+        if level < Level::EXACT_TEXTS && (has_hook || !document::reads(&bytes)) {
+            return Err(Malformed(
+                "older nodes cannot read one of its values: upgrade all regions",
+            ));
+        }
         Ok(Checked {
             bytes,
-            inserts: !shape.inserted.is_empty(),
-            first: shape.first,
+            inserts,
+            first,
         })
     }
 
@@ -65,39 +76,31 @@ impl Checked {
 /// One update that has all that these have.
 pub fn merge(updates: &[Bytes]) -> Result<Bytes, DataError> {
     match updates {
-        [] => Ok(Bytes::from_static(EMPTY)),
         [one] => Ok(one.clone()),
-        many if many.len() > 2 * FOLDED_AT => merge(
-            &many
-                .chunks(FOLDED_AT)
-                .map(merge)
-                .collect::<Result<Vec<_>, _>>()?,
-        ),
-        some => guarded(|| yrs::merge_updates_v1(some).ok()).map(Bytes::from),
+        many => Ok(merged(many)?.encode()),
     }
 }
 
 /// The same for updates that it is to replace: it is seen to have each of their clocks.
 pub fn bundle(updates: &[Bytes]) -> Result<Bytes, DataError> {
-    let merged = merge(updates)?;
-    covers(std::slice::from_ref(&merged), updates)
-        .then_some(merged)
+    let bundle = merge(updates)?;
+    covers(std::slice::from_ref(&bundle), updates)
+        .then_some(bundle)
         .ok_or(DataError::NotMerged)
 }
 
-/// A bundle without what was deleted in it. Updates that rest on missing ones may stay a bundle.
-pub(crate) fn whole(updates: &[Bytes]) -> Result<Bytes, DataError> {
-    let merged = bundle(updates)?;
-    let written = with_document(&merged, |doc| {
-        Bytes::from(
-            doc.transact()
-                .encode_state_as_update_v1(&StateVector::default()),
-        )
-    });
-    Ok(written
-        .ok()
-        .filter(|whole| covers(std::slice::from_ref(whole), updates))
-        .unwrap_or(merged))
+/// A bundle without what was deleted in it. It is read again, and seen to have all other content byte for byte.
+pub(crate) fn whole(updates: &[Bytes], keeps_deleted: bool) -> Result<Bytes, DataError> {
+    let whole = [garbage::collect(merged(updates)?, keeps_deleted)];
+    let (before, after) = (merged(updates)?, merged(&whole)?);
+    let orphans = after.runs.iter().filter(|run| run.kind == kind::GARBAGE);
+    let deleted = before.deleted.0.iter().copied();
+    let gone = Clocks::of(orphans.map(Run::stretch).chain(deleted));
+    let is_same = content(before.beyond(&gone)) == content(after.beyond(&gone));
+    match is_same && covers(&whole, updates) {
+        true => Ok(whole[0].clone()),
+        false => bundle(updates),
+    }
 }
 
 /// Whether `all` have each insert and delete of `some`.
@@ -113,62 +116,33 @@ pub fn state_vector(updates: &[Bytes]) -> Result<Vec<u8>, DataError> {
 
 /// What a client lacks that has a [checked](super::shape::check_state_vector) state vector.
 pub fn difference(updates: &[Bytes], state_vector: &[u8]) -> Result<Bytes, DataError> {
-    let merged = merge(updates)?;
-    if state_vector == [0] {
-        return Ok(merged);
+    match decode::state_vector(state_vector) {
+        Ok(known) if !known.is_empty() => Ok(merged(updates)?.beyond(&known).encode()),
+        _ => merge(updates),
     }
-    // A clock in the middle of a character cuts nothing off: the client gets all.
-    Ok(guarded(|| yrs::diff_updates_v1(&merged, state_vector).ok()).map_or(merged, Bytes::from))
 }
 
-/// Loads an update into a document, on a thread whose stack is deep enough for it.
-pub(crate) fn with_document<T: Send>(
-    update: &[u8],
-    look: impl FnOnce(&Doc) -> T + Send,
-) -> Result<T, DataError> {
-    with_room_for(update, EMPTY, look)
+fn merged(updates: &[Bytes]) -> Result<Merged<'_>, DataError> {
+    Merged::of(updates).map_err(|_| DataError::NotMerged)
 }
 
-/// The same for one that is to get a `later` update, too.
-pub(crate) fn with_room_for<T: Send>(
-    update: &[u8],
-    later: &[u8],
-    look: impl FnOnce(&Doc) -> T + Send,
-) -> Result<T, DataError> {
-    let types_of = |update| Shape::of(update).map_err(|_| DataError::NotMerged);
-    let types = types_of(update)?.types + types_of(later)?.types;
-    let load = || {
-        // Cleaning up would delete formats, and no editor would be told.
-        let doc = Doc::with_options(Options {
-            offset_kind: OffsetKind::Utf16,
-            cleanup_formatting: false,
-            ..Options::default()
-        });
-        doc.transact_mut()
-            .apply_update(Update::decode_v1(update).ok()?)
-            .ok()?;
-        Some(look(&doc))
-    };
-    let thread = std::thread::Builder::new()
-        .name("text".into())
-        .stack_size(STACK_BYTES + types * STACK_BYTES_A_TYPE);
-    std::thread::scope(|scope| thread.spawn_scoped(scope, load).ok()?.join().ok()?)
-        .ok_or(DataError::NotMerged)
-}
-
-/// `yrs` panics at some updates that contradict each other.
-fn guarded<T>(work: impl FnOnce() -> Option<T>) -> Result<T, DataError> {
-    catch_unwind(AssertUnwindSafe(work))
-        .ok()
-        .flatten()
-        .ok_or(DataError::NotMerged)
+/// The bytes of all runs, however those are cut.
+fn content(merged: Merged<'_>) -> Vec<u8> {
+    let mut all = Vec::new();
+    for run in merged.runs {
+        let [before, behind] = run.halves.map(|has| if has { "\u{fffd}" } else { "" });
+        all.extend([before.as_bytes(), run.content, behind.as_bytes()].concat());
+    }
+    all
 }
 
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use yrs::{GetString as _, Text as _};
+    use yrs::updates::decoder::Decode as _;
+    use yrs::{Doc, GetString as _, Text as _, Transact as _, Update};
 
+    use super::document::with_document;
     use super::*;
 
     /// Three editors, each of which sometimes takes all updates so far. Answers with those, and with the text of them all.
@@ -221,10 +195,10 @@ mod tests {
         fn folds_of_any_updates_that_overlap_merge_to_the_same_text(steps in steps(), picks in any::<[u64; 2]>()) {
             let (updates, text) = typed(&steps);
             let picked = |mask: u64| Vec::from_iter((0..).zip(&updates).filter(|(n, _)| mask >> n & 1 == 1).map(|(_, one)| one.clone()));
-            let mut parts = vec![whole(&picked(picks[0])).unwrap(), bundle(&picked(picks[1])).unwrap(), whole(&updates[..updates.len() / 2]).unwrap()];
+            let mut parts = vec![whole(&picked(picks[0]), false).unwrap(), bundle(&picked(picks[1])).unwrap(), whole(&updates[..updates.len() / 2], false).unwrap()];
             parts.extend(picked(!(picks[0] | picks[1])));
             prop_assert_eq!(&with_document(&merge(&parts).unwrap(), text_of).unwrap(), &text);
-            prop_assert_eq!(&with_document(&whole(&parts).unwrap(), text_of).unwrap(), &text);
+            prop_assert_eq!(&with_document(&whole(&parts, false).unwrap(), text_of).unwrap(), &text);
         }
 
         #[test]
@@ -232,8 +206,8 @@ mod tests {
             let (mut updates, _) = typed(&steps);
             let mut damaged = merge(&updates).unwrap().to_vec();
             *at.get_mut(&mut damaged) = byte;
-            updates.extend(Checked::at_once(damaged.into()).map(|checked| checked.bytes));
-            prop_assert!(covers(&[whole(&updates).unwrap()], &updates));
+            updates.extend(Checked::at_once(damaged.into(), Level::NEWEST).map(|checked| checked.bytes));
+            prop_assert!(covers(&[whole(&updates, false).unwrap()], &updates));
         }
     }
 }

@@ -24,6 +24,7 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         keeps_base,
         expires_after_ms,
         is_dropped_with_object,
+        keeps_deleted_content,
     } = rules;
     let range = |IdRange { region, from, to }: &IdRange| RangePb {
         region: region.to_string(),
@@ -44,6 +45,7 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         keeps_base: *keeps_base,
         expires_after_ms: *expires_after_ms,
         is_dropped_with_object: *is_dropped_with_object,
+        keeps_deleted_content: *keeps_deleted_content,
     })
 }
 
@@ -59,6 +61,7 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         keeps_base,
         expires_after_ms,
         is_dropped_with_object,
+        keeps_deleted_content,
     } = message.unwrap_or_default();
     let range = |RangePb { region, from, to }| {
         Ok(IdRange {
@@ -84,6 +87,7 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         keeps_base,
         expires_after_ms,
         is_dropped_with_object,
+        keeps_deleted_content,
     })
 }
 
@@ -166,6 +170,8 @@ pub(super) struct RulesPb {
     expires_after_ms: Option<u64>,
     #[prost(bool, tag = "10")]
     is_dropped_with_object: bool,
+    #[prost(bool, tag = "11")]
+    keeps_deleted_content: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -1,4 +1,4 @@
-//! One text: people type, delete and restore in any region, and folds are written long after they were read. Apply never looks
+//! One text: people type, delete, restore and purge in any region, and folds are written long after they were read. Apply never looks
 //! into an update, so here one is a set of numbers.
 
 use std::collections::BTreeSet;
@@ -28,6 +28,8 @@ pub(super) struct Pad {
     typed: Vec<(Dot, Option<u64>)>,
     /// Each delete, and what it had seen.
     deletes: Vec<(Dot, VersionVector)>,
+    /// Likewise each purge.
+    purges: Vec<(Dot, VersionVector)>,
     /// The fold that each region has read and not written.
     folds: [Vec<(Key, Change)>; REGIONS],
     /// What a client has read some time ago.
@@ -52,7 +54,7 @@ impl Workload for Pad {
     }
 
     fn step(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
-        match self.dice.below(22) {
+        match self.dice.below(23) {
             0 => self.context = store.applied(place).clone(),
             1 => store.now_ms += *self.dice.pick(&[HOUR_MS / 4, 20 * HOUR_MS]),
             _ if !store.has(place, &self.spec.name) => {}
@@ -65,6 +67,7 @@ impl Workload for Pad {
                     changes.map(|(key, change)| change.intent(self.spec.name.clone(), key));
                 write(store, place, intents.collect())?;
             }
+            20 => self.purge(store, place)?,
             18 | 19 => self.delete(store, place)?,
             _ => {
                 let was_deleted = self.is_deleted(store.applied(place));
@@ -78,7 +81,11 @@ impl Workload for Pad {
 
     fn check(&self, store: &Trio, place: usize) -> Result<(), Violation> {
         let (reader, applied) = (self.reader(store, place)?, store.applied(place));
-        let found = numbers(&reader.updates(reader.text.parts())?);
+        let mut found = numbers(&reader.updates(reader.text.parts())?);
+        // A fold that is concurrent with a purge may still have what that has taken.
+        for (_, seen) in self.purges.iter().filter(|(dot, _)| applied.covers(*dot)) {
+            found.extend(self.expected(seen));
+        }
         equal("nothing-typed-is-lost", &self.expected(applied), &found)?;
         equal(
             "deleted-or-whole",
@@ -140,6 +147,7 @@ impl Pad {
             key: Key::new("home".into()).map_err(Violation::broken)?,
             typed: Vec::new(),
             deletes: Vec::new(),
+            purges: Vec::new(),
             folds: Default::default(),
             context: VersionVector::new(),
             first_declared: Vec::new(),
@@ -186,6 +194,29 @@ impl Pad {
         let dot = write(store, place, vec![intent])?;
         self.deletes.extend(dot.map(|dot| (dot, seen)));
         Ok(())
+    }
+
+    fn purge(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
+        let (id, seen) = (self.dice.draw(), store.applied(place).clone());
+        let reader = self.reader(store, place)?;
+        if !reader.is_deleted_for_all()? {
+            return Ok(());
+        }
+        let changes = reader
+            .text
+            .purge(&self.key, Bytes::new(), id.into())
+            .into_iter();
+        let intents = changes.map(|(key, change)| change.intent(self.spec.name.clone(), key));
+        let Some(dot) = write(store, place, intents.collect())? else {
+            return Ok(());
+        };
+        self.purges.push((dot, seen));
+        let reader = self.reader(store, place)?;
+        let mut kept = reader.updates(reader.text.parts())?;
+        for version in reader.text.versions() {
+            kept.extend(reader.updates_at(version.time())?);
+        }
+        equal("a-purge-leaves-nothing", &BTreeSet::new(), &numbers(&kept))
     }
 
     fn read_fold(&mut self, store: &Trio, place: usize) -> Result<(), Violation> {
