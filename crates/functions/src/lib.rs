@@ -1,6 +1,6 @@
-//! Runs the merge functions and [`design`] functions of users: JavaScript without clock, randomness or I/O, within bounds.
+//! Runs the merge functions and [`design`] functions of users: JavaScript without I/O, within bounds.
 //!
-//! Each call gets an engine of its own. Nothing is left of earlier calls, neither variables nor garbage nor counted steps,
+//! A merge has no clock and no randomness, and each call gets an engine of its own. Nothing is left of earlier calls, neither variables nor garbage nor counted steps,
 //! so the result is a function of source and arguments, in every region.
 
 pub mod design;
@@ -77,7 +77,8 @@ fn with_function<T>(
     source: &str,
     run: impl for<'js> FnOnce(Function<'js>, Function<'js>) -> rquickjs::Result<T>,
 ) -> Result<T, Failure> {
-    in_engine::<Intrinsics, _>(|ctx, call| {
+    in_engine::<Intrinsics, _>(MEMORY_BYTES, |ctx, _| {
+        let call = ctx.eval(include_str!("sandbox.js"))?;
         ctx.eval_with_options::<(), _>(source, of_user(true))?;
         let merge: Option<Function<'_>> =
             ctx.eval("typeof merge === 'function' ? merge : undefined")?;
@@ -86,50 +87,63 @@ fn with_function<T>(
     .ok_or(Failure::NoMerge)
 }
 
-/// Gives `run` a new engine in which `sandbox.js` has run, and that file's value.
+/// What the call that is under way may still use.
+struct Budget {
+    began: Cell<Instant>,
+    steps: Cell<u32>,
+    /// The bound that has stopped it.
+    stopped: Cell<Option<Failure>>,
+}
+
+impl Budget {
+    fn renew(&self, more_steps: u32) {
+        self.began.set(Instant::now());
+        self.steps.set(STEPS_MAX.saturating_add(more_steps));
+    }
+
+    fn is_late(&self) -> bool {
+        let is_late = self.began.get().elapsed() > TIME_MAX;
+        if is_late {
+            self.stopped.set(Some(Failure::Time));
+        }
+        is_late
+    }
+
+    fn is_spent(&self) -> bool {
+        let Some(left) = self.steps.get().checked_sub(STEPS_A_POLL) else {
+            self.stopped.set(Some(Failure::Steps));
+            return true;
+        };
+        self.steps.set(left);
+        self.is_late()
+    }
+}
+
+/// Gives `run` a new engine in which `bounds.js` has run.
 fn in_engine<I: Intrinsic, T>(
-    run: impl for<'js> FnOnce(&Ctx<'js>, Function<'js>) -> rquickjs::Result<T>,
+    memory_bytes: usize,
+    run: impl for<'js> FnOnce(&Ctx<'js>, &Budget) -> rquickjs::Result<T>,
 ) -> Result<T, Failure> {
     let runtime = Runtime::new().map_err(|_| Failure::Memory)?;
     let context = Context::custom::<I>(&runtime).map_err(|_| Failure::Memory)?;
-    let began = Instant::now();
-    let stopped = bound(&runtime, began);
-    let why = Rc::clone(&stopped);
-    let is_late = move || {
-        let is_late = began.elapsed() > TIME_MAX;
-        if is_late {
-            why.set(Some(Failure::Time));
-        }
-        is_late
-    };
+    let budget = Rc::new(Budget {
+        began: Instant::now().into(),
+        steps: STEPS_MAX.into(),
+        stopped: None.into(),
+    });
+    let (polled, asked) = (Rc::clone(&budget), Rc::clone(&budget));
+    runtime.set_memory_limit(memory_bytes);
+    runtime.set_max_stack_size(STACK_BYTES);
+    runtime.set_interrupt_handler(Some(Box::new(move || polled.is_spent())));
     let result = context.with(|ctx| {
-        ctx.eval(include_str!("sandbox.js"))
-            .and_then(|set_up: Function<'_>| set_up.call((Function::new(ctx.clone(), is_late)?,)))
-            .and_then(|call| run(&ctx, call))
+        let is_late = Function::new(ctx.clone(), move || asked.is_late());
+        ctx.eval(include_str!("bounds.js"))
+            .and_then(|set_up: Function<'_>| set_up.call((is_late?,)))
+            .and_then(|()| run(&ctx, &budget))
             .catch(&ctx)
             .map_err(failure)
     });
-    stopped.take().map_or(result, Err)
-}
-
-/// Sets the bounds. The cell tells which one has stopped the engine.
-fn bound(runtime: &Runtime, began: Instant) -> Rc<Cell<Option<Failure>>> {
-    runtime.set_memory_limit(MEMORY_BYTES);
-    runtime.set_max_stack_size(STACK_BYTES);
-    let stopped = Rc::new(Cell::new(None));
-    let (why, mut steps) = (Rc::clone(&stopped), 0);
-    runtime.set_interrupt_handler(Some(Box::new(move || {
-        steps += STEPS_A_POLL;
-        if steps > STEPS_MAX {
-            why.set(Some(Failure::Steps));
-        } else if began.elapsed() > TIME_MAX {
-            why.set(Some(Failure::Time));
-        } else {
-            return false;
-        }
-        true
-    })));
-    stopped
+    budget.stopped.take().map_or(result, Err)
 }
 
 fn of_user(is_strict: bool) -> EvalOptions {
