@@ -5,6 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use atoll_api::manifest::Origin;
+use atoll_core::{ReplicaId, VersionVector};
+use atoll_store::engine::{Engine, OpenError};
 use atoll_store::{Catalog, Identity};
 
 use super::Data;
@@ -27,6 +29,21 @@ impl Data {
 
     pub fn work(&self) -> Work {
         self.node().surroundings.work
+    }
+
+    /// See [`Engine::scratch`].
+    pub fn scratch(&self) -> Result<Arc<dyn Engine>, OpenError> {
+        self.node().engine.scratch()
+    }
+
+    /// Changes when this node's state may have lost entries, or have got some that are older than others.
+    pub fn replacements(&self) -> (ReplicaId, u64) {
+        (self.node().replica(), self.node().published.replacements())
+    }
+
+    /// All that this node has applied.
+    pub fn applied(&self) -> Arc<VersionVector> {
+        self.node().vector()
     }
 
     pub fn browser_origins(&self) -> Vec<Origin> {

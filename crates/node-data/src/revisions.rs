@@ -7,7 +7,7 @@ use atoll_core::revisions::{Answer, Change};
 use atoll_core::{CollectionName, Key};
 use atoll_store::StoreError;
 use atoll_store::engine::{Budgeted, Read};
-use atoll_store::revisions::{self, Reader, Row, Span};
+use atoll_store::revisions::{self, Reader, Span, Totals};
 
 use super::{Data, DataError, Write};
 
@@ -25,7 +25,7 @@ impl Data {
         collection: CollectionName,
         span: Span,
         limit: usize,
-    ) -> Result<Vec<Row<Name>>, DataError> {
+    ) -> Result<Vec<(Name, Totals)>, DataError> {
         Ok(self
             .read_items(
                 limit,

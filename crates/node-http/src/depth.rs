@@ -1,7 +1,7 @@
 //! JSON's nesting, measured before anything is parsed: one pass, no recursion, no memory.
 
 /// Whether objects and lists are nested deeper than `depth_max`.
-pub(crate) fn is_deeper_than(depth_max: usize, json: &[u8]) -> bool {
+pub fn is_deeper_than(depth_max: usize, json: &[u8]) -> bool {
     let mut depth = 0_usize;
     let mut bytes = json.iter();
     while let Some(byte) = bytes.next() {

@@ -15,7 +15,7 @@ mod authorize;
 pub mod body;
 pub mod bounds;
 mod cors;
-mod depth;
+pub mod depth;
 pub mod json;
 pub mod media;
 mod observe;
@@ -23,6 +23,7 @@ pub mod other_site;
 pub mod path;
 pub mod problem;
 mod protocol;
+mod quotes;
 pub mod sending;
 mod server;
 mod unread;
@@ -82,6 +83,10 @@ impl Http {
 
     pub fn data(&self) -> &Data {
         &self.0.data
+    }
+
+    pub fn has_tls(&self) -> bool {
+        self.0.tls.is_some()
     }
 
     /// Cancelled when the node is about to stop.

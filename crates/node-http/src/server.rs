@@ -231,7 +231,10 @@ impl Serving {
         };
         let connection = self
             .builder
-            .serve_connection_with_upgrades(TokioIo::new(watched), service)
+            .serve_connection_with_upgrades(
+                TokioIo::new(super::quotes::Escaping::new(watched)),
+                service,
+            )
             .into_owned();
         tokio::pin!(connection);
         let bounds = self.bounds;

@@ -101,6 +101,7 @@ pub struct Published {
     catalog: RwLock<Arc<Catalog>>,
     tail: Mutex<Tail>,
     replacing: AtomicBool,
+    replacements: AtomicU64,
     salvaging: AtomicBool,
     metrics: Arc<Metrics>,
     began: Instant,
@@ -130,6 +131,7 @@ impl Published {
             catalog: RwLock::new(Arc::clone(region.catalog())),
             tail: Mutex::default(),
             replacing: AtomicBool::new(false),
+            replacements: AtomicU64::new(0),
             salvaging: AtomicBool::new(false),
             metrics,
             began: Instant::now(),
@@ -235,7 +237,14 @@ impl Published {
         self.replacing.load(Ordering::Acquire)
     }
 
+    /// How often that has begun.
+    pub fn replacements(&self) -> u64 {
+        self.replacements.load(Ordering::Acquire)
+    }
+
     pub(crate) fn set_replacing(&self, is_replacing: bool) {
+        self.replacements
+            .fetch_add(is_replacing.into(), Ordering::AcqRel);
         self.replacing.store(is_replacing, Ordering::Release);
     }
 

@@ -276,13 +276,25 @@ impl<'a> Reader<'a> {
             .collect()
     }
 
+    /// The key of the first local document whose id is not less than this one. It may have been deleted.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn first_local(&self, id: &[u8]) -> Result<Option<Key>, StoreError> {
+        let id = id.max(keys::LOCAL.as_bytes());
+        let from = [self.name.key().as_bytes(), id].concat();
+        let all = self.name.document(keys::LOCAL);
+        Ok(first_key(self.read, self.collection, &from)?
+            .filter(|key| key.as_bytes().starts_with(all.as_bytes())))
+    }
+
     /// It keeps what it reads, so each read has its own.
     fn state(&self) -> Transaction<'a> {
         Transaction::new(self.read, 0)
     }
 }
 
-/// The databases of a collection.
+/// The databases of a collection, with those that were deleted.
 ///
 /// # Errors
 /// When the state cannot be read.
@@ -291,13 +303,10 @@ pub fn databases(
     collection: &CollectionName,
     span: &Span,
     limit: usize,
-) -> Result<Vec<Row<Name>>, StoreError> {
+) -> Result<Vec<(Name, Totals)>, StoreError> {
     check_indexed(read, collection)?;
     let row = |(place, totals): (Vec<u8>, Bytes)| {
-        let name = Totals::decode(totals)?
-            .exists()
-            .then_some(revisions::decode_key(&place)?.0);
-        Ok((place, name))
+        Ok((revisions::decode_key(&place)?.0, Totals::decode(totals)?))
     };
     span.read(read, &Table::Databases.key(collection, &[]), limit)?
         .into_iter()

@@ -162,6 +162,14 @@ pub trait Engine: Read {
     /// [`EngineError`] when the disk fails.
     fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError>;
 
+    /// An empty engine for what a node derives and can derive again. It shares this one's disk and memory, and is gone with the next start.
+    ///
+    /// # Errors
+    /// [`OpenError`].
+    fn scratch(&self) -> Result<Arc<dyn Engine>, OpenError> {
+        Ok(Arc::new(MemoryEngine::new()))
+    }
+
     /// Makes everything written so far durable, all families at one instant.
     ///
     /// What a caller read before it called is durable when this returns: that is how far the Raft log may

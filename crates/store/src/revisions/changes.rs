@@ -69,6 +69,20 @@ impl Reader<'_> {
         Ok(changes)
     }
 
+    /// The number of a document's last change in this region.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn number_of(&self, document: &Document) -> Result<u64, StoreError> {
+        let Some(last) = document.summary.changes.last() else {
+            return Ok(0);
+        };
+        let key = revisions::change_key(self.collection, &self.name, *last);
+        let row = self.read.get(crate::engine::Family::Meta, &key)?;
+        let row: Option<ChangeRow> = row.map(revisions::decode).transpose()?;
+        Ok(row.map_or(0, |row| row.number))
+    }
+
     /// The next one last.
     fn changes_of(
         &self,

@@ -48,8 +48,7 @@ pub(super) fn take(
 ) -> Result<Checkpoint, EngineError> {
     let folder = directory.join(FOLDER);
     fs::create_dir_all(&folder).map_err(|error| failed("make", &folder, &error))?;
-    let number = TAKEN.fetch_add(1, Ordering::Relaxed);
-    let copy = Directory(folder.join(number.to_string()));
+    let copy = Directory(new_place(directory));
     rocksdb::checkpoint::Checkpoint::new(database)
         .and_then(|links| links.create_checkpoint_with_log_size(&copy.0, NEVER_FLUSH))
         .map_err(|error| engine_error(directory, "copy", error))?;
@@ -66,6 +65,12 @@ pub(super) fn take(
         default_read: options::uncached(),
         _directory: copy,
     })
+}
+
+/// A path that nothing has had in this process. Every version removes it when it starts.
+pub(super) fn new_place(directory: &Path) -> PathBuf {
+    let number = TAKEN.fetch_add(1, Ordering::Relaxed);
+    directory.join(FOLDER).join(number.to_string())
 }
 
 /// Removes what checkpoints a process left that ended without dropping them.

@@ -244,6 +244,11 @@ impl Engine for RocksEngine {
         Ok(bytes)
     }
 
+    fn scratch(&self) -> Result<Arc<dyn Engine>, OpenError> {
+        let directory = checkpoint::new_place(&self.directory);
+        Ok(Arc::new(RocksEngine::open(&directory, &self.settings)?))
+    }
+
     fn disk(&self) -> Result<Disk, EngineError> {
         let (free_bytes, total_bytes) = room(&self.directory)?;
         let used_bytes = used(&self.directory)
