@@ -1,203 +1,238 @@
-//! `_all_docs`, and the walk over live documents that queries share with it.
+//! `_all_docs`, `_design_docs` and `_local_docs`.
 
 use axum::body::Body;
 use axum::response::Response;
 use serde_json::{Value as Json, json};
 
 use atoll_core::revisions::keys;
-use atoll_store::revisions::{Document, Span};
+use atoll_store::revisions::{Counts, Document, Span};
 
-use super::call::{Call, Params};
+use super::call::Call;
+use super::error::Error;
 use super::out::{self, Out};
-use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
+use super::params::Params;
+use super::range::{self, Range};
+use super::shown::{Extras, Opened, PAGE, Shown};
+use super::walk::{Listed, Walk};
 use super::{Result, server};
 use atoll_node_data::Database;
 
-/// Live documents in order of ids or of a declared field. Each page is a snapshot of its own.
-#[derive(Clone, Default)]
-pub(super) struct Walk {
-    pub(super) field: Option<u8>,
-    pub(super) span: Span,
-    /// `None`: without bodies.
-    pub(super) extras: Option<Extras>,
-    pub(super) is_over: bool,
+/// In a larger database, the documents before a page are not counted.
+const COUNTED_MAX: u64 = 10_000;
+const LOCALS_MAX: usize = 100_000;
+
+struct Query {
+    database: Database,
+    /// What the ids of the list begin with.
+    prefix: &'static str,
+    range: Range,
+    extras: Option<Extras>,
+    tells_seq: bool,
 }
 
-pub(super) struct Listed {
-    pub(super) place: Vec<u8>,
-    pub(super) document: Document,
-    pub(super) shown: Option<Shown>,
+/// A row, and its document if that is wanted.
+struct Row {
+    json: Json,
+    shown: Option<Shown>,
 }
 
-impl Walk {
-    /// Perhaps none, among many deleted documents.
-    pub(super) async fn next(&mut self, database: &Database, wanted: usize) -> Result<Vec<Listed>> {
-        tokio::task::yield_now().await;
-        let before = self.clone();
-        let read = database.read(move |reader| {
-            let (mut walk, mut page, mut bytes) = (before.clone(), Vec::new(), 0);
-            let rows = reader.list(walk.field, &walk.span, PAGE)?;
-            walk.is_over = rows.len() < PAGE;
-            for (place, document) in rows {
-                if page.len() >= wanted || bytes > PAGE_BYTES {
-                    walk.is_over = false;
-                    break;
-                }
-                walk.span.pass(&place);
-                let Some(opened) = document.map(|document| Opened::new(reader, document)) else {
-                    continue;
-                };
-                let shown = walk
-                    .extras
-                    .as_ref()
-                    .map_or(Ok(None), |extras| opened.winner(extras))?
-                    .inspect(|shown| bytes += shown.bytes());
-                page.push(Listed {
-                    place,
-                    document: opened.document,
-                    shown,
-                });
-            }
-            Ok((walk, page))
-        });
-        let page;
-        (*self, page) = read.await?;
-        Ok(page)
-    }
-}
-
-pub(super) async fn list(mut call: Call, body: Body, prefix: &'static str) -> Result<Response> {
-    call.take_params(body).await?;
-    let Call {
-        database, params, ..
-    } = call;
-    let (mut skip, limit) = (
-        params.number("skip")?.unwrap_or(0),
-        params.number("limit")?.unwrap_or(usize::MAX),
-    );
-    let (counts, extras, mut walk) = (
-        server::counts(&database).await?,
-        Extras::if_included(&params)?,
-        Walk {
-            span: span(&database, &params, prefix)?,
-            ..Walk::default()
-        },
-    );
+pub(super) async fn list(
+    mut call: Call,
+    body: Body,
+    prefix: &'static str,
+    is_many: bool,
+) -> Result<Response> {
+    let all = call.take_queries(body, is_many).await?;
+    let queries: Vec<_> = all
+        .iter()
+        .map(|params| Query::of(&call.database, prefix, params))
+        .collect::<Result<_>>()?;
+    let counts = server::totals(&call.database).await?.counts;
     out::streamed(out::JSON, |mut out| async move {
-        out.text(format!(
-            r#"{{"total_rows":{},"offset":{skip},"#,
-            if prefix.is_empty() {
-                counts.documents
-            } else {
-                counts.designs
-            }
-        ));
-        if params.flag("update_seq", false)? {
-            out.text(format!(
-                r#""update_seq":"{}","#,
-                server::update_seq(&database, &counts)
-            ));
+        for (n, query) in queries.iter().enumerate() {
+            out.begin_result(n, is_many);
+            query.answer(&mut out, &counts).await?;
         }
-        out.text("\"rows\":[\n");
-        if let Some(mut keys) = params.keys()? {
-            if walk.span.is_descending {
-                keys.reverse();
-            }
-            for key in keys.into_iter().skip(skip).take(limit) {
-                by_key(&mut out, &database, key, extras.clone()).await?;
-            }
-            walk.is_over = true;
-        }
-        while !walk.is_over && skip > 0 {
-            skip -= walk.next(&database, skip).await?.len();
-        }
-        walk.extras = extras;
-        while !walk.is_over && out.rows < limit {
-            for Listed {
-                document, shown, ..
-            } in walk.next(&database, limit - out.rows).await?
-            {
-                out.row(",\n").await;
-                out.with_document(&database, &row(&document), shown.as_ref())
-                    .await?;
-            }
-        }
-        out.text("\n]}\n");
+        out.end_results(queries.len(), is_many);
         Ok(out)
     })
     .await
 }
 
-/// A document, and unless it is deleted its winner.
-pub(super) async fn by_id(
-    database: &Database,
-    id: &str,
-    extras: Option<Extras>,
-) -> Result<Option<(Document, Option<Shown>)>> {
-    let id = id.to_owned();
-    let read = database.read(move |reader| {
-        let Some(opened) = Opened::by_id(reader, &id)? else {
-            return Ok(None);
+impl Query {
+    fn of(database: &Database, prefix: &'static str, params: &Params) -> Result<Query> {
+        if params.flag("group", false)? || params.number("group_level")? > Some(0) {
+            return Err(Error::bad_query("Invalid use of grouping on a map view."));
+        }
+        Ok(Query {
+            database: database.clone(),
+            prefix,
+            range: Range::of(params)?,
+            extras: Extras::if_included(params)?,
+            tells_seq: params.flag("update_seq", false)?,
+        })
+    }
+
+    async fn answer(&self, out: &mut Out, counts: &Counts) -> Result<()> {
+        let (database, Range { skip, limit, .. }) = (&self.database, &self.range);
+        let span = self
+            .range
+            .in_names(|id| keys::short_id(&database.name.document(id)).into());
+        let total = match self.prefix {
+            keys::LOCAL => None,
+            keys::DESIGN => Some(counts.designs),
+            _ => Some(counts.documents),
         };
-        let shown = extras
+        let offset = match total.filter(|_| self.range.keys.is_none()) {
+            Some(total) => self
+                .count(range::before(&span), counts)
+                .await?
+                .map(|before| total.min(before.saturating_add(*skip) as u64)),
+            None => None,
+        };
+        out.text(format!(
+            r#""total_rows":{},"offset":{},"#,
+            json!(total),
+            json!(offset)
+        ));
+        if self.tells_seq {
+            out.text(format!(
+                r#""update_seq":"{}","#,
+                server::update_seq(database, counts)
+            ));
+        }
+        out.text("\"rows\":[\n");
+        let locals = match (&self.range.keys, self.prefix) {
+            (None, keys::LOCAL) => Some(self.local_ids(self.within(span.clone())).await?),
+            _ => None,
+        };
+        match self.range.keys.as_ref().or(locals.as_ref()) {
+            Some(keys) => {
+                for key in keys.iter().skip(*skip).take(*limit) {
+                    self.send(out, self.by_key(key.clone()).await?).await?;
+                }
+            }
+            None => self.walk(out, self.within(span)).await?,
+        }
+        out.text("\n]}");
+        Ok(())
+    }
+
+    fn within(&self, mut span: Span) -> Span {
+        let Span { from, to, .. } = Span::of_prefix(self.prefix.as_bytes());
+        span.narrow(from, true);
+        to.into_iter().for_each(|to| span.narrow(to, false));
+        span
+    }
+
+    async fn count(&self, span: Span, counts: &Counts) -> Result<Option<usize>> {
+        let (mut walk, mut count) = (Walk::of(self.within(span)), 0);
+        walk.is_over = walk
+            .span
+            .to
             .as_ref()
-            .filter(|_| !opened.document.winner.is_deleted)
-            .map_or(Ok(None), |extras| opened.winner(extras))?;
-        Ok(Some((opened.document, shown)))
-    });
-    Ok(read.await?)
-}
-
-async fn by_key(
-    out: &mut Out,
-    database: &Database,
-    key: Json,
-    extras: Option<Extras>,
-) -> Result<()> {
-    let (row, shown) = match by_id(database, key.as_str().unwrap_or_default(), extras).await? {
-        Some((document, shown)) => (row(&document), shown),
-        None => (json!({"key": key, "error": "not_found"}), None),
-    };
-    out.row(",\n").await;
-    out.with_document(database, &row, shown.as_ref()).await
-}
-
-fn row(document: &Document) -> Json {
-    let mut row = json!({"id": document.id(), "key": document.id(), "value": {"rev": document.winner.rev.to_string()}});
-    if document.winner.is_deleted {
-        row["value"]["deleted"] = true.into();
-        row["doc"] = Json::Null;
+            .is_some_and(|to| *to <= walk.span.from);
+        if !walk.is_over
+            && self.prefix.is_empty()
+            && counts.documents + counts.deleted > COUNTED_MAX
+        {
+            return Ok(None);
+        }
+        while !walk.is_over {
+            count += walk.next(&self.database, PAGE).await?.len();
+        }
+        Ok(Some(count))
     }
-    row
+
+    async fn walk(&self, out: &mut Out, span: Span) -> Result<()> {
+        let (mut walk, mut skip, limit) = (Walk::of(span), self.range.skip, &self.range.limit);
+        while !walk.is_over && skip > 0 {
+            skip -= walk.next(&self.database, skip).await?.len();
+        }
+        walk.extras.clone_from(&self.extras);
+        while !walk.is_over && out.rows < *limit {
+            for Listed {
+                document, shown, ..
+            } in walk.next(&self.database, limit - out.rows).await?
+            {
+                self.send(out, Row::of(&document, shown, self.extras.is_some()))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn send(&self, out: &mut Out, row: Row) -> Result<()> {
+        out.row(",\n").await;
+        out.with_document(&self.database, &row.json, row.shown.as_ref())
+            .await
+    }
+
+    async fn by_key(&self, key: Json) -> Result<Row> {
+        let (extras, is_local) = (self.extras.clone(), self.prefix == keys::LOCAL);
+        let read = self.database.read(move |reader| {
+            let id = key.as_str().unwrap_or_default();
+            let row = if is_local {
+                Shown::local(reader, id)?.map(|shown| Row {
+                    json: json!({"id": id, "key": id, "value": {"rev": shown.rev.to_string()}}),
+                    shown: extras.is_some().then_some(shown),
+                })
+            } else if let Some(opened) = Opened::by_id(reader, id)? {
+                let wanted = extras
+                    .as_ref()
+                    .filter(|_| !opened.document.winner.is_deleted);
+                let shown = wanted.map_or(Ok(None), |extras| opened.winner(extras))?;
+                Some(Row::of(&opened.document, shown, extras.is_some()))
+            } else {
+                None
+            };
+            Ok(row.unwrap_or_else(|| Row {
+                json: json!({"key": key, "error": "not_found"}),
+                shown: None,
+            }))
+        });
+        Ok(read.await?)
+    }
+
+    /// They are in no index, and are found only in ascending order.
+    async fn local_ids(&self, span: Span) -> Result<Vec<Json>> {
+        let is_descending = span.is_descending;
+        let read = self.database.read(move |reader| {
+            let (mut ids, mut from) = (Vec::new(), span.from.clone());
+            while ids.len() <= LOCALS_MAX
+                && let Some(key) = reader.first_local(&from)?
+            {
+                let id = keys::short_id(&key);
+                if span.to.as_ref().is_some_and(|to| id.as_bytes() >= &to[..]) {
+                    break;
+                }
+                ids.extend(reader.local(&key)?.map(|_| Json::from(id)));
+                from = [id.as_bytes(), &[0]].concat();
+            }
+            Ok(ids)
+        });
+        let mut ids = read.await?;
+        if ids.len() > LOCALS_MAX {
+            return Err(Error::too_large(format!(
+                "a range has {LOCALS_MAX} local documents at most; narrow it"
+            )));
+        }
+        if is_descending {
+            ids.reverse();
+        }
+        Ok(ids)
+    }
 }
 
-fn span(database: &Database, params: &Params, prefix: &str) -> Result<Span> {
-    let is_descending = params.flag("descending", false)?;
-    let (mut span, key) = (
-        Span {
-            is_descending,
-            ..Span::of_prefix(prefix.as_bytes())
-        },
-        params.json("key")?,
-    );
-    for (bound, is_lower, is_inclusive) in [
-        (key.clone(), true, true),
-        (key, false, true),
-        (params.bound("start")?, !is_descending, true),
-        (
-            params.bound("end")?,
-            is_descending,
-            params.flag("inclusive_end", true)?,
-        ),
-    ] {
-        let mut place = match bound {
-            None | Some(Json::Null) => continue,
-            Some(Json::Bool(_) | Json::Number(_)) => Vec::new(),
-            Some(Json::String(id)) => keys::short_id(&database.name.document(&id)).into(),
-            Some(Json::Array(_) | Json::Object(_)) => vec![0xFF],
-        };
-        place.extend((is_lower != is_inclusive).then_some(0));
-        span.narrow(place, is_lower);
+impl Row {
+    fn of(document: &Document, shown: Option<Shown>, includes_docs: bool) -> Row {
+        let mut json = json!({"id": document.id(), "key": document.id(), "value": {"rev": document.winner.rev.to_string()}});
+        if document.winner.is_deleted {
+            json["value"]["deleted"] = true.into();
+            if includes_docs {
+                json["doc"] = Json::Null;
+            }
+        }
+        Row { json, shown }
     }
-    Ok(span)
 }

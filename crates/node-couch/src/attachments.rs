@@ -1,32 +1,29 @@
 //! Attachments at their own addresses. They are streamed both ways, a chunk at a time.
 
-use std::io::Write as _;
+use std::ops::Range;
 
 use axum::body::Body;
 use axum::response::Response;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use flate2::write::GzDecoder;
-use futures_util::{Stream, TryStreamExt as _, stream};
-use http::{HeaderValue, header};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use http::{HeaderValue, StatusCode, header};
 use http_body::Body as _;
 use md5::{Digest as _, Md5};
 
-use atoll_core::revisions::{self, Attachment, CHUNK_BYTES, Edit, Rev, Upload};
+use atoll_core::revisions::{self, Attachment, CHUNK_BYTES, Edit, Rev, Upload, keys};
 
 use super::call::Call;
 use super::error::Error;
+use super::gzip::{self, Frames};
 use super::incoming::{self, Incoming, Source};
 use super::out::{self, Out};
 use super::{Result, write};
 use atoll_node_data::Batch;
 use atoll_node_data::Database;
-use atoll_node_http::BODY_TIMEOUT;
 
 const BYTES_MAX: u64 = 256 << 20;
-/// So much is unpacked at once: it can grow a thousandfold.
-const PACKED_BYTES: usize = 512;
 const MISSING: &str = "Document is missing attachment";
 
 pub(super) async fn get(call: Call, id: String, name: String) -> Result<Response> {
@@ -43,14 +40,38 @@ pub(super) async fn get(call: Call, id: String, name: String) -> Result<Response
         .into_iter()
         .find(|one| one.name == name)
         .ok_or_else(|| Error::not_found(MISSING))?;
+    let tag = digest.trim_start_matches("md5-");
+    let is_current = [&format!("\"{tag}\""), ""].contains(&call.header(header::IF_RANGE));
+    let part = part(
+        if is_current {
+            call.header(header::RANGE)
+        } else {
+            ""
+        },
+        upload.length,
+    )?;
+    let (bytes, database) = (
+        part.clone().unwrap_or(0..upload.length),
+        call.database.clone(),
+    );
+    let length = bytes.end - bytes.start;
     let mut response = out::streamed(&content_type, |mut out| async move {
-        out.attachment(&call.database, upload, false)
+        out.attachment(&database, upload, bytes, false)
             .await
             .map(|()| out)
     })
     .await?;
+    if let Some(Range { start, end }) = part {
+        *response.status_mut() = StatusCode::PARTIAL_CONTENT;
+        response = out::with_header(
+            response,
+            header::CONTENT_RANGE,
+            &format!("bytes {start}-{}/{}", end - 1, upload.length),
+        );
+    }
     response.headers_mut().extend([
-        (header::CONTENT_LENGTH, upload.length.into()),
+        (header::CONTENT_LENGTH, length.into()),
+        (header::ACCEPT_RANGES, HeaderValue::from_static("bytes")),
         // A page among them must not act as the node's own.
         (
             header::CONTENT_SECURITY_POLICY,
@@ -61,7 +82,32 @@ pub(super) async fn get(call: Call, id: String, name: String) -> Result<Response
             HeaderValue::from_static("nosniff"),
         ),
     ]);
-    Ok(out::tagged(response, digest.trim_start_matches("md5-")))
+    Ok(out::unless_known(
+        out::tagged(response, tag),
+        call.header(header::IF_NONE_MATCH),
+    ))
+}
+
+/// The one stretch that a `Range` names. Any other header gets the whole, as HTTP allows.
+fn part(header: &str, length: u64) -> Result<Option<Range<u64>>> {
+    let ends = header
+        .strip_prefix("bytes=")
+        .and_then(|ends| ends.split_once('-'));
+    let part =
+        match ends.map(|(first, last)| (first, last, first.parse::<u64>(), last.parse::<u64>())) {
+            Some(("", _, _, Ok(count))) => length.saturating_sub(count)..length,
+            Some((_, "", Ok(first), _)) => first..length,
+            Some((_, _, Ok(first), Ok(last))) => first..last.saturating_add(1).min(length),
+            _ => return Ok(None),
+        };
+    if part.is_empty() {
+        return Err(Error::new(
+            416,
+            "requested_range_not_satisfiable",
+            "Requested range not satisfiable",
+        ));
+    }
+    Ok(Some(part))
 }
 
 /// Puts an attachment, or without `data` deletes it.
@@ -104,17 +150,6 @@ pub(super) async fn change(
         None => return Err(Error::not_found(MISSING)),
         Some(data) => {
             check_length(data.size_hint().lower())?;
-            let is_gzip = match call.header(header::CONTENT_ENCODING) {
-                "" | "identity" => false,
-                "gzip" => true,
-                _ => {
-                    return Err(Error::new(
-                        415,
-                        "bad_content_type",
-                        "send an attachment as it is, or with gzip",
-                    ));
-                }
-            };
             let _share = call.http.body_share(4 * CHUNK_BYTES)?;
             let mut attachment = incoming::attachment(
                 &name,
@@ -124,24 +159,26 @@ pub(super) async fn change(
                 &mut batch,
                 &document.id,
                 &mut attachment,
-                is_gzip,
-                frames(data),
+                gzip::frames(data),
             )
             .await?;
             document.attach(attachment, Source::Stored).map(|()| 201)?
         }
     };
-    write::store_one(database, batch, document, status).await
+    write::store_one(&call, batch, document, Some(&name), status).await
 }
 
 /// That revision, or the live winner.
-async fn revision(
+pub(super) async fn revision(
     database: &Database,
     id: &str,
     rev: Option<Rev>,
 ) -> Result<Option<revisions::Body>> {
-    let key = database.name.document(id);
+    let (key, is_local) = (database.name.document(id), id.starts_with(keys::LOCAL));
     let read = database.read(move |reader| {
+        if is_local {
+            return Ok(reader.local(&key)?.map(|local| local.body));
+        }
         let tree = reader.tree(&key)?;
         let stored = rev.as_ref().map_or(tree.live().next(), |rev| {
             tree.readable(&reader.totals.database)
@@ -152,18 +189,15 @@ async fn revision(
     Ok(read.await?)
 }
 
-/// A body that may take long, as long as it moves.
-pub(super) fn frames(body: Body) -> impl Stream<Item = Result<Bytes>> + Send {
-    stream::try_unfold(body.into_data_stream(), |mut frames| async {
-        let next = tokio::time::timeout(BODY_TIMEOUT, frames.try_next())
-            .await
-            .map_err(|_| {
-                Error::new(408, "timeout", "the body has stopped coming; send it again")
-            })?;
-        Ok(next
-            .map_err(|_| Error::bad_request("the body broke off; send it again"))?
-            .map(|bytes| (bytes, frames)))
-    })
+pub(super) fn chunks(database: &Database, upload: Upload) -> Frames<'_> {
+    stream::iter(0..upload.chunks())
+        .then(move |number| chunk(database, upload, number))
+        .boxed()
+}
+
+async fn chunk(database: &Database, upload: Upload, number: u64) -> Result<Bytes> {
+    let read = database.read(move |reader| Ok(reader.chunk(&reader.name.owner(&upload, number))?));
+    read.await?.ok_or_else(|| Error::not_found(MISSING))
 }
 
 /// Stores the bytes of an attachment, and notes their length and digest. Chunks that no revision comes to name are dropped later.
@@ -171,35 +205,14 @@ pub(super) async fn receive(
     batch: &mut Batch<'_>,
     id: &str,
     attachment: &mut Attachment,
-    is_gzip: bool,
-    data: impl Stream<Item = Result<Bytes>>,
+    mut data: Frames<'_>,
 ) -> Result<()> {
-    let no_gzip = |_| Error::bad_request("an attachment is not gzip, as it says; send it unpacked");
-    let (mut data, mut md5, mut gzip) = (
-        std::pin::pin!(data),
-        Md5::new(),
-        is_gzip.then(|| GzDecoder::new(Vec::new())),
-    );
-    let (upload, mut received, mut unpacked, mut is_over) =
-        (&mut attachment.upload, Bytes::new(), Vec::new(), false);
+    let (upload, mut md5) = (&mut attachment.upload, Md5::new());
+    let (mut unpacked, mut is_over) = (Vec::new(), false);
     while !is_over {
-        if received.is_empty() {
-            (is_over, received) = data
-                .try_next()
-                .await?
-                .map_or((true, Bytes::new()), |bytes| (false, bytes));
-        }
-        match &mut gzip {
-            Some(gzip) => {
-                if is_over {
-                    gzip.try_finish()
-                } else {
-                    gzip.write_all(&received.split_to(received.len().min(PACKED_BYTES)))
-                }
-                .map_err(no_gzip)?;
-                unpacked.append(gzip.get_mut());
-            }
-            None => unpacked.extend_from_slice(&std::mem::take(&mut received)),
+        match data.try_next().await? {
+            Some(bytes) => unpacked.extend_from_slice(&bytes),
+            None => is_over = true,
         }
         while unpacked.len() >= CHUNK_BYTES || (is_over && !unpacked.is_empty()) {
             let (number, chunk) = (
@@ -233,20 +246,50 @@ impl Out {
         &mut self,
         database: &Database,
         upload: Upload,
+        bytes: Range<u64>,
         as_base64: bool,
     ) -> Result<()> {
-        for number in 0..upload.chunks() {
+        let size = CHUNK_BYTES as u64;
+        for number in bytes.start / size..bytes.end.div_ceil(size) {
             self.flush_if_full().await;
-            let chunk = database
-                .read(move |reader| Ok(reader.chunk(&reader.name.owner(&upload, number))?))
-                .await?
-                .ok_or_else(|| Error::not_found(MISSING))?;
+            let whole = chunk(database, upload, number).await?;
+            let at = |place: u64| {
+                usize::try_from(place.saturating_sub(number * size))
+                    .map_or(whole.len(), |at| at.min(whole.len()))
+            };
+            let chunk = &whole[at(bytes.start)..at(bytes.end)];
             if as_base64 {
                 self.text(STANDARD.encode(chunk));
             } else {
-                self.buffer.extend_from_slice(&chunk);
+                self.buffer.extend_from_slice(chunk);
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_range_is_a_part_the_whole_or_refused() {
+        for (header, expected) in [
+            ("bytes=2-4", Ok(Some(2..5))),
+            ("bytes=7-", Ok(Some(7..10))),
+            ("bytes=7-99", Ok(Some(7..10))),
+            ("bytes=-3", Ok(Some(7..10))),
+            ("bytes=-30", Ok(Some(0..10))),
+            ("bytes=0-1,4-5", Ok(None)),
+            ("lines=1-2", Ok(None)),
+            ("bytes=10-", Err(416)),
+            ("bytes=3-1", Err(416)),
+        ] {
+            assert_eq!(
+                part(header, 10).map_err(|error| error.status),
+                expected,
+                "{header}"
+            );
+        }
     }
 }

@@ -1,17 +1,17 @@
 //! One request to a database: its parameters and its body.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::Query;
 use bytes::Bytes;
-use http::{HeaderMap, HeaderName, Uri, header};
-use serde::de::DeserializeOwned;
-use serde_json::Value as Json;
+use http::{HeaderMap, HeaderName, header};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use atoll_core::revisions::Rev;
 
 use super::error::Error;
+use super::index::Indexes;
+use super::params::Params;
 use super::{Result, incoming, json};
 use atoll_node_data::{DataError, Database};
 use atoll_node_http::{self as v1, Http};
@@ -19,83 +19,21 @@ use atoll_node_http::{self as v1, Http};
 pub(super) const REQUEST_BYTES_MAX: usize = 64 << 20;
 /// Of a body without documents.
 pub(super) const QUERY_BYTES_MAX: usize = 4 << 20;
+const QUERIES_MAX: usize = 1000;
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'-')
+    .remove(b'.')
+    .remove(b'_')
+    .remove(b'~');
 /// A longer body is parsed on another thread.
 const PARSED_AT_ONCE_BYTES: usize = 128 << 10;
 
 pub(super) struct Call {
     pub(super) http: Http,
     pub(super) database: Database,
+    pub(super) indexes: Arc<Indexes>,
     pub(super) params: Params,
     pub(super) headers: HeaderMap,
-}
-
-/// Unknown ones are allowed: filters get them.
-#[derive(serde::Serialize)]
-pub(super) struct Params(BTreeMap<String, String>);
-
-impl Params {
-    pub(super) fn of(uri: &Uri) -> Result<Params> {
-        Ok(Params(
-            Query::try_from_uri(uri)
-                .map_err(|error| Error::bad_query(error.body_text()))?
-                .0,
-        ))
-    }
-
-    pub(super) fn text(&self, name: &str) -> Option<&str> {
-        self.0
-            .get(name)
-            .map(String::as_str)
-            .filter(|text| !text.is_empty())
-    }
-
-    pub(super) fn json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
-        self.text(name)
-            .map(serde_json::from_str)
-            .transpose()
-            .map_err(|error| {
-                Error::bad_query(format!(
-                    "`{name}` is written as JSON: {:.200}",
-                    error.to_string()
-                ))
-            })
-    }
-
-    pub(super) fn flag(&self, name: &str, default: bool) -> Result<bool> {
-        self.text(name)
-            .map_or(Ok(default), |text| text.to_ascii_lowercase().parse())
-            .map_err(|_| Error::bad_query(format!("`{name}` is true or false")))
-    }
-
-    pub(super) fn number(&self, name: &str) -> Result<Option<usize>> {
-        self.text(name)
-            .map(str::parse)
-            .transpose()
-            .map_err(|_| Error::bad_query(format!("`{name}` is a whole number, 0 or more")))
-    }
-
-    /// `startkey` or `start_key`, and likewise the end.
-    pub(super) fn bound(&self, side: &str) -> Result<Option<Json>> {
-        Ok(self
-            .json(&format!("{side}key"))?
-            .or(self.json(&format!("{side}_key"))?))
-    }
-
-    pub(super) fn keys(&self) -> Result<Option<Vec<Json>>> {
-        match self.json("keys")? {
-            None | Some(Json::Null) => Ok(None),
-            Some(Json::Array(keys))
-                if self.bound("start")?.or(self.bound("end")?).is_none()
-                    && self.text("key").is_none() =>
-            {
-                Ok(Some(keys))
-            }
-            Some(Json::Array(_)) => Err(Error::bad_query(
-                "`keys` is incompatible with `key`, `start_key` and `end_key`",
-            )),
-            Some(_) => Err(Error::bad_request("`keys` body member must be an array.")),
-        }
-    }
 }
 
 impl Call {
@@ -110,11 +48,12 @@ impl Call {
     pub(super) fn rev(&self) -> Result<Option<Rev>> {
         let matched =
             Some(self.header(header::IF_MATCH).trim_matches('"')).filter(|tag| !tag.is_empty());
-        self.params
-            .text("rev")
-            .or(matched)
-            .map(incoming::rev)
-            .transpose()
+        match (self.params.text("rev"), matched) {
+            (Some(rev), Some(tag)) if rev != tag => Err(Error::bad_request(
+                "Document rev and etag have different values",
+            )),
+            (rev, tag) => rev.or(tag).map(incoming::rev).transpose(),
+        }
     }
 
     /// Reads a JSON body. The first answer is its share of the node's memory.
@@ -124,13 +63,6 @@ impl Call {
         bytes_max: usize,
         parse: impl FnOnce(&str) -> Result<T> + Send + 'static,
     ) -> Result<(v1::body::Held, T)> {
-        if !matches!(self.header(header::CONTENT_ENCODING), "" | "identity") {
-            return Err(Error::new(
-                415,
-                "bad_content_type",
-                "send JSON without Content-Encoding",
-            ));
-        }
         let held = v1::body::read(&self.http, body, bytes_max).await?;
         let parsed = self.parse_bytes(Bytes::clone(&held), parse).await?;
         Ok((held, parsed))
@@ -142,9 +74,9 @@ impl Call {
         parse: impl FnOnce(&str) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let is_short = bytes.len() <= PARSED_AT_ONCE_BYTES;
-        let parse = move || {
-            parse(str::from_utf8(&v1::json::text(bytes, json::DEPTH_MAX)?).unwrap_or_default())
-        };
+        // Depth is checked for each document: nothing before that recurses without a bound.
+        let parse =
+            move || parse(str::from_utf8(&v1::json::text(bytes, usize::MAX)?).unwrap_or_default());
         if is_short {
             parse()
         } else {
@@ -157,20 +89,77 @@ impl Call {
         }
     }
 
+    pub(super) async fn members(&self, body: Body) -> Result<Params> {
+        members(&self.http, body).await
+    }
+
     /// The members of a body, if there is one, count as parameters.
     pub(super) async fn take_params(&mut self, body: Body) -> Result<()> {
-        let parse = |text: &str| {
-            let mut params = Vec::new();
-            if !text.is_empty() {
-                json::members(text, "Request body", |name, value| {
-                    params.push((name.to_owned(), value.to_owned()));
-                    Ok(())
-                })?;
-            }
-            Ok(params)
-        };
-        let (_, params) = self.parse(body, QUERY_BYTES_MAX, parse).await?;
-        self.params.0.extend(params);
+        self.params = self
+            .members(body)
+            .await?
+            .and(std::mem::take(&mut self.params));
         Ok(())
+    }
+
+    /// The parameters of its one query, or with `is_many` of each of its `queries`.
+    pub(super) async fn take_queries(&mut self, body: Body, is_many: bool) -> Result<Vec<Params>> {
+        let members = self.members(body).await?;
+        match (members.text("queries"), is_many) {
+            (None, false) => Ok(vec![members.and(std::mem::take(&mut self.params))]),
+            (Some(_), false) => Err(Error::bad_request(
+                "The `queries` parameter is no longer supported at this endpoint; add /queries to the address",
+            )),
+            (list, true) => {
+                let queries = json::elements(list.unwrap_or_default(), "`queries`")?;
+                if queries.len() > QUERIES_MAX {
+                    return Err(Error::too_large(format!(
+                        "a request has {QUERIES_MAX} queries at most"
+                    )));
+                }
+                queries
+                    .into_iter()
+                    .map(|query| Ok(self.params.clone().and(Params::of_members(query)?)))
+                    .collect()
+            }
+        }
+    }
+
+    /// The address of the database, or of what lies below it.
+    pub(super) fn location(&self, below: &[&str]) -> String {
+        let forwarded = |name, own| {
+            Some(self.header(HeaderName::from_static(name)))
+                .filter(|text| !text.is_empty())
+                .unwrap_or(own)
+        };
+        let host = forwarded("x-forwarded-host", self.header(header::HOST));
+        let scheme = forwarded(
+            "x-forwarded-proto",
+            if self.http.has_tls() { "https" } else { "http" },
+        );
+        let origin = if host.is_empty() {
+            String::new()
+        } else {
+            format!("{scheme}://{host}")
+        };
+        let names = [
+            self.database.collection.as_str(),
+            self.database.name.as_str(),
+        ];
+        let path = names
+            .iter()
+            .chain(below)
+            .map(|name| utf8_percent_encode(name, ESCAPED).to_string());
+        format!("{origin}/couch/{}", Vec::from_iter(path).join("/"))
+    }
+}
+
+/// Of a body that is empty or an object.
+pub(super) async fn members(http: &Http, body: Body) -> Result<Params> {
+    let held = v1::body::read(http, body, QUERY_BYTES_MAX).await?;
+    let text = v1::json::text(Bytes::clone(&held), json::DEPTH_MAX)?;
+    match str::from_utf8(&text).unwrap_or_default() {
+        "" => Ok(Params::default()),
+        text => Params::of_members(text),
     }
 }

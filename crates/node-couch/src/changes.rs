@@ -17,6 +17,7 @@ use super::call::Call;
 use super::error::Error;
 use super::filter::Filter;
 use super::out::{self, Out};
+use super::params::Params;
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use super::{Result, server};
 use atoll_node_data::{DataError, Database};
@@ -27,13 +28,21 @@ const WAIT_MS: usize = 60_000;
 const HEARTBEAT_MS_MIN: usize = 50;
 /// Beyond so many, a document that regions wrote at once may have two rows.
 const TOLD_MAX: usize = 100_000;
+const LOSERS_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+pub(super) enum Kind {
     Normal,
     Longpoll,
     Continuous,
     EventSource,
+}
+
+/// How long a feed says nothing before a heartbeat, or else before it ends.
+#[derive(Clone, Copy)]
+pub(super) struct Silence {
+    pub(super) length: Duration,
+    pub(super) has_heartbeat: bool,
 }
 
 /// What is read of each change.
@@ -42,6 +51,7 @@ struct Reading {
     since: Sequence,
     is_descending: bool,
     has_all_leaves: bool,
+    reads_losers: bool,
     extras: Option<Extras>,
 }
 
@@ -49,6 +59,8 @@ struct Reading {
 pub(super) struct Row {
     pub(super) json: Json,
     pub(super) shown: Option<Shown>,
+    /// The first of the other leaves that it names, for a filter.
+    losers: Vec<Shown>,
     /// All that it tells of.
     heads: Vec<Position>,
 }
@@ -71,9 +83,7 @@ struct Feed {
     includes_docs: bool,
     limit: usize,
     seq_interval: usize,
-    has_heartbeat: bool,
-    /// Until a heartbeat, or else the end.
-    silence: Duration,
+    silence: Silence,
     number: u64,
     /// At most so many changes are left.
     pending: u64,
@@ -81,20 +91,58 @@ struct Feed {
     told: BTreeSet<Position>,
 }
 
+impl Row {
+    /// In the order of its `changes`.
+    pub(super) fn judged(&self) -> impl Iterator<Item = &Shown> {
+        self.shown.iter().chain(&self.losers)
+    }
+}
+
+impl Kind {
+    pub(super) fn of(params: &Params) -> Result<Kind> {
+        Ok(match params.text("feed") {
+            None | Some("normal") => Kind::Normal,
+            Some("longpoll") => Kind::Longpoll,
+            Some("continuous" | "live") => Kind::Continuous,
+            Some("eventsource") => Kind::EventSource,
+            Some(_) => {
+                return Err(Error::bad_request(
+                    "`feed` is normal, longpoll, continuous or eventsource",
+                ));
+            }
+        })
+    }
+
+    pub(super) fn is_list(self) -> bool {
+        matches!(self, Kind::Normal | Kind::Longpoll)
+    }
+}
+
+impl Silence {
+    pub(super) fn of(params: &Params) -> Result<Silence> {
+        let heartbeat = match params.flag("heartbeat", false) {
+            Ok(is_wanted) => is_wanted.then_some(WAIT_MS),
+            Err(_) => params
+                .number("heartbeat")?
+                .map(|ms| ms.max(HEARTBEAT_MS_MIN)),
+        };
+        let ms = heartbeat.or(params.number("timeout")?).unwrap_or(WAIT_MS);
+        Ok(Silence {
+            length: Duration::from_millis(ms.min(WAIT_MS) as u64),
+            has_heartbeat: heartbeat.is_some(),
+        })
+    }
+}
+
+pub(super) fn sequence(http: &Http, since: &str) -> Result<Sequence> {
+    Sequence::read(http.data().identity().store, since)
+        .map_err(|why| Error::bad_request(format!("`since` {why}; begin again with since=0")))
+}
+
 pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
     call.take_params(body).await?;
-    let (params, counts) = (&call.params, server::counts(&call.database).await?);
-    let kind = match params.text("feed") {
-        None | Some("normal") => Kind::Normal,
-        Some("longpoll") => Kind::Longpoll,
-        Some("continuous" | "live") => Kind::Continuous,
-        Some("eventsource") => Kind::EventSource,
-        Some(_) => {
-            return Err(Error::bad_request(
-                "`feed` is normal, longpoll, continuous or eventsource",
-            ));
-        }
-    };
+    let (params, counts) = (&call.params, server::totals(&call.database).await?.counts);
+    let kind = Kind::of(params)?;
     let (is_descending, filter) = (params.flag("descending", false)?, Filter::of(&call).await?);
     let resumed =
         Some(call.header(HeaderName::from_static("last-event-id"))).filter(|id| !id.is_empty());
@@ -105,15 +153,7 @@ pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
         .trim_matches('"')
     {
         "now" => counts.last,
-        text => Sequence::read(call.http.data().identity().store, text).map_err(|why| {
-            Error::bad_request(format!("`since` {why}; begin again with since=0"))
-        })?,
-    };
-    let heartbeat = match params.flag("heartbeat", false) {
-        Ok(is_wanted) => is_wanted.then_some(WAIT_MS),
-        Err(_) => params
-            .number("heartbeat")?
-            .map(|ms| ms.max(HEARTBEAT_MS_MIN)),
+        text => sequence(&call.http, text)?,
     };
     let included = Extras::if_included(params)?;
     let feed = Feed {
@@ -122,21 +162,18 @@ pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
         reading: Reading {
             since,
             is_descending,
-            has_all_leaves: params.text("style") == Some("all_docs"),
-            extras: included.or(filter.needs_documents().then(Extras::with_conflicts)),
+            has_all_leaves: params.choice("style", &["main_only", "all_docs"])? == "all_docs",
+            reads_losers: filter.needs_documents(),
+            extras: included.or(filter
+                .needs_documents()
+                .then(|| Extras::for_functions(false))),
         },
         filter,
-        limit: params.number("limit")?.unwrap_or(usize::MAX).max(1),
+        limit: params.number("limit")?.unwrap_or(usize::MAX),
         seq_interval: params.number("seq_interval")?.unwrap_or(1).max(1),
-        has_heartbeat: heartbeat.is_some(),
-        silence: Duration::from_millis(
-            heartbeat
-                .or(params.number("timeout")?)
-                .unwrap_or(WAIT_MS)
-                .min(WAIT_MS) as u64,
-        ),
+        silence: Silence::of(params)?,
         number: 0,
-        pending: 0,
+        pending: counts.changes,
         told: BTreeSet::new(),
         http: call.http,
         database: call.database,
@@ -155,7 +192,7 @@ pub(super) async fn changes(mut call: Call, body: Body) -> Result<Response> {
 impl Feed {
     async fn run(mut self, mut out: Out) -> Result<Out> {
         let mut changed = self.database.subscribe();
-        out.text(if self.is_list() {
+        out.text(if self.kind.is_list() {
             "{\"results\":[\n"
         } else {
             ""
@@ -187,7 +224,7 @@ impl Feed {
         if self.kind != Kind::EventSource {
             out.text(format!(
                 "{}\"last_seq\":\"{}\",\"pending\":{}}}\n",
-                if self.is_list() { "\n]," } else { "{" },
+                if self.kind.is_list() { "\n]," } else { "{" },
                 self.seq(),
                 self.pending
             ));
@@ -207,11 +244,11 @@ impl Feed {
             tokio::select! {
                 biased;
                 () = self.http.stopping().cancelled() => return false,
-                () = tokio::time::sleep_until(*last_word + self.silence) => {}
+                () = tokio::time::sleep_until(*last_word + self.silence.length) => {}
                 woken = changed.changed() => return woken.is_ok(),
             }
             // A node that has lost its region would keep its clients waiting for ever.
-            if !self.has_heartbeat
+            if !self.silence.has_heartbeat
                 || !(self.http.data().is_alone()
                     || Box::pin(self.http.data().catch_up()).await.is_ok())
             {
@@ -296,7 +333,7 @@ impl Feed {
             mut json, shown, ..
         }: Row,
     ) -> Result<()> {
-        out.row(if self.is_list() { ",\n" } else { "" }).await;
+        out.row(if self.kind.is_list() { ",\n" } else { "" }).await;
         if out.rows == 1 || out.rows.is_multiple_of(self.seq_interval) {
             json["seq"] = self.seq().into();
         }
@@ -315,10 +352,6 @@ impl Feed {
             Kind::EventSource => "\n\n",
         });
         Ok(())
-    }
-
-    fn is_list(&self) -> bool {
-        matches!(self.kind, Kind::Normal | Kind::Longpoll)
     }
 
     fn seq(&self) -> String {
@@ -362,11 +395,26 @@ impl Reading {
                 json["deleted"] = true.into();
             }
             let heads = document.summary.changes.clone();
-            let shown = self.extras.as_ref().map_or(Ok(None), |extras| {
-                Opened::new(reader, document).winner(extras)
-            })?;
+            let opened = Opened::new(reader, document);
+            let shown = (self.extras.as_ref()).map_or(Ok(None), |extras| opened.winner(extras))?;
             bytes += 256 * leaves.len() + shown.as_ref().map_or(0, Shown::bytes);
-            page.rows.push(Some(Row { json, shown, heads }));
+            let mut losers = Vec::new();
+            for leaf in leaves.iter().skip(1).filter(|_| self.reads_losers) {
+                let Some(loser) = opened
+                    .show(leaf, &Extras::default())?
+                    .filter(|_| bytes < LOSERS_BYTES_MAX)
+                else {
+                    break;
+                };
+                bytes += loser.bytes();
+                losers.push(loser);
+            }
+            page.rows.push(Some(Row {
+                json,
+                shown,
+                losers,
+                heads,
+            }));
         }
         Ok(page)
     }

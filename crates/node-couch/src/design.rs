@@ -1,185 +1,281 @@
-//! The functions of design documents. They run on the node that answers, never in apply.
+//! Design documents, and their functions. These run on the node that answers, never in apply.
 
 use std::sync::Arc;
 
-use serde::de::DeserializeOwned;
 use serde_json::{Value as Json, json};
 
-use atoll_core::revisions::keys;
-use atoll_functions::design::{self, Role};
-use atoll_store::revisions::Span;
+use atoll_core::lenient;
+use atoll_core::revisions::{Rev, keys};
+use atoll_functions::Failure;
+use atoll_functions::design::{self, Outcome, Role, Source};
+use atoll_store::StoreError;
+use atoll_store::revisions::{Document, Reader, Span};
 
 use super::error::Error;
-use super::incoming::Incoming;
-use super::shown::{Extras, PAGE, PAGE_BYTES, Shown};
-use super::write::Outcome;
-use super::{Result, all_docs};
-use atoll_node_data::Database;
+use super::{Result, builtin, route};
+use atoll_node_data::{DataError, Database};
+
+/// The winner of a design document.
+#[derive(Clone)]
+pub(super) struct Design {
+    pub(super) id: String,
+    pub(super) rev: Option<Rev>,
+    /// With `_id`.
+    pub(super) json: Json,
+}
+
+impl Design {
+    pub(super) async fn read(database: &Database, id: &str) -> Result<Design> {
+        let key = database.name.document(id);
+        let read = database.read(move |reader| {
+            Ok(match reader.document(key.clone())? {
+                None => Err(Error::missing()),
+                Some(document) if document.winner.is_deleted => Err(Error::not_found("deleted")),
+                Some(document) => Design::of(reader, &document, "")?.ok_or_else(Error::missing),
+            })
+        });
+        read.await?
+    }
+
+    /// Those that have a word somewhere, in order of their ids.
+    pub(super) async fn all_with(database: &Database, word: &'static str) -> Result<Vec<Design>> {
+        let read = database.read(move |reader| {
+            let limit = if reader.totals.counts.designs == 0 {
+                0
+            } else {
+                usize::MAX
+            };
+            let rows = reader.list(None, &Span::of_prefix(keys::DESIGN.as_bytes()), limit)?;
+            let documents = rows.into_iter().filter_map(|row| row.1);
+            let all =
+                documents.filter_map(|document| Design::of(reader, &document, word).transpose());
+            Ok(all.collect::<Result<_, _>>()?)
+        });
+        Ok(read.await?)
+    }
+
+    fn of(
+        reader: &Reader<'_>,
+        document: &Document,
+        word: &str,
+    ) -> Result<Option<Design>, StoreError> {
+        let body = reader.body(&document.key, &document.winner)?;
+        let body = body.filter(|body| String::from_utf8_lossy(&body.json).contains(word));
+        Ok(body.and_then(|body| {
+            let mut json = lenient::parse(&body.json)?;
+            json.as_object_mut()?
+                .insert("_id".into(), document.id().into());
+            Some(Design {
+                id: document.id().into(),
+                rev: Some(document.winner.rev.clone()),
+                json,
+            })
+        }))
+    }
+
+    /// The document of `design/name`, and the name.
+    pub(super) async fn named<'a>(
+        database: &Database,
+        named: &'a str,
+    ) -> Result<(Design, &'a str)> {
+        let parts = named.split_once('/').filter(|(_, name)| !name.is_empty());
+        let (design, name) = parts.ok_or_else(|| {
+            Error::bad_request("write `designname/filtername`, or `designname/viewname`")
+        })?;
+        let design = Design::read(database, &format!("{}{design}", keys::DESIGN)).await?;
+        Ok((design, name))
+    }
+
+    /// The function at a path of members. `last` are the arguments that end every call.
+    pub(super) fn function(&self, role: Role, path: &[&str], last: &[Json]) -> Result<Arc<Source>> {
+        self.check_language()?;
+        let member = path.iter().try_fold(&self.json, |object, name| {
+            object
+                .get(name)
+                .ok_or_else(|| Error::not_found(format!("missing json key: {name}")))
+        })?;
+        let text = member.as_str().ok_or_else(|| {
+            Error::not_found(
+                "the design document has no function there; write it as a string of JavaScript",
+            )
+        })?;
+        Ok(source(role, text, &self.json, last))
+    }
+
+    pub(super) fn language(&self) -> &str {
+        self.json["language"].as_str().unwrap_or("javascript")
+    }
+
+    pub(super) fn is_mango(&self) -> bool {
+        self.language() == "query"
+    }
+
+    pub(super) fn check_language(&self) -> Result<()> {
+        let language = self.language();
+        let is_known = language.eq_ignore_ascii_case("javascript");
+        is_known
+            .then_some(())
+            .ok_or_else(|| route::absent(&format!("functions in {language:.40}; write JavaScript")))
+    }
+
+    /// Refuses one that a client writes if its views could not be used.
+    pub(super) async fn check(&self, database: &Database) -> Result<()> {
+        let invalid = |why: String| Error::new(400, "invalid_design_doc", why);
+        for (name, kind) in [
+            ("views", "object"),
+            ("filters", "object"),
+            ("options", "object"),
+            ("shows", "object"),
+            ("lists", "object"),
+            ("updates", "object"),
+            ("language", "string"),
+            ("validate_doc_update", "string"),
+        ] {
+            if self
+                .json
+                .get(name)
+                .is_some_and(|member| super::json::type_of(member) != kind)
+            {
+                return Err(invalid(format!("`{name}` field must have {kind} type")));
+            }
+        }
+        if self.json["options"]["partitioned"] == true {
+            return Err(route::no_partitions());
+        }
+        let members = |name: &str| self.json[name].as_object().into_iter().flatten();
+        if let Some((name, _)) =
+            members("filters").find(|(_, one)| !one.is_string() && !one.is_object())
+        {
+            return Err(invalid(format!(
+                "`filters.{name:.100}` field must have string or object type"
+            )));
+        }
+        let mut functions = Vec::new();
+        for (name, view) in
+            members("views").filter(|(name, _)| *name != "lib" && self.check_language().is_ok())
+        {
+            let map = view["map"]
+                .as_str()
+                .ok_or_else(|| invalid(format!("View `{name:.100}` must contain map function")))?;
+            functions.push((name.clone(), source(Role::Map, map, &self.json, &[])));
+            match view
+                .get("reduce")
+                .map(|reduce| reduce.as_str().map(str::trim).ok_or(reduce))
+            {
+                Some(Ok(text)) if !text.starts_with('_') => {
+                    functions.push((name.clone(), source(Role::Reduce, text, &self.json, &[])))
+                }
+                Some(Ok(text)) => builtin::Builtin::named(text).map(drop)?,
+                Some(Err(_)) => {
+                    return Err(invalid(format!(
+                        "`views.{name:.100}.reduce` field must have string type"
+                    )));
+                }
+                None => {}
+            }
+        }
+        for (name, source) in functions {
+            let role = source.role;
+            match database
+                .data
+                .in_engine(move || design::run(&source, &[]))
+                .await
+            {
+                Ok(Err(Failure::Thrown(why))) => {
+                    let reason = format!(
+                        "Compilation of the {role} function in the '{name:.100}' view failed: {why}"
+                    );
+                    return Err(Error::new(400, "compilation_error", reason));
+                }
+                // A node that runs no functions still stores them.
+                Ok(_) | Err(DataError::Write(_)) => {}
+                Err(other) => return Err(other.into()),
+            }
+        }
+        Ok(())
+    }
+}
 
 /// Who asks. There are no users.
 pub(super) fn user(database: &Database) -> Json {
     json!({"db": database.name.as_str(), "name": null, "roles": ["_admin"]})
 }
 
-/// One of the `views` or `filters`, named as `design/name`.
-pub(super) async fn member(database: &Database, kind: &str, named: &str) -> Result<Json> {
-    let (design, name) = named
-        .split_once('/')
-        .filter(|(_, name)| !name.is_empty())
-        .ok_or_else(|| {
-            Error::bad_request("write `designname/filtername`, or `designname/viewname`")
-        })?;
-    let text = winner(database, &format!("{}{design}", keys::DESIGN))
-        .await?
-        .ok_or_else(Error::missing)?;
-    serde_json::from_slice::<Json>(&text)?[kind]
-        .get(name)
-        .cloned()
-        .ok_or_else(|| Error::not_found(format!("missing json key: {name}")))
+pub(super) fn source(role: Role, text: &str, design: &Json, last: &[Json]) -> Arc<Source> {
+    Arc::new(Source {
+        role,
+        text: text.into(),
+        design: design.to_string(),
+        last: Json::from(last).to_string(),
+    })
 }
 
-pub(super) fn source(member: &Json) -> Result<Arc<str>> {
-    Ok(member
-        .as_str()
-        .ok_or_else(|| {
-            Error::not_found(
-                "the design document has no function there; write it as a string of JavaScript",
-            )
-        })?
-        .into())
-}
-
-/// Calls a function once for each of `calls`, which are its first arguments as JSON. `last` are the others.
-pub(super) async fn run<T: DeserializeOwned>(
+/// Calls a function once for each of `calls`. A failure among the outcomes is that call's own, and would come again.
+pub(super) async fn run(
     database: &Database,
-    role: Role,
-    source: &Arc<str>,
-    calls: &[Vec<u8>],
-    last: &str,
-) -> Result<Vec<T>> {
-    if calls.is_empty() {
-        return Ok(Vec::new());
+    source: &Arc<Source>,
+    calls: Vec<String>,
+) -> Result<Vec<Outcome>> {
+    let (calls, mut outcomes) = (Arc::new(calls), Vec::new());
+    while outcomes.len() < calls.len() {
+        let (own, all, done) = (Arc::clone(source), Arc::clone(&calls), outcomes.len());
+        let ran = database
+            .data
+            .in_engine(move || design::run(&own, &all[done..]))
+            .await?;
+        match ran {
+            Err(Failure::Time) => return Err(DataError::FunctionsBusy.into()),
+            Ok(more) if more.contains(&Err(Failure::Time)) => {
+                return Err(DataError::FunctionsBusy.into());
+            }
+            Ok(more) => {
+                if let Some(why) = more
+                    .iter()
+                    .filter_map(|one| one.as_ref().err())
+                    .find(|why| may_be_its_own(source.role, why))
+                {
+                    Box::pin(check_own_fault(database, source, why)).await?;
+                }
+                outcomes.extend(more);
+            }
+            Err(why) => {
+                return Err(Error {
+                    name: "compilation_error",
+                    ..failed(source, &why)
+                });
+            }
+        }
     }
-    let (source, arguments) = (
-        Arc::clone(source),
-        format!(
-            "[[{last}],[{}]]",
-            String::from_utf8_lossy(&calls.join(&b"],["[..]))
-        ),
-    );
-    let results = database
+    Ok(outcomes)
+}
+
+/// As in CouchDB, a map may throw whatever it likes. A `TypeError` is what a missing member gives.
+fn may_be_its_own(role: Role, why: &Failure) -> bool {
+    match (role, why) {
+        (Role::Reduce | Role::Validate, _) | (Role::Map | Role::Emits, Failure::Thrown(_)) => false,
+        (Role::Filter, Failure::Thrown(why)) => !why.starts_with("TypeError"),
+        _ => true,
+    }
+}
+
+/// What also fails for an empty document is no document's fault. A replication that went on would pass over all of them for good.
+async fn check_own_fault(database: &Database, source: &Arc<Source>, why: &Failure) -> Result<()> {
+    let own = Arc::clone(source);
+    let empty = database
         .data
-        .in_engine(move || design::run(role, &source, &arguments))
+        .in_engine(move || design::run(&own, &[r#"{"_id":"a","_rev":"1-a"}"#.into()]))
         .await?;
-    let results = results.map_err(|(is_compiled, why)| {
-        Error::new(
-            500,
-            if is_compiled {
-                "function_error"
-            } else {
-                "compilation_error"
-            },
-            format!("correct the design document's {role} function: {why}"),
-        )
-    })?;
-    serde_json::from_str(&results)
-        .ok()
-        .filter(|results: &Vec<T>| results.len() == calls.len())
-        .ok_or_else(|| {
-            Error::new(
-                500,
-                "function_error",
-                format!("correct the design document's {role} function: its result cannot be read"),
-            )
-        })
-}
-
-/// The source of each `validate_doc_update`.
-pub(super) async fn validators(database: &Database) -> Result<Vec<Arc<str>>> {
-    #[derive(serde::Deserialize)]
-    struct Design {
-        validate_doc_update: String,
-    }
-    let read = database.read(|reader| {
-        let (mut sources, limit) = (
-            Vec::new(),
-            if reader.totals.counts.designs == 0 {
-                0
-            } else {
-                usize::MAX
-            },
-        );
-        for document in reader
-            .list(None, &Span::of_prefix(keys::DESIGN.as_bytes()), limit)?
-            .into_iter()
-            .filter_map(|row| row.1)
-        {
-            let json = reader
-                .body(&document.key, &document.winner)?
-                .unwrap_or_default()
-                .json;
-            sources.extend(
-                serde_json::from_slice(&json)
-                    .map(|design: Design| design.validate_doc_update.into()),
-            );
-        }
-        Ok(sources)
-    });
-    Ok(read.await?)
-}
-
-/// Notes which documents a function refuses. Design documents and local ones are not put to it.
-pub(super) async fn validate(
-    database: &Database,
-    source: &Arc<str>,
-    documents: &[Incoming],
-    outcomes: &mut [Outcome],
-) -> Result<()> {
-    let open = Vec::from_iter(
-        (0..documents.len())
-            .filter(|&n| outcomes[n].is_none() && !documents[n].id.starts_with('_')),
-    );
-    let (mut rest, last) = (&open[..], format!("{},{{}}", user(database)));
-    while !rest.is_empty() {
-        let mut calls = Vec::<Vec<u8>>::new();
-        while calls.len() < PAGE.min(rest.len())
-            && calls.iter().map(Vec::len).sum::<usize>() < PAGE_BYTES
-        {
-            let Incoming { id, edit, .. } = &documents[rest[calls.len()]];
-            let new = Shown::new(
-                id,
-                edit.history.first().cloned().unwrap_or_default(),
-                edit.is_deleted,
-                edit.body.clone(),
-            );
-            calls.push(
-                [
-                    new.with_stubs(),
-                    winner(database, id)
-                        .await?
-                        .unwrap_or_else(|| b"null".into()),
-                ]
-                .join(&b','),
-            );
-        }
-        for (&n, thrown) in rest.iter().zip(
-            run::<Option<(u16, String)>>(database, Role::Validate, source, &calls, &last).await?,
-        ) {
-            outcomes[n] = thrown.map(|(status, reason)| {
-                Err(match status {
-                    401 => Error::new(401, "unauthorized", reason),
-                    403 => Error::new(403, "forbidden", reason),
-                    _ => Error::new(500, "error", reason),
-                })
-            });
-        }
-        rest = &rest[calls.len()..];
+    let is_undefined = matches!(why, Failure::Thrown(why) if why.starts_with("ReferenceError"));
+    if is_undefined || empty == Ok(vec![Err(why.clone())]) {
+        return Err(failed(source, why));
     }
     Ok(())
 }
 
-async fn winner(database: &Database, id: &str) -> Result<Option<Vec<u8>>> {
-    Ok(all_docs::by_id(database, id, Some(Extras::default()))
-        .await?
-        .and_then(|(_, shown)| Some(shown?.with_stubs())))
+pub(super) fn failed(source: &Source, why: &Failure) -> Error {
+    let reason = format!(
+        "correct the design document's {} function: {why}",
+        source.role
+    );
+    Error::new(500, "function_error", reason)
 }

@@ -7,6 +7,8 @@ use serde_json::json;
 
 use atoll_api::http::Reason;
 use atoll_core::revisions::{Answer, Rev};
+use atoll_store::StoreError;
+use atoll_store::engine::EngineError;
 
 use super::{Result, out};
 use atoll_node_data::DataError;
@@ -15,7 +17,7 @@ use atoll_node_http::Refused;
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{name}: {reason}")]
 pub(super) struct Error {
-    status: u16,
+    pub(super) status: u16,
     pub(super) name: &'static str,
     pub(super) reason: String,
 }
@@ -51,6 +53,11 @@ impl Error {
 
     pub(super) fn conflict() -> Error {
         Error::new(409, "conflict", "Document update conflict.")
+    }
+
+    /// Replicators report a document that is forbidden, and go on. Any other error stops them for good.
+    pub(super) fn for_replicators(self) -> Error {
+        Error::new(403, "forbidden", self.reason)
     }
 }
 
@@ -96,6 +103,19 @@ impl From<Refused> for Error {
 impl From<DataError> for Error {
     fn from(error: DataError) -> Error {
         Refused::from(error).into()
+    }
+}
+
+impl From<EngineError> for Error {
+    fn from(error: EngineError) -> Error {
+        match error {
+            EngineError::DiskFull { .. } => Error::new(
+                507,
+                "insufficient_storage",
+                "this node's disk has no room for the index",
+            ),
+            error => DataError::from(StoreError::from(error)).into(),
+        }
     }
 }
 

@@ -5,15 +5,17 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
+use atoll_core::lenient;
 use atoll_core::revisions::keys;
-use atoll_functions::design::Role;
+use atoll_functions::design::{Role, Source};
 
+use super::Result;
 use super::call::Call;
 use super::changes::Row;
+use super::design::{self, Design};
 use super::error::Error;
-use super::selector::Selector;
+use super::mango::Selector;
 use super::shown::Shown;
-use super::{Result, design};
 use atoll_node_data::Database;
 
 pub(super) enum Filter {
@@ -21,8 +23,7 @@ pub(super) enum Filter {
     Ids(HashSet<String>),
     Design,
     Selector(Selector),
-    /// With the JSON of its second argument.
-    Function(Role, Arc<str>, String),
+    Function(Arc<Source>),
 }
 
 impl Filter {
@@ -48,21 +49,14 @@ impl Filter {
                 _ => return Err(Error::bad_request("Selector error: expected a JSON object")),
             },
             Some("_view") => {
-                let view = design::member(
-                    database,
-                    "views",
-                    params.text("view").ok_or_else(|| lacks("view"))?,
-                )
-                .await?;
-                Filter::Function(Role::Emits, design::source(&view["map"])?, "null".into())
+                let named = params.text("view").ok_or_else(|| lacks("view"))?;
+                let (design, name) = Design::named(database, named).await?;
+                Filter::Function(design.function(Role::Emits, &["views", name, "map"], &[])?)
             }
-            Some(name) => {
-                let request = json!({"query": params, "userCtx": design::user(database)});
-                Filter::Function(
-                    Role::Filter,
-                    design::source(&design::member(database, "filters", name).await?)?,
-                    request.to_string(),
-                )
+            Some(named) => {
+                let request = json!({"query": params.to_json(), "userCtx": design::user(database)});
+                let (design, name) = Design::named(database, named).await?;
+                Filter::Function(design.function(Role::Filter, &["filters", name], &[request])?)
             }
         })
     }
@@ -71,35 +65,51 @@ impl Filter {
         matches!(self, Filter::Selector(_) | Filter::Function(..))
     }
 
-    /// Takes out the rows that do not pass.
+    /// Takes out the leaves and rows that do not pass, or that make the function fail.
     pub(super) async fn apply(&self, database: &Database, rows: &mut [Option<Row>]) -> Result<()> {
-        let document = |row: &Row| {
-            row.shown
-                .as_ref()
-                .map_or_else(|| b"{}".to_vec(), Shown::with_stubs)
-        };
-        let mut verdicts = match self {
-            Filter::Function(role, source, request) => {
-                let calls = Vec::from_iter(rows.iter().flatten().map(document));
-                design::run::<bool>(database, *role, source, &calls, request).await?
+        let documents = || rows.iter().flatten().flat_map(Row::judged).map(Shown::text);
+        let verdicts: Vec<bool> = match self {
+            Filter::None => return Ok(()),
+            Filter::Ids(ids) => {
+                retain(rows, |id| ids.contains(id));
+                return Ok(());
             }
-            _ => Vec::new(),
-        }
-        .into_iter();
+            Filter::Design => {
+                retain(rows, |id| id.starts_with(keys::DESIGN));
+                return Ok(());
+            }
+            Filter::Selector(selector) => documents()
+                .map(|text| {
+                    lenient::parse(text.as_bytes()).is_some_and(|json| selector.matches(&json))
+                })
+                .collect(),
+            Filter::Function(source) => {
+                let outcomes = design::run(database, source, documents().collect()).await?;
+                outcomes
+                    .iter()
+                    .map(|one| one.as_deref() == Ok("true"))
+                    .collect()
+            }
+        };
+        let mut verdicts = verdicts.into_iter();
         for row in rows {
             row.take_if(|row| {
-                let id = row.json["id"].as_str().unwrap_or_default();
-                !match self {
-                    Filter::None => true,
-                    Filter::Ids(ids) => ids.contains(id),
-                    Filter::Design => id.starts_with(keys::DESIGN),
-                    Filter::Selector(selector) => {
-                        selector.matches(serde_json::from_slice(&document(row)).ok().as_ref())
-                    }
-                    Filter::Function(..) => verdicts.next() == Some(true),
-                }
+                let own = Vec::from_iter(verdicts.by_ref().take(row.judged().count()));
+                // Leaves that were not read go with the winner.
+                let mut passes = own.iter().chain(own.first().into_iter().cycle());
+                let leaves = row.json["changes"].as_array_mut();
+                leaves.is_none_or(|leaves| {
+                    leaves.retain(|_| passes.next() == Some(&true));
+                    leaves.is_empty()
+                })
             });
         }
         Ok(())
+    }
+}
+
+fn retain(rows: &mut [Option<Row>], passes: impl Fn(&str) -> bool) {
+    for row in rows {
+        row.take_if(|row| !passes(row.json["id"].as_str().unwrap_or_default()));
     }
 }

@@ -13,6 +13,7 @@ use atoll_core::revisions::{Attachment, Edit, Rev, Upload, keys};
 
 use super::error::Error;
 use super::{Result, json, out};
+use atoll_node_http::depth;
 
 pub(super) const DOCUMENT_BYTES_MAX: usize = 8_000_000;
 const ID_BYTES_MAX: usize = 7168;
@@ -72,6 +73,12 @@ impl Incoming {
         mut named: Option<Rev>,
         is_replicated: bool,
     ) -> Result<Incoming> {
+        if depth::is_deeper_than(json::DEPTH_MAX, text.as_bytes()) {
+            return Err(Error::bad_request(format!(
+                "the JSON is nested deeper than {} levels",
+                json::DEPTH_MAX
+            )));
+        }
         let (mut edit, mut members, mut revisions, mut attachments) = (
             Edit {
                 is_replicated,
@@ -94,6 +101,17 @@ impl Incoming {
                         &serde_json::from_str::<String>(value).unwrap_or_default()
                     )?);
                 }
+                "_rev"
+                    if serde_json::from_str::<String>(value)
+                        .ok()
+                        .and_then(|own| Rev::parse(&own))
+                        != named
+                        && !is_replicated =>
+                {
+                    return Err(Error::bad_request(
+                        "Document rev from request body and query string have different values",
+                    ));
+                }
                 "_deleted" if matches!(value, "true" | "false" | "null") => {
                     edit.is_deleted = value == "true";
                 }
@@ -108,7 +126,7 @@ impl Incoming {
         members.push(b'}');
         edit.body.json = members.into();
         edit.history = match revisions {
-            Some(text) => history(text, named.as_ref())?,
+            Some(text) => history(text)?,
             None => Vec::from_iter(named),
         };
         let mut document = Incoming {
@@ -209,12 +227,13 @@ fn add_member(members: &mut Vec<u8>, name: &str, value: &str) -> Result<()> {
     Ok(())
 }
 
-fn history(text: &str, named: Option<&Rev>) -> Result<Vec<Rev>> {
+/// As in CouchDB, it goes before `_rev`.
+fn history(text: &str) -> Result<Vec<Rev>> {
     let invalid = || {
         Error::new(
             400,
             "doc_validation",
-            "`_revisions` has a number `start` and strings `ids`, the first of which make `_rev`",
+            "`_revisions` has a number `start` and strings `ids`",
         )
     };
     let History { start, ids } = serde_json::from_str(text).map_err(|_| invalid())?;
@@ -224,9 +243,7 @@ fn history(text: &str, named: Option<&Rev>) -> Result<Vec<Rev>> {
     let history: Option<Vec<_>> = revs
         .map(|(generation, hash)| Rev::new(generation, &serde_json::from_str::<String>(hash).ok()?))
         .collect();
-    history
-        .filter(|history| named.is_none() || history.first() == named)
-        .ok_or_else(invalid)
+    history.ok_or_else(invalid)
 }
 
 /// One without bytes yet.

@@ -1,25 +1,30 @@
-//! JSON that is taken apart one level at a time, so that values keep their text and cost no memory. And CouchDB's order.
+//! JSON that is taken apart one level at a time, so that values keep their text and cost no memory.
 
 use std::borrow::Cow;
-use std::cmp::Ordering;
 use std::fmt;
 
 use serde::de::{Deserializer as _, Error as _, MapAccess, SeqAccess, Visitor};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
-use atoll_core::scalar::Scalar;
+use atoll_core::lenient;
 
 use super::Result;
 use super::error::Error;
 
-/// That of a document, and the two levels around it in `_bulk_docs`.
+/// Of a document, and of a query.
 pub(super) const DEPTH_MAX: usize = 66;
 /// Of documents in a request, and of ancestors of one.
 const ELEMENTS_MAX: usize = 20_000;
 
 #[derive(serde::Deserialize)]
 struct Name<'a>(#[serde(borrow)] Cow<'a, str>);
+
+/// A name with half of a surrogate pair.
+fn repaired(name: &str) -> Cow<'static, str> {
+    let name = lenient::parse(name.as_bytes()).unwrap_or_default();
+    name.as_str().unwrap_or_default().to_owned().into()
+}
 
 /// Hands on members, and elements without a name, until it is told to stop.
 struct Each<F>(F);
@@ -32,7 +37,9 @@ impl<'a, F: FnMut(&str, &'a str) -> bool> Visitor<'a> for Each<F> {
     }
 
     fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<(), A::Error> {
-        while let Some((Name(name), value)) = map.next_entry::<_, &RawValue>()? {
+        while let Some((name, value)) = map.next_entry::<&RawValue, &RawValue>()? {
+            let name = serde_json::from_str(name.get())
+                .map_or_else(|_| repaired(name.get()), |Name(name)| name);
             self.0(&name, value.get())
                 .then_some(())
                 .ok_or_else(|| A::Error::custom("stopped"))?;
@@ -102,31 +109,13 @@ pub(super) fn compact(out: &mut Vec<u8>, text: &str) {
     }));
 }
 
-/// Null, booleans, numbers, strings, arrays, objects. Strings go by code point, as in PouchDB; CouchDB asks ICU.
-pub(super) fn collate(a: &Json, b: &Json) -> Ordering {
-    let rank = |json: &Json| match json {
-        Json::Null => 0,
-        Json::Bool(flag) => 1 + u8::from(*flag),
-        Json::Number(_) => 3,
-        Json::String(_) => 4,
-        Json::Array(_) => 5,
-        Json::Object(_) => 6,
-    };
-    match (a, b) {
-        (Json::Number(_), Json::Number(_)) => Scalar::new(a.clone()).cmp(&Scalar::new(b.clone())),
-        (Json::String(a), Json::String(b)) => a.cmp(b),
-        (Json::Array(a), Json::Array(b)) => a
-            .iter()
-            .zip(b)
-            .map(|(a, b)| collate(a, b))
-            .find(|order| order.is_ne())
-            .unwrap_or(a.len().cmp(&b.len())),
-        (Json::Object(a), Json::Object(b)) => a
-            .iter()
-            .zip(b)
-            .map(|(a, b)| a.0.cmp(b.0).then_with(|| collate(a.1, b.1)))
-            .find(|order| order.is_ne())
-            .unwrap_or(a.len().cmp(&b.len())),
-        _ => rank(a).cmp(&rank(b)),
+pub(super) fn type_of(value: &Json) -> &'static str {
+    match value {
+        Json::Null => "null",
+        Json::Bool(_) => "boolean",
+        Json::Number(_) => "number",
+        Json::String(_) => "string",
+        Json::Array(_) => "array",
+        Json::Object(_) => "object",
     }
 }

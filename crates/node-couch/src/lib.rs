@@ -2,13 +2,14 @@
 //!
 //! | files | do |
 //! |---|---|
-//! | [`route`], [`call`], [`error`], [`out`], [`json`] | requests and answers |
-//! | [`server`] | the server and its databases |
-//! | [`incoming`], [`mod@write`] | check and store documents |
-//! | [`shown`], [`read`], [`all_docs`] | read them |
+//! | [`route`], [`call`], [`params`], [`gzip`], [`error`], [`out`], [`json`] | requests and answers |
+//! | [`server`], [`databases`] | the server and its databases |
+//! | [`incoming`], [`mod@validate`], [`mod@write`] | check and store documents |
+//! | [`shown`], [`read`], [`walk`], [`all_docs`] | read them |
 //! | [`attachments`], [`multipart`] | stream files |
 //! | [`changes`], [`filter`] | `_changes` |
-//! | [`design`], [`view`], [`find`], [`selector`] | functions and queries |
+//! | [`design`], [`index`] | design documents, and the rows that a node derives by them |
+//! | [`view`], [`range`], [`reduce`], [`builtin`], [`mango`], [`collation`] | queries |
 #![allow(
     missing_docs,
     reason = "what is public here is for the other crates of a node"
@@ -16,23 +17,34 @@
 
 mod all_docs;
 mod attachments;
+mod builtin;
 mod call;
 mod changes;
+mod collation;
+mod databases;
 mod design;
 mod error;
 mod filter;
-mod find;
+mod gzip;
 mod incoming;
+mod index;
 mod json;
+mod mango;
 mod multipart;
 mod out;
+mod params;
+mod range;
 mod read;
+mod reduce;
 mod route;
-mod selector;
 mod server;
 mod shown;
+mod validate;
 mod view;
+mod walk;
 mod write;
+
+use std::sync::Arc;
 
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse as _, Response};
@@ -47,22 +59,33 @@ use atoll_node_http::{Http, Mounted, Protocol, Refused, mount};
 type Result<T, E = error::Error> = std::result::Result<T, E>;
 
 #[derive(Clone)]
-pub struct Couch(pub Http);
+pub struct Couch {
+    http: Http,
+    indexes: Arc<index::Indexes>,
+}
 
 impl Couch {
+    #[must_use]
+    pub fn new(http: Http) -> Couch {
+        Couch {
+            http,
+            indexes: Arc::default(),
+        }
+    }
+
     pub fn mount(&self, door: &Door) -> Mounted {
         let routes = Router::new().route("/couch/{*rest}", routing::any(serve));
         mount(self.clone(), routes, door, ())
     }
 }
 
-async fn serve(State(Couch(http)): State<Couch>, request: Request) -> Response {
-    route::answer(http, request).await.into_response()
+async fn serve(State(couch): State<Couch>, request: Request) -> Response {
+    route::answer(couch, request).await.into_response()
 }
 
 impl Protocol for Couch {
     fn http(&self) -> &Http {
-        &self.0
+        &self.http
     }
 
     fn route(_: &str, path: &str) -> Option<&'static str> {
@@ -78,7 +101,7 @@ impl Protocol for Couch {
     }
 
     fn waits(route: &str) -> bool {
-        route == route::CHANGES
+        route == route::CHANGES || route == route::UPDATES
     }
 
     fn word(response: &mut Response, refused: Refused, _: &str) {

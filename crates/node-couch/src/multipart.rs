@@ -15,7 +15,7 @@ use super::error::Error;
 use super::incoming::{DOCUMENT_BYTES_MAX, Incoming, Source};
 use super::out::Out;
 use super::shown::Shown;
-use super::{Result, attachments, server};
+use super::{Result, attachments, gzip, server};
 use atoll_node_data::Batch;
 use atoll_node_data::Database;
 
@@ -64,10 +64,10 @@ pub(super) async fn receive(
     let _share = call
         .http
         .body_share(expected.unwrap_or(usize::MAX).min(FIRST_PART_BYTES_MAX))?;
-    server::counts(&call.database).await?;
+    server::totals(&call.database).await?;
     let (mut parts, delimiter) = (
         Parts {
-            frames: attachments::frames(body).boxed(),
+            frames: gzip::frames(body),
             buffer: BytesMut::new(),
         },
         format!("\r\n--{boundary}"),
@@ -89,7 +89,9 @@ pub(super) async fn receive(
         };
         attachments::check_length(length)?;
         parts.until("\r\n\r\n", HEADERS_BYTES_MAX).await?;
-        attachments::receive(batch, &document.id, attachment, is_gzip, parts.take(length)).await?;
+        let data = parts.take(length);
+        let data = if is_gzip { gzip::unpacked(data) } else { data };
+        attachments::receive(batch, &document.id, attachment, data).await?;
         parts.until(&delimiter, 0).await?;
         *source = Source::Stored;
     }
@@ -160,10 +162,50 @@ impl Out {
                     attachment.upload.length,
                 );
                 self.text(format!("\r\n--{boundary}\r\nContent-Disposition: attachment; filename*=UTF-8''{name}\r\nContent-Length: {length}\r\n\r\n"));
-                self.attachment(database, attachment.upload, false).await?;
+                self.attachment(database, attachment.upload, 0..length, false)
+                    .await?;
             }
         }
         self.text(format!("\r\n--{boundary}--"));
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A document and an attachment that has the boundary in it, in frames of any size.
+    async fn read(body: &'static str, frame_bytes: usize, length: u64) -> Result<[Vec<u8>; 2]> {
+        let frames = body
+            .as_bytes()
+            .chunks(frame_bytes)
+            .map(Bytes::from_static)
+            .map(Ok);
+        let mut parts = Parts {
+            frames: stream::iter(frames).boxed(),
+            buffer: BytesMut::new(),
+        };
+        parts.until("\r\n\r\n", 40).await?;
+        let document = parts.until("\r\n--b", 40).await?;
+        parts.until("\r\n\r\n", 40).await?;
+        let data: Vec<Bytes> = parts.take(length).try_collect().await?;
+        parts.until("\r\n--b--", 0).await?;
+        Ok([document.into(), data.concat()])
+    }
+
+    #[tokio::test]
+    async fn parts_are_found_by_their_lengths_however_they_arrive() {
+        let body = "--b\r\nA: 1\r\n\r\n{}\r\n--b\r\n\r\nx\r\n--b\r\n--b--";
+        for frame_bytes in 1..body.len() {
+            assert_eq!(
+                read(body, frame_bytes, 6).await.unwrap(),
+                [&b"{}"[..], b"x\r\n--b"]
+            );
+            for wrong in [5, 7, 99] {
+                assert!(read(body, frame_bytes, wrong).await.is_err());
+            }
+        }
+        assert!(read("--b\nA: 1\n\n{}\n--b--", 4, 0).await.is_err());
     }
 }

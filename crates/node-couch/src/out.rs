@@ -8,8 +8,8 @@ use axum::response::Response;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::{StreamExt as _, stream};
-use http::header::{CONTENT_TYPE, ETAG};
-use http::{HeaderValue, StatusCode};
+use http::header::{CACHE_CONTROL, CONTENT_LENGTH, CONTENT_TYPE, ETAG};
+use http::{HeaderName, HeaderValue, StatusCode};
 use serde_json::Value as Json;
 use tokio::sync::mpsc;
 
@@ -47,10 +47,31 @@ pub(super) fn whole(status: u16, media_type: &str, body: impl Into<Body>) -> Res
     response
 }
 
-pub(super) fn tagged(mut response: Response, tag: impl Display) -> Response {
+pub(super) fn tagged(response: Response, tag: impl Display) -> Response {
+    with_header(response, ETAG, &format!("\"{tag}\""))
+}
+
+/// 304 instead, if the client has what the answer's tag names.
+pub(super) fn unless_known(mut response: Response, if_none_match: &str) -> Response {
+    let tag = response
+        .headers()
+        .get(ETAG)
+        .and_then(|tag| tag.to_str().ok());
+    let mut known = if_none_match
+        .split(',')
+        .map(|one| one.trim().trim_start_matches("W/"));
+    if known.any(|one| Some(one) == tag) {
+        (*response.status_mut(), *response.body_mut()) = (StatusCode::NOT_MODIFIED, Body::empty());
+        response.headers_mut().remove(CONTENT_LENGTH);
+    }
+    with_header(response, CACHE_CONTROL, "must-revalidate")
+}
+
+pub(super) fn with_header(mut response: Response, name: HeaderName, value: &str) -> Response {
+    let value = HeaderValue::try_from(value);
     response
         .headers_mut()
-        .extend(HeaderValue::try_from(format!("\"{tag}\"")).map(|tag| (ETAG, tag)));
+        .extend(value.map(|value| (name, value)));
     response
 }
 
@@ -110,6 +131,24 @@ impl Out {
         self.flush_if_full().await;
         self.text(if self.rows == 0 { "" } else { separator });
         self.rows += 1;
+    }
+
+    /// Opens the object of one query's result.
+    pub(super) fn begin_result(&mut self, number: usize, is_many: bool) {
+        self.rows = 0;
+        self.text(match number {
+            0 if is_many => "{\"results\":[\n{",
+            0 => "{",
+            _ => ",\n{",
+        });
+    }
+
+    pub(super) fn end_results(&mut self, count: usize, is_many: bool) {
+        self.text(match count {
+            0 => "{\"results\":[]}\n",
+            _ if is_many => "\n]}\n",
+            _ => "\n",
+        });
     }
 
     pub(super) async fn flush_if_full(&mut self) {

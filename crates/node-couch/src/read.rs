@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::response::Response;
-use http::header::ACCEPT;
+use http::header::{ACCEPT, IF_NONE_MATCH};
 use serde::Deserialize;
 use serde_json::{Map, Value as Json, json};
 
@@ -24,6 +24,7 @@ struct Wanted {
     #[serde(default)]
     id: String,
     rev: Option<String>,
+    atts_since: Option<Vec<String>>,
 }
 
 /// Revisions that are read a page at a time.
@@ -42,12 +43,11 @@ pub(super) async fn one(call: Call, id: String) -> Result<Response> {
         return Box::pin(open_revs(call, id, extras, latest)).await;
     }
     let rev = call.params.text("rev").map(incoming::rev).transpose()?;
+    // Conflicts and the like change while the revision stays, and local documents use revisions again.
+    let is_named_by_rev = extras == Extras::default() && !id.starts_with(keys::LOCAL);
     let read = call.database.read(move |reader| {
         let shown = match (Opened::by_id(reader, &id)?, &rev) {
-            (None, _) if id.starts_with(keys::LOCAL) => reader
-                .local(&reader.name.document(&id))?
-                .map(|local| Shown::new(&id, local.rev(), false, local.body)),
-            (None, _) => None,
+            (None, _) => Shown::local(reader, &id)?,
             (Some(opened), None) if opened.document.winner.is_deleted => {
                 return Ok(Err(Error::not_found("deleted")));
             }
@@ -61,10 +61,13 @@ pub(super) async fn one(call: Call, id: String) -> Result<Response> {
     });
     let shown = read.await??;
     if !shown.has_any_data() {
-        return Ok(out::tagged(
-            out::whole(200, out::JSON, shown.with_stubs()),
-            shown.rev,
-        ));
+        let response = out::tagged(out::whole(200, out::JSON, shown.with_stubs()), shown.rev);
+        let known = if is_named_by_rev {
+            call.header(IF_NONE_MATCH)
+        } else {
+            ""
+        };
+        return Ok(out::unless_known(response, known));
     }
     Box::pin(with_data(call, shown)).await
 }
@@ -113,6 +116,7 @@ async fn open_revs(call: Call, id: String, mut extras: Extras, latest: bool) -> 
             incoming::rev(&rev).map(|_| Wanted {
                 id: id.clone(),
                 rev: Some(rev),
+                atts_since: None,
             })
         })
         .collect::<Result<_>>()?;
@@ -176,7 +180,7 @@ pub(super) async fn bulk(mut call: Call, body: Body) -> Result<Response> {
         out.text(r#"{"results":["#);
         while out.rows < reading.wanted.len() {
             for found in reading.page(&call.database, out.rows).await? {
-                let Wanted { id, rev } = &reading.wanted[out.rows];
+                let Wanted { id, rev, .. } = &reading.wanted[out.rows];
                 out.row(",").await;
                 out.text(format!(r#"{{"id":{},"docs":["#, json!(id)));
                 if found.is_empty() {
@@ -195,7 +199,8 @@ pub(super) async fn bulk(mut call: Call, body: Body) -> Result<Response> {
     }).await
 }
 
-pub(super) async fn revs_diff(call: Call, body: Body) -> Result<Response> {
+/// `_revs_diff`, or with `is_short` its older form `_missing_revs`.
+pub(super) async fn revs_diff(call: Call, body: Body, is_short: bool) -> Result<Response> {
     let parse = |text: &str| {
         let asked: BTreeMap<String, Vec<String>> = serde_json::from_str(text)?;
         asked
@@ -245,7 +250,14 @@ pub(super) async fn revs_diff(call: Call, body: Body) -> Result<Response> {
         }
         Ok(answer)
     });
-    Ok(out::json(200, &read.await?.into()))
+    let mut answer = read.await?;
+    if is_short {
+        answer
+            .values_mut()
+            .for_each(|lists| *lists = lists["missing"].take());
+        return Ok(out::json(200, &json!({"missing_revs": answer})));
+    }
+    Ok(out::json(200, &answer.into()))
 }
 
 impl Reading {
@@ -254,12 +266,13 @@ impl Reading {
         let reading = Arc::clone(self);
         let read = database.read(move |reader| {
             let (mut page, mut bytes, mut opened) = (Vec::new(), 0, None::<Opened<'_>>);
-            for Wanted { id, rev } in reading.wanted[from..].iter().take(PAGE) {
+            for wanted in reading.wanted[from..].iter().take(PAGE) {
+                let id = &wanted.id;
                 if opened.as_ref().is_none_or(|last| last.document.id() != id) {
                     opened = Opened::by_id(reader, id)?;
                 }
                 page.push(opened.as_ref().map_or(Ok(Vec::new()), |opened| {
-                    reading.show(opened, rev.as_deref(), &mut bytes)
+                    reading.show(opened, wanted, &mut bytes)
                 })?);
                 if bytes > PAGE_BYTES {
                     break;
@@ -273,10 +286,14 @@ impl Reading {
     fn show(
         &self,
         opened: &Opened<'_>,
-        rev: Option<&str>,
+        wanted: &Wanted,
         bytes: &mut usize,
     ) -> Result<Vec<Shown>, DataError> {
-        let stored = match rev.map(Rev::parse) {
+        let own = wanted
+            .atts_since
+            .as_ref()
+            .map(|revs| self.extras.since(revs));
+        let stored = match wanted.rev.as_deref().map(Rev::parse) {
             None => opened.tree()?.0.leaves().collect(),
             Some(None) => Vec::new(),
             Some(Some(rev)) => opened.find(&rev, self.latest)?,
@@ -285,7 +302,7 @@ impl Reading {
         for stored in stored {
             found.extend(
                 opened
-                    .show(stored, &self.extras)?
+                    .show(stored, own.as_ref().unwrap_or(&self.extras))?
                     .inspect(|shown| *bytes += shown.bytes()),
             );
             if *bytes > REQUEST_BYTES_MAX {

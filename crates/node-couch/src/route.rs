@@ -6,7 +6,8 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, ok};
+use futures_util::future::BoxFuture;
+use http::header::CONTENT_ENCODING;
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 
@@ -14,9 +15,13 @@ use atoll_core::revisions::keys::{self, Name};
 use atoll_core::revisions::{ANCESTORS_MAX, Order};
 use atoll_core::{CollectionName, DataType};
 
-use super::call::{Call, Params};
+use super::call::Call;
+use super::databases::Databases;
 use super::error::Error;
-use super::{Result, all_docs, attachments, changes, find, incoming, read, server, view, write};
+use super::params::Params;
+use super::{
+    Couch, Result, all_docs, attachments, changes, gzip, incoming, mango, read, server, view, write,
+};
 use atoll_node_data::{DataError, Database, lens};
 use atoll_node_http::Http;
 
@@ -25,6 +30,7 @@ type Handler = BoxFuture<'static, Result<Response>>;
 
 const DATABASE: &str = "/couch/{collection}/{database}";
 pub(crate) const CHANGES: &str = "/couch/{collection}/{database}/_changes";
+pub(crate) const UPDATES: &str = "/couch/{collection}/_db_updates";
 const TEMPLATES: [&str; 8] = [
     "/couch/{collection}/{database}/_all_docs",
     "/couch/{collection}/{database}/_bulk_docs",
@@ -41,7 +47,11 @@ pub(crate) fn template(path: &str) -> &'static str {
     let mut below = path
         .split('/')
         .filter(|segment| !segment.is_empty())
-        .skip(2);
+        .skip(2)
+        .peekable();
+    if below.peek() == Some(&"_db_updates") {
+        return UPDATES;
+    }
     match (
         below.next().filter(|name| !name.starts_with('_')),
         below.next(),
@@ -59,8 +69,13 @@ pub(crate) fn template(path: &str) -> &'static str {
     }
 }
 
-pub(super) async fn answer(http: Http, request: Request) -> Result<Response> {
+pub(super) async fn answer(Couch { http, indexes }: Couch, request: Request) -> Result<Response> {
     let (parts, body) = request.into_parts();
+    let encoding = parts
+        .headers
+        .get(CONTENT_ENCODING)
+        .map(|name| name.to_str().unwrap_or("?"));
+    let body = gzip::decoded(encoding.unwrap_or_default(), body)?;
     let decoded = parts
         .uri
         .path()
@@ -86,7 +101,10 @@ pub(super) async fn answer(http: Http, request: Request) -> Result<Response> {
     let collection = collection(&http, segments.first().unwrap_or(&""))?;
     let (name, below) = match &segments[1..] {
         [name, below @ ..] if !name.starts_with('_') || method == "PUT" => (name, below),
-        place => return Box::pin(server::answer(&http, collection, method, place, &params)).await,
+        place => {
+            let databases = Databases { http, collection };
+            return Box::pin(server::answer(databases, method, place, params, body)).await;
+        }
     };
     let name = Name::new(name).ok_or_else(|| match method {
         "PUT" => Error::new(400, "illegal_database_name", format!("Name: '{name:.300}'. Begin with a-z, and go on with up to 237 of a-z, 0-9 and _$()+-/")),
@@ -101,6 +119,7 @@ pub(super) async fn answer(http: Http, request: Request) -> Result<Response> {
         Call {
             http,
             database,
+            indexes,
             params,
             headers: parts.headers,
         },
@@ -133,46 +152,94 @@ fn of_database(call: Call, body: Body, method: &str, place: &[&str]) -> Result<H
         ("POST", ["_compact"]) => server::order(call, Order::Compact).boxed(),
         ("POST", ["_bulk_docs"]) => write::bulk(call, body).boxed(),
         ("POST", ["_bulk_get"]) => read::bulk(call, body).boxed(),
-        ("POST", ["_revs_diff"]) => read::revs_diff(call, body).boxed(),
-        ("POST", ["_find"]) => find::find(call, body).boxed(),
-        ("GET", ["_index"]) => ok(find::indexes(&call)).boxed(),
-        ("POST", ["_index"]) => find::create_index(call, body).boxed(),
+        ("POST", ["_revs_diff"]) => read::revs_diff(call, body, false).boxed(),
+        ("POST", ["_missing_revs"]) => read::revs_diff(call, body, true).boxed(),
+        ("POST", ["_find"]) => mango::find(call, body).boxed(),
+        ("POST", ["_explain"]) => mango::explain(call, body).boxed(),
+        ("GET", ["_index"]) => mango::list_indexes(call).boxed(),
+        ("POST", ["_index"]) => mango::create_index(call, body).boxed(),
+        ("POST", ["_index", "_bulk_delete"]) => mango::delete_designs(call, body).boxed(),
+        (
+            "DELETE",
+            ["_index", "_design", design, "json", name] | ["_index", design, "json", name],
+        ) => mango::delete_index(call, (*design).into(), (*name).into()).boxed(),
         ("GET" | "POST", ["_changes"]) => changes::changes(call, body).boxed(),
-        ("GET" | "POST", ["_all_docs"]) => all_docs::list(call, body, "").boxed(),
-        ("GET" | "POST", ["_design_docs"]) => all_docs::list(call, body, keys::DESIGN).boxed(),
-        ("GET" | "POST", ["_design", design, "_view", name]) => {
-            view::query(call, body, format!("{design}/{name}")).boxed()
+        (
+            "GET" | "POST",
+            [
+                list @ ("_all_docs" | "_design_docs" | "_local_docs"),
+                many @ ..,
+            ],
+        ) if matches!(many, [] | ["queries"]) => {
+            let prefix = match *list {
+                "_design_docs" => keys::DESIGN,
+                "_local_docs" => keys::LOCAL,
+                _ => "",
+            };
+            all_docs::list(call, body, prefix, !many.is_empty()).boxed()
         }
-        // Every write is on disk when it is answered, and views keep no files.
+        ("GET" | "POST", ["_design", design, "_view", name, many @ ..])
+            if matches!(many, [] | ["queries"]) =>
+        {
+            view::query(
+                call,
+                body,
+                (*design).into(),
+                (*name).into(),
+                !many.is_empty(),
+            )
+            .boxed()
+        }
+        // Every write is on disk when it is answered, and views tidy up by themselves.
         ("POST", ["_ensure_full_commit"]) => {
             server::fixed(call, 201, json!({"ok": true, "instance_start_time": "0"})).boxed()
         }
         ("POST", ["_view_cleanup"] | ["_compact", _]) => {
             server::fixed(call, 202, json!({"ok": true})).boxed()
         }
-        ("GET", ["_design", name, "_info"]) => {
-            server::fixed(call, 200, json!({"name": name, "view_index": {}})).boxed()
-        }
+        ("GET", ["_design", name, "_info"]) => view::info(call, (*name).into()).boxed(),
         ("GET", ["_security"]) => server::fixed(call, 200, json!({})).boxed(),
         ("GET", ["_revs_limit"]) => server::fixed(call, 200, ANCESTORS_MAX.into()).boxed(),
-        (_, ["_security"]) => {
-            return Err(absent(
-                "there are no users; let a proxy decide who may use a database",
-            ));
-        }
-        (_, ["_revs_limit"]) => return Err(absent("it is always 1000")),
-        (_, ["_purge"]) => return Err(absent("delete the document, and compact its database")),
-        (_, ["_design", _, "_show" | "_list" | "_update" | "_rewrite", ..]) => {
-            return Err(absent("do this in the application"));
-        }
-        (_, ["_bulk_docs" | "_bulk_get" | "_revs_diff" | "_find" | "_compact"]) => {
-            return Err(not_allowed("POST"));
-        }
-        (_, []) => return Err(not_allowed("DELETE,GET,HEAD,POST,PUT")),
+        (_, place) if let Some(refusal) = refusal(place) => return Err(refusal),
         (_, [kind @ ("_design" | "_local"), id, name @ ..]) => {
             of_document(call, body, method, format!("{kind}/{id}"), name.join("/"))?
         }
         (_, [id, name @ ..]) => of_document(call, body, method, (*id).to_owned(), name.join("/"))?,
+        (_, []) => return Err(not_allowed("DELETE,GET,HEAD,POST,PUT")),
+    })
+}
+
+/// Of an address that is no document's, if nothing has answered.
+fn refusal(place: &[&str]) -> Option<Error> {
+    Some(match place {
+        ["_security"] => absent("there are no users; let a proxy decide who may use a database"),
+        ["_revs_limit"] => absent("it is always 1000"),
+        ["_purge" | "_purged_infos_limit" | "_purged_infos"] => {
+            absent("delete the document, and compact its database")
+        }
+        ["_design", _, "_show" | "_list" | "_update" | "_rewrite", ..] => {
+            absent("do this in the application")
+        }
+        ["_design", _, "_search" | "_search_info" | "_nouveau", ..] => {
+            absent("search of words; use $regex, or a view")
+        }
+        ["_shards" | "_sync_shards", ..] => absent("a database has no shards"),
+        ["_partition", ..] => no_partitions(),
+        ["_temp_view"] => Error::new(410, "gone", "Temporary views are not supported in CouchDB"),
+        [
+            "_bulk_docs"
+            | "_bulk_get"
+            | "_revs_diff"
+            | "_missing_revs"
+            | "_find"
+            | "_explain"
+            | "_compact"
+            | "_view_cleanup"
+            | "_ensure_full_commit",
+        ] => not_allowed("POST"),
+        ["_all_docs" | "_design_docs" | "_local_docs" | "_changes" | "_index"]
+        | ["_design", _, "_view", _] => not_allowed("GET,HEAD,POST"),
+        _ => return None,
     })
 }
 
@@ -194,6 +261,8 @@ fn of_document(
         ("GET", "") => read::one(call, id).boxed(),
         ("PUT", "") => write::one(call, body, Some(id)).boxed(),
         ("DELETE", "") => write::delete(call, id).boxed(),
+        ("COPY", "") => write::copy(call, id).boxed(),
+        (_, "") => return Err(not_allowed("COPY,DELETE,GET,HEAD,PUT")),
         _ if id.starts_with(keys::LOCAL) => {
             return Err(Error::bad_request(
                 "_local documents do not accept attachments.",
@@ -214,6 +283,10 @@ pub(super) fn absent(instead: &str) -> Error {
     )
 }
 
-fn not_allowed(methods: &str) -> Error {
+pub(super) fn no_partitions() -> Error {
+    absent("partitions; use a database for each, or ids that begin alike")
+}
+
+pub(super) fn not_allowed(methods: &str) -> Error {
     Error::new(405, "method_not_allowed", format!("Only {methods} allowed"))
 }

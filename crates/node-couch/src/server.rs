@@ -1,30 +1,36 @@
 //! The server, which is a collection, and its databases as wholes.
 
+use axum::body::Body;
 use axum::response::Response;
+use http::header::LOCATION;
 use serde_json::{Value as Json, json};
 use twox_hash::XxHash3_128;
 
-use atoll_core::CollectionName;
 use atoll_core::revisions::{Answer, Change, Order};
-use atoll_store::revisions::{Counts, Span};
+use atoll_store::revisions::{Counts, Span, Totals};
 
-use super::call::{Call, Params};
+use super::call::{self, Call};
+use super::databases::Databases;
 use super::error::{Error, outcome};
+use super::params::Params;
+use super::shown::PAGE_BYTES;
 use super::{Result, incoming, out, route};
 use atoll_node_data::Database;
-use atoll_node_http::Http;
 
 /// Whose protocol this is. Clients choose their requests by it.
 const COUCHDB_VERSION: &str = "3.5.0";
-const PAGE: usize = 1000;
+const UUIDS_MAX: usize = 1000;
+/// So many documents are weighed for the size of a database.
+const SAMPLE: usize = 16;
 
 pub(super) async fn answer(
-    http: &Http,
-    collection: CollectionName,
+    databases: Databases,
     method: &str,
     place: &[&str],
-    params: &Params,
+    params: Params,
+    body: Body,
 ) -> Result<Response> {
+    let Databases { http, collection } = &databases;
     Ok(out::json(
         200,
         &match (method, place) {
@@ -36,12 +42,38 @@ pub(super) async fn answer(
                 json!({"couchdb": "Welcome", "version": COUCHDB_VERSION, "uuid": format!("{uuid:032x}"), "features": [], "vendor": {"name": "Atoll", "version": env!("CARGO_PKG_VERSION")}})
             }
             ("GET", ["_up"]) => json!({"status": "ok"}),
-            ("GET", ["_all_dbs"]) => return all_databases(http.clone(), collection, params).await,
+            ("GET", ["_all_dbs"]) => return databases.list(&params, false).await,
+            ("GET", ["_dbs_info"]) => return databases.list(&params, true).await,
+            ("POST", ["_dbs_info"]) => {
+                let members = call::members(http, body).await?;
+                members
+                    .text("keys")
+                    .ok_or_else(|| Error::bad_request("`keys` member must exist."))?;
+                return databases.list(&members, true).await;
+            }
+            ("GET", ["_db_updates"]) => return databases.updates(&params).await,
+            ("GET", ["_active_tasks"]) => json!([]),
+            (
+                _,
+                [
+                    "_node" | "_membership" | "_cluster_setup" | "_reshard" | "_utils"
+                    | "_search_analyze",
+                    ..,
+                ],
+            ) => {
+                return Err(route::absent(
+                    "a store is managed by its manifest, and watched by `atoll status`",
+                ));
+            }
             ("GET", ["_uuids"]) => match params.number("count")?.unwrap_or(1) {
-                count @ ..=PAGE => {
+                count @ ..=UUIDS_MAX => {
                     json!({"uuids": Json::from_iter((0..count).map(|_| incoming::new_id()))})
                 }
-                _ => return Err(Error::bad_request(format!("`count` is at most {PAGE}"))),
+                _ => {
+                    return Err(Error::bad_request(format!(
+                        "`count` is at most {UUIDS_MAX}"
+                    )));
+                }
             },
             // There are no users: nobody has a name, and everybody may do everything.
             ("GET", ["_session"]) => {
@@ -52,55 +84,21 @@ pub(super) async fn answer(
                     "there are no users; go on without logging in",
                 ));
             }
-            (_, ["_replicate" | "_replicator", ..]) => {
+            (_, ["_replicate" | "_replicator" | "_scheduler", ..]) => {
                 return Err(route::absent(
                     "regions replicate by themselves; have the other server push or pull",
                 ));
+            }
+            (_, [] | ["_up" | "_all_dbs" | "_uuids" | "_db_updates"]) => {
+                return Err(route::not_allowed("GET,HEAD"));
             }
             _ => return Err(Error::missing()),
         },
     ))
 }
 
-async fn all_databases(
-    http: Http,
-    collection: CollectionName,
-    params: &Params,
-) -> Result<Response> {
-    let (mut skip, limit) = (
-        0..params.number("skip")?.unwrap_or(0),
-        params.number("limit")?.unwrap_or(usize::MAX),
-    );
-    let mut span = Span {
-        is_descending: params.flag("descending", false)?,
-        ..Span::default()
-    };
-    out::streamed(out::JSON, |mut out| async move {
-        out.text('[');
-        while out.rows < limit {
-            let rows = http
-                .data()
-                .databases(collection.clone(), span.clone(), PAGE)
-                .await?;
-            let Some((last, _)) = rows.last() else { break };
-            span.pass(last);
-            for (_, name) in rows {
-                if let Some(name) = name.filter(|_| skip.next().is_none() && out.rows < limit) {
-                    out.row(",").await;
-                    out.text(Json::from(name.as_str()));
-                }
-            }
-        }
-        out.text("]\n");
-        Ok(out)
-    })
-    .await
-}
-
-pub(super) async fn counts(database: &Database) -> Result<Counts> {
-    Ok(database
-        .read(|reader| Ok(reader.totals.counts.clone()))
-        .await?)
+pub(super) async fn totals(database: &Database) -> Result<Totals> {
+    Ok(database.read(|reader| Ok(reader.totals.clone())).await?)
 }
 
 pub(super) fn update_seq(database: &Database, counts: &Counts) -> String {
@@ -109,25 +107,51 @@ pub(super) fn update_seq(database: &Database, counts: &Counts) -> String {
         .write(database.data.identity().store, counts.changes)
 }
 
-pub(super) async fn describe(Call { database, .. }: Call) -> Result<Response> {
-    let counts = counts(&database).await?;
-    Ok(out::json(
-        200,
-        &json!({
-            "db_name": database.name.as_str(), "update_seq": update_seq(&database, &counts), "doc_count": counts.documents, "doc_del_count": counts.deleted,
-            "instance_start_time": "0", "compact_running": false, "props": {},
-            // All databases share their files, so none has a size.
-            "sizes": {"file": null, "external": null, "active": null},
-        }),
-    ))
+pub(super) async fn describe(call: Call) -> Result<Response> {
+    Ok(out::json(200, &description(&call.database).await?))
 }
 
-pub(super) async fn order(
-    Call {
+/// All databases share their files, so a size is estimated from the first few documents.
+pub(super) async fn description(database: &Database) -> Result<Json> {
+    let read = database.read(|reader| {
+        let (mut weighed, mut json_bytes, mut bytes) = (0, 0, 0);
+        for document in reader
+            .list(None, &Span::default(), 4 * SAMPLE)?
+            .into_iter()
+            .filter_map(|row| row.1)
+            .take(SAMPLE)
+        {
+            let body = reader
+                .body(&document.key, &document.winner)?
+                .unwrap_or_default();
+            let attached: u64 = body.attachments.iter().map(|one| one.upload.length).sum();
+            (weighed, json_bytes) = (weighed + 1, json_bytes + body.json.len());
+            bytes += (document.id().len() + body.json.len()) as u64 + attached;
+            if json_bytes > PAGE_BYTES {
+                break;
+            }
+        }
+        let counts = reader.totals.counts.clone();
+        Ok((
+            bytes.saturating_mul(counts.documents) / weighed.max(1),
+            counts,
+        ))
+    });
+    let (bytes, counts) = read.await?;
+    Ok(json!({
+        "db_name": database.name.as_str(), "update_seq": update_seq(database, &counts), "doc_count": counts.documents, "doc_del_count": counts.deleted,
+        "purge_seq": "0", "instance_start_time": "0", "compact_running": false, "props": {},
+        "sizes": {"file": bytes, "external": bytes, "active": bytes},
+    }))
+}
+
+pub(super) async fn order(call: Call, order: Order) -> Result<Response> {
+    let Call {
         database, params, ..
-    }: Call,
-    order: Order,
-) -> Result<Response> {
+    } = &call;
+    if params.flag("partitioned", false)? {
+        return Err(route::no_partitions());
+    }
     if order == Order::Delete && params.text("rev").is_some() {
         return Err(Error::bad_request(
             "this would delete the whole database, which has no `rev`; a document's id is missing in the address",
@@ -149,17 +173,17 @@ pub(super) async fn order(
         }
         outcome(answer)?;
     }
-    let status = match order {
-        Order::Create => 201,
-        Order::Delete => 200,
-        Order::Compact => 202,
-    };
-    Ok(out::json(status, &json!({"ok": true})))
+    let done = |status| out::json(status, &json!({"ok": true}));
+    Ok(match order {
+        Order::Create => out::with_header(done(201), LOCATION, &call.location(&[])),
+        Order::Delete => done(200),
+        Order::Compact => done(202),
+    })
 }
 
 /// What is true of every database that exists.
 pub(super) async fn fixed(call: Call, status: u16, answer: Json) -> Result<Response> {
-    counts(&call.database)
+    totals(&call.database)
         .await
         .map(|_| out::json(status, &answer))
 }

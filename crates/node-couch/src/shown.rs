@@ -4,12 +4,12 @@ use std::cell::OnceCell;
 
 use serde_json::{Value as Json, json};
 
-use atoll_core::revisions::{Ancestry, Attachment, Body, Head, Rev, Stored};
+use atoll_core::revisions::{Ancestry, Attachment, Body, Edit, Head, Rev, Stored, keys};
 use atoll_store::StoreError;
 use atoll_store::revisions::{Document, Reader};
 
-use super::call::Params;
 use super::out::Out;
+use super::params::Params;
 use super::{Result, incoming};
 use atoll_node_data::Database;
 
@@ -18,7 +18,7 @@ pub(super) const PAGE: usize = 100;
 pub(super) const PAGE_BYTES: usize = 512 << 10;
 
 /// What a client wants beside the members.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq)]
 #[allow(
     clippy::struct_excessive_bools,
     reason = "they are CouchDB's parameters, and independent"
@@ -28,6 +28,7 @@ pub(super) struct Extras {
     revs_info: bool,
     pub(super) conflicts: bool,
     deleted_conflicts: bool,
+    local_seq: bool,
     pub(super) attachments: bool,
     /// Revisions whose attachments the client has.
     atts_since: Vec<Rev>,
@@ -60,6 +61,7 @@ impl Extras {
             revs_info: params.flag("revs_info", meta)?,
             conflicts: params.flag("conflicts", meta)?,
             deleted_conflicts: params.flag("deleted_conflicts", meta)?,
+            local_seq: params.flag("local_seq", false)?,
             attachments: params.flag("attachments", since.is_some())?,
             atts_since: since
                 .iter()
@@ -77,10 +79,29 @@ impl Extras {
             .transpose()
     }
 
-    pub(super) fn with_conflicts() -> Extras {
+    /// What a map or filter sees.
+    pub(super) fn for_functions(local_seq: bool) -> Extras {
         Extras {
             conflicts: true,
+            local_seq,
             ..Extras::default()
+        }
+    }
+
+    pub(super) fn with_history() -> Extras {
+        Extras {
+            revs: true,
+            ..Extras::default()
+        }
+    }
+
+    /// For a client that has the attachments of these revisions.
+    pub(super) fn since(&self, revs: &[String]) -> Extras {
+        let atts_since = revs.iter().filter_map(|rev| Rev::parse(rev)).collect();
+        Extras {
+            attachments: true,
+            atts_since,
+            ..self.clone()
         }
     }
 }
@@ -160,7 +181,10 @@ impl<'a> Opened<'a> {
                 .map_or(0, |rev| rev.generation)
         });
         if extras.revs {
-            shown.add("_revisions", &json!({"start": stored.rev.generation, "ids": Vec::from_iter(history.iter().map(|rev| &rev.hash))}));
+            shown.add_history(&history);
+        }
+        if extras.local_seq {
+            shown.add("_local_seq", &self.reader.number_of(&self.document)?.into());
         }
         if extras.revs_info {
             let info = |rev: &Rev| {
@@ -211,6 +235,44 @@ impl Shown {
             shown.add("_deleted", &true.into());
         }
         shown
+    }
+
+    pub(super) fn local(reader: &Reader<'_>, id: &str) -> Result<Option<Shown>, StoreError> {
+        if !id.starts_with(keys::LOCAL) {
+            return Ok(None);
+        }
+        let local = reader.local(&reader.name.document(id))?;
+        Ok(local.map(|local| Shown::new(id, local.rev(), false, local.body)))
+    }
+
+    /// A revision that is not written yet. A new document has no `_rev`.
+    pub(super) fn proposed(id: &str, edit: &Edit, history: &[Rev]) -> Shown {
+        let rev = history.first().cloned().unwrap_or_default();
+        let mut shown = Shown::new(id, rev, edit.is_deleted, edit.body.clone());
+        if history.is_empty() {
+            let start = r#"{"_id":"#.len() + Json::from(id).to_string().len();
+            shown
+                .json
+                .drain(start..start + format!(r#","_rev":"{}""#, shown.rev).len());
+        }
+        shown.add_history(history);
+        shown
+    }
+
+    fn add_history(&mut self, history: &[Rev]) {
+        let (start, ids) = (
+            history.first().map_or(0, |rev| rev.generation),
+            history.iter().map(|rev| &rev.hash),
+        );
+        self.add(
+            "_revisions",
+            &json!({"start": start, "ids": Vec::from_iter(ids)}),
+        );
+    }
+
+    /// With stubs.
+    pub(super) fn text(&self) -> String {
+        String::from_utf8(self.with_stubs()).unwrap_or_default()
     }
 
     fn add(&mut self, name: &str, value: &Json) {
@@ -302,7 +364,13 @@ impl Out {
             self.text(begin(n, attachment));
             if shown.has_data(attachment) {
                 self.text(r#""data":""#);
-                Box::pin(self.attachment(database, attachment.upload, true)).await?;
+                Box::pin(self.attachment(
+                    database,
+                    attachment.upload,
+                    0..attachment.upload.length,
+                    true,
+                ))
+                .await?;
                 self.text("\"}");
             } else {
                 self.text(end_without_data(attachment, "stub"));

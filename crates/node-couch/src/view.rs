@@ -1,226 +1,242 @@
-//! Views. They are computed whenever they are asked for, so they are for small databases.
+//! Queries of views.
 
-use std::cmp::Ordering;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::response::Response;
-use serde_json::value::RawValue;
+use serde::Deserialize;
 use serde_json::{Value as Json, json};
+use twox_hash::XxHash3_128;
 
-use atoll_core::revisions::keys;
-use atoll_functions::design::Role;
+use atoll_core::revisions::{Rev, keys};
+use atoll_store::revisions::Span;
 
-use super::all_docs::{self, Walk};
-use super::call::{Call, Params};
+use super::call::Call;
+use super::design::Design;
 use super::error::Error;
-use super::json::collate;
-use super::shown::{Extras, PAGE};
-use super::{Result, design, out, server};
-use atoll_node_data::{DataError, Database};
+use super::index::{Definition, Index, Page, Row};
+use super::out::{self, Out};
+use super::params::Params;
+use super::range::{self, Range};
+use super::reduce::{Reduced, Reduction};
+use super::shown::{Extras, Opened, Shown};
+use super::{Result, server};
 
-/// That a view, or a `_find` without index, looks at.
-pub(super) const DOCUMENTS_MAX: u64 = 10_000;
-/// Of the rows or documents that a query holds, as text.
-pub(super) const HELD_BYTES_MAX: usize = 16 << 20;
-const ROWS_MAX: usize = 100_000;
+const PAGE: usize = 1000;
 
-#[derive(serde::Serialize)]
-struct Row {
-    id: String,
-    key: Json,
-    value: Box<RawValue>,
+struct Query {
+    range: Range,
+    spans: Vec<Span>,
+    /// If it is reduced.
+    group_level: Option<usize>,
+    extras: Option<Extras>,
+    tells_seq: bool,
+    may_be_stale: bool,
 }
 
-pub(super) async fn query(mut call: Call, body: Body, name: String) -> Result<Response> {
-    call.take_params(body).await?;
-    let Call {
-        database,
-        params,
-        http,
-        ..
-    } = call;
-    let view = design::member(&database, "views", &name).await?;
-    let (skip, limit) = (
-        params.number("skip")?.unwrap_or(0),
-        params.number("limit")?.unwrap_or(usize::MAX),
-    );
-    let share = http.body_share(HELD_BYTES_MAX / 4)?;
-    let all = map(&database, &view).await?;
+/// A value may name the document that `include_docs` brings.
+#[derive(Deserialize, Default)]
+struct Link {
+    #[serde(rename = "_id")]
+    id: Option<String>,
+    #[serde(rename = "_rev")]
+    rev: Option<String>,
+}
+
+pub(super) async fn query(
+    mut call: Call,
+    body: Body,
+    design: String,
+    name: String,
+    is_many: bool,
+) -> Result<Response> {
+    let all = call.take_queries(body, is_many).await?;
+    let design = Design::read(&call.database, &format!("{}{design}", keys::DESIGN)).await?;
+    let definition = Definition::of(&design, &name)?;
+    let queries: Vec<_> = all
+        .iter()
+        .map(|params| Query::of(params, &definition))
+        .collect::<Result<_>>()?;
+    let index = call.indexes.get(&call.database, &definition).await?;
+    Box::pin(index.update(queries.iter().all(|query| query.may_be_stale))).await?;
     out::streamed(out::JSON, |mut out| async move {
-        let (_share, (offset, rows)) = (share, select(&all, &params)?);
-        if view["reduce"].is_string() && params.flag("reduce", true)? {
-            let level = params
-                .number("group_level")?
-                .unwrap_or(if params.flag("group", false)? {
-                    usize::MAX
-                } else {
-                    0
-                });
-            let groups = Vec::from_iter(
-                rows.chunk_by(|a, b| collate(&group(a, level), &group(b, level)).is_eq())
-                    .skip(skip)
-                    .take(limit),
-            );
-            out.text(r#"{"rows":["#);
-            for groups in groups.chunks(PAGE) {
-                for (rows, value) in groups.iter().zip(reduce(&database, &view, groups).await?) {
-                    out.row(",\n").await;
-                    out.text(json!({"key": group(rows[0], level), "value": value}));
-                }
+        for (n, query) in queries.iter().enumerate() {
+            out.begin_result(n, is_many);
+            if query.tells_seq {
+                out.text(format!(r#""update_seq":"{}","#, index.update_seq().await));
             }
-        } else {
-            let extras = Extras::if_included(&params)?;
-            out.text(format!(
-                r#"{{"total_rows":{},"offset":{},"rows":["#,
-                all.len(),
-                offset.saturating_add(skip).min(all.len())
-            ));
-            for row in rows.into_iter().skip(skip).take(limit) {
-                let (mut json, mut shown) = (serde_json::to_value(row)?, None);
-                if extras.is_some() {
-                    shown = all_docs::by_id(
-                        &database,
-                        json["value"]["_id"].as_str().unwrap_or(&row.id),
-                        extras.clone(),
-                    )
-                    .await?
-                    .and_then(|found| found.1);
-                    if shown.is_none() {
-                        json["doc"] = Json::Null;
-                    }
-                }
-                out.row(",\n").await;
-                out.with_document(&database, &json, shown.as_ref()).await?;
+            match query.group_level {
+                Some(level) => query.reduced(&mut out, &index, level).await?,
+                None => query.rows(&mut out, &index).await?,
             }
         }
-        out.text("]}\n");
+        out.end_results(queries.len(), is_many);
         Ok(out)
     })
     .await
 }
 
-/// All rows, in order.
-async fn map(database: &Database, view: &Json) -> Result<Vec<Row>> {
-    let counts = server::counts(database).await?;
-    if counts.documents - counts.designs > DOCUMENTS_MAX {
-        return Err(too_large());
+/// Whether a query is content with an index that lags.
+pub(super) fn may_be_stale(params: &Params) -> Result<bool> {
+    params.flag("stable", false)?;
+    Ok(
+        params.choice("stale", &["false", "ok", "update_after"])? != "false"
+            || params.choice("update", &["true", "false", "lazy"])? != "true",
+    )
+}
+
+impl Query {
+    fn of(params: &Params, definition: &Definition) -> Result<Query> {
+        let (range, extras) = (Range::of(params)?, Extras::if_included(params)?);
+        let is_reduced = params.flag("reduce", definition.reduce.is_some())?;
+        let (level, is_grouped) = (params.number("group_level")?, params.flag("group", false)?);
+        let is_ungrouped = !params.flag("group", true)?;
+        let level = level.unwrap_or(if is_grouped { usize::MAX } else { 0 });
+        params.flag("sorted", true)?;
+        let senseless = match is_reduced {
+            _ if is_ungrouped && level > 0 => {
+                "Can't specify group=false and group_level>0 at the same time"
+            }
+            true if definition.reduce.is_none() => "Reduce is invalid for map-only views.",
+            true if extras.is_some() => "`include_docs` is invalid for reduce",
+            true if params.flag("conflicts", false)? => "`conflicts` is invalid for reduce views.",
+            true if range.keys.is_some() && level != usize::MAX => {
+                "Multi-key fetchs for reduce views must use `group=true`"
+            }
+            false if level > 0 => "Invalid use of grouping on a map view.",
+            _ => "",
+        };
+        if !senseless.is_empty() {
+            return Err(Error::bad_query(senseless));
+        }
+        Ok(Query {
+            spans: range.in_view(definition.collation)?,
+            range,
+            group_level: is_reduced.then_some(level),
+            extras,
+            tells_seq: params.flag("update_seq", false)?,
+            may_be_stale: may_be_stale(params)?,
+        })
     }
-    let (source, mut rows, mut bytes) = (design::source(&view["map"])?, Vec::new(), 0);
-    let mut walk = Walk {
-        extras: Some(Extras::with_conflicts()),
-        ..Walk::default()
-    };
-    while !walk.is_over {
-        let page = walk
-            .next(database, PAGE)
-            .await?
-            .into_iter()
-            .filter(|listed| !listed.document.id().starts_with(keys::DESIGN));
-        let (documents, calls): (Vec<_>, Vec<_>) = page
-            .filter_map(|listed| Some((listed.document, listed.shown?.with_stubs())))
-            .unzip();
-        for (document, emitted) in documents.iter().zip(
-            design::run::<Vec<[Box<RawValue>; 2]>>(database, Role::Map, &source, &calls, "")
-                .await?,
-        ) {
-            for [key, value] in emitted {
-                bytes += document.id().len() + key.get().len() + value.get().len();
-                rows.push(Row {
-                    id: document.id().into(),
-                    key: serde_json::from_str(key.get())?,
-                    value,
-                });
-                if rows.len() > ROWS_MAX || bytes > HELD_BYTES_MAX {
-                    return Err(too_large());
+
+    async fn reduced(&self, out: &mut Out, index: &Index, level: usize) -> Result<()> {
+        let (mut skip, limit) = (0..self.range.skip, self.range.limit);
+        out.text("\"rows\":[\n");
+        for span in &self.spans {
+            let mut reduction = Reduction::new(index, level, span.clone())?;
+            while out.rows < limit
+                && let Some(groups) = reduction.next().await?
+            {
+                for Reduced { key, value } in groups {
+                    if skip.next().is_none() && out.rows < limit {
+                        out.row(",\n").await;
+                        out.text(format_args!(r#"{{"key":{key},"value":{value}}}"#));
+                    }
                 }
             }
         }
+        out.text("\n]}");
+        Ok(())
     }
-    let sorted = database.data.work().run(move || {
-        rows.sort_by(|a, b| collate(&a.key, &b.key));
-        rows
-    });
-    Ok(sorted.await.map_err(|_| DataError::EndedEarly)?)
+
+    async fn rows(&self, out: &mut Out, index: &Index) -> Result<()> {
+        let Range {
+            mut skip, limit, ..
+        } = self.range;
+        let before = range::before(self.spans.first().unwrap_or(&Span::default()));
+        let counted =
+            index.read(move |rows| Ok([rows.count(&Span::default())?, rows.count(&before)?]));
+        let [total, before] = counted.await?;
+        let offset = before.saturating_add(skip).min(total);
+        out.text(format!(
+            "\"total_rows\":{total},\"offset\":{offset},\"rows\":[\n"
+        ));
+        for mut span in self.spans.iter().cloned() {
+            let mut is_over = false;
+            while !is_over && out.rows < limit {
+                let wanted = skip.saturating_add(limit - out.rows).min(PAGE);
+                let read = index.read(move |rows| Ok((rows.read(&mut span, wanted)?, span)));
+                let rows;
+                (
+                    Page {
+                        rows,
+                        is_last: is_over,
+                    },
+                    span,
+                ) = read.await?;
+                for row in rows.iter().skip(skip) {
+                    self.row(out, index, row).await?;
+                }
+                skip = skip.saturating_sub(rows.len());
+            }
+        }
+        out.text("\n]}");
+        Ok(())
+    }
+
+    async fn row(&self, out: &mut Out, index: &Index, row: &Row) -> Result<()> {
+        let Row { id, key, value, .. } = row;
+        out.row(",\n").await;
+        out.text(format_args!(
+            r#"{{"id":{},"key":{key},"value":{value}"#,
+            Json::from(id.as_str())
+        ));
+        if let Some(extras) = &self.extras {
+            out.text(r#","doc":"#);
+            match linked(index, row, extras.clone()).await? {
+                Some(shown) => out.document(&index.database, &shown).await?,
+                None => out.text(Json::Null),
+            }
+        }
+        out.text('}');
+        Ok(())
+    }
 }
 
-fn too_large() -> Error {
-    Error::too_large(format!(
-        "a view has at most {DOCUMENTS_MAX} documents, {ROWS_MAX} rows and {HELD_BYTES_MAX} bytes; use _find with a declared field"
-    ))
-}
-
-/// The rows that are asked for, and how many come before them.
-fn select<'a>(all: &'a [Row], params: &Params) -> Result<(usize, Vec<&'a Row>)> {
-    let (is_descending, mut rows) = (params.flag("descending", false)?, Vec::from_iter(all));
-    if is_descending {
-        rows.reverse();
-    }
-    let place = |key: &Json, id: Option<&str>, passes: fn(Ordering) -> bool| {
-        rows.partition_point(|row| {
-            let order = collate(&row.key, key)
-                .then(id.map_or(Ordering::Equal, |id| row.id.as_str().cmp(id)));
-            passes(if is_descending {
-                order.reverse()
-            } else {
-                order
-            })
-        })
-    };
-    if let Some(keys) = params.keys()? {
-        let found = keys.iter().flat_map(|key| {
-            &rows[place(key, None, Ordering::is_lt)..place(key, None, Ordering::is_le)]
-        });
-        let found = Vec::from_iter(found.copied().take(ROWS_MAX + 1));
-        return if found.len() > ROWS_MAX {
-            Err(too_large())
-        } else {
-            Ok((0, found))
+async fn linked(index: &Index, row: &Row, extras: Extras) -> Result<Option<Shown>> {
+    let object = Some(&row.value).filter(|value| value.starts_with('{'));
+    let link: Link = object
+        .and_then(|value| serde_json::from_str(value).ok())
+        .unwrap_or_default();
+    let (id, rev) = (
+        link.id.unwrap_or_else(|| row.id.clone()),
+        link.rev.as_deref().and_then(Rev::parse),
+    );
+    let read = index.database.read(move |reader| {
+        let Some(opened) = Opened::by_id(reader, &id)? else {
+            return Ok(None);
         };
-    }
-    let ends = if params.flag("inclusive_end", true)? {
-        Ordering::is_le
-    } else {
-        Ordering::is_lt
-    };
-    let from = params
-        .json("key")?
-        .or(params.bound("start")?)
-        .map_or(0, |key| {
-            place(&key, params.text("startkey_docid"), Ordering::is_lt)
-        });
-    let to = params
-        .json("key")?
-        .or(params.bound("end")?)
-        .map_or(rows.len(), |key| {
-            place(&key, params.text("endkey_docid"), ends)
-        });
-    Ok((from, rows[from..to.max(from)].to_vec()))
+        let stored = opened.find(rev.as_ref().unwrap_or(&opened.document.winner.rev), false)?;
+        let live = stored.first().filter(|stored| !stored.is_deleted);
+        Ok(live.map_or(Ok(None), |stored| opened.show(stored, &extras))?)
+    });
+    Ok(read.await?)
 }
 
-fn group(row: &Row, level: usize) -> Json {
-    match &row.key {
-        _ if level == 0 => Json::Null,
-        Json::Array(parts) => parts.iter().take(level).cloned().collect(),
-        key => key.clone(),
+/// `_info`: how far the views of a design document are on this node.
+pub(super) async fn info(call: Call, name: String) -> Result<Response> {
+    let design = Design::read(&call.database, &format!("{}{name}", keys::DESIGN)).await?;
+    let views = design.json["views"].as_object().into_iter().flatten();
+    let definitions = views.filter_map(|(view, _)| Definition::of(&design, view).ok());
+    let known: Vec<Option<Arc<Index>>> = definitions
+        .map(|one| call.indexes.known(&call.database, &one))
+        .collect();
+    let changes = server::totals(&call.database).await?.counts.changes;
+    let mut reached = changes;
+    for index in &known {
+        reached = reached.min(match index {
+            Some(index) => index.number().await,
+            None => 0,
+        });
     }
-}
-
-async fn reduce(database: &Database, view: &Json, groups: &[&[&Row]]) -> Result<Vec<Json>> {
-    let (source, mut calls) = (design::source(&view["reduce"])?, Vec::new());
-    for rows in groups {
-        // Built-in functions do not look at keys.
-        let keys = Vec::from_iter(
-            rows.iter()
-                .filter(|_| !source.starts_with('_'))
-                .map(|row| (&row.key, &row.id)),
-        );
-        calls.push(
-            [
-                serde_json::to_vec(&keys)?,
-                serde_json::to_vec(&Vec::from_iter(rows.iter().map(|row| &row.value)))?,
-            ]
-            .join(&b','),
-        );
-    }
-    design::run(database, Role::Reduce, &source, &calls, "false").await
+    let signature = XxHash3_128::oneshot(design.json["views"].to_string().as_bytes());
+    let view_index = json!({
+        "language": design.language(), "signature": format!("{signature:032x}"), "update_seq": reached, "purge_seq": 0,
+        "updates_pending": {"total": changes - reached}, "compact_running": false, "waiting_commit": false,
+        "updater_running": reached < changes && known.iter().any(Option::is_some),
+    });
+    Ok(out::json(
+        200,
+        &json!({"name": name, "view_index": view_index}),
+    ))
 }

@@ -4,15 +4,19 @@ use std::collections::{BTreeMap, HashMap};
 
 use axum::body::Body;
 use axum::response::Response;
+use http::HeaderName;
+use http::header::LOCATION;
+use percent_encoding::percent_decode_str;
 use serde::Serialize;
 use serde_json::json;
 
-use atoll_core::revisions::{Attachment, CHUNK_BYTES, Rev, keys};
+use atoll_core::revisions::{Attachment, CHUNK_BYTES, Edit, Rev, keys};
 
 use super::call::{Call, REQUEST_BYTES_MAX};
 use super::error::{Error, outcome};
-use super::incoming::{Incoming, Source};
-use super::{Result, design, json, multipart, out};
+use super::incoming::{self, Incoming, Source};
+use super::validate::validate;
+use super::{Result, attachments, json, multipart, out};
 use atoll_node_data::Batch;
 use atoll_node_data::{DataError, Database};
 
@@ -36,6 +40,34 @@ enum Row {
     },
 }
 
+impl Row {
+    /// A revision that cannot be taken must not keep the others back. One without a name is the request's fault.
+    fn of_unread(text: &str, error: Error) -> Result<Row> {
+        #[derive(serde::Deserialize)]
+        struct Named {
+            #[serde(rename = "_id")]
+            id: String,
+            #[serde(rename = "_rev")]
+            rev: String,
+        }
+        match serde_json::from_str(text) {
+            Ok(Named { id, rev })
+                if text.starts_with('{')
+                    && (error.name != "illegal_docid" || !id.starts_with('_')) =>
+            {
+                let Error { name, reason, .. } = error.for_replicators();
+                Ok(Row::Refused {
+                    id,
+                    rev: Some(rev),
+                    error: name,
+                    reason,
+                })
+            }
+            _ => Err(error),
+        }
+    }
+}
+
 pub(super) async fn one(call: Call, body: Body, id: Option<String>) -> Result<Response> {
     let (named, is_replicated) = (call.rev()?, !call.params.flag("new_edits", true)?);
     let parse = move |text: &str| Incoming::parse(text, id, named, is_replicated);
@@ -53,22 +85,62 @@ pub(super) async fn one(call: Call, body: Body, id: Option<String>) -> Result<Re
             .await
             .map(|(share, document)| (Some(share), document))?,
     };
-    store_one(&call.database, batch, document, 201).await
+    store_one(&call, batch, document, None, 201).await
+}
+
+/// `COPY`: the new document gets attachments of its own.
+pub(super) async fn copy(call: Call, source: String) -> Result<Response> {
+    let destination = call.header(HeaderName::from_static("destination"));
+    let (id, query) = destination.split_once('?').unwrap_or((destination, ""));
+    if id.is_empty() || id.starts_with("http://") || id.starts_with("https://") {
+        return Err(Error::bad_request(
+            "Destination header is mandatory for COPY, and names a document of this database.",
+        ));
+    }
+    let id = percent_decode_str(id).decode_utf8_lossy().into_owned();
+    incoming::check_id(&id)?;
+    let history = query
+        .strip_prefix("rev=")
+        .map(incoming::rev)
+        .into_iter()
+        .collect::<Result<_>>()?;
+    let body = attachments::revision(&call.database, &source, call.rev()?).await?;
+    let (mut body, mut batch) = (body.ok_or_else(Error::missing)?, Batch::new(&call.database));
+    body.attachments.retain(|_| !id.starts_with(keys::LOCAL));
+    let _share = call.http.body_share(4 * CHUNK_BYTES)?;
+    for attachment in &mut body.attachments {
+        let data = attachments::chunks(&call.database, attachment.upload);
+        *attachment = incoming::attachment(&attachment.name, Some(&attachment.content_type))?;
+        attachments::receive(&mut batch, &id, attachment, data).await?;
+    }
+    let sources = vec![Source::Stored; body.attachments.len()];
+    let edit = Edit {
+        history,
+        body,
+        ..Edit::default()
+    };
+    store_one(&call, batch, Incoming { id, edit, sources }, None, 201).await
 }
 
 pub(super) async fn delete(call: Call, id: String) -> Result<Response> {
     let (named, key) = (call.rev()?, call.database.name.document(&id));
     if !id.starts_with(keys::LOCAL) {
-        call.database
+        let document = call
+            .database
             .read(move |reader| Ok(reader.document(key.clone())?))
             .await?
             .ok_or_else(Error::missing)?;
-        named.as_ref().ok_or_else(Error::conflict)?;
+        match named {
+            None if document.winner.is_deleted => return Err(Error::not_found("deleted")),
+            None => return Err(Error::conflict()),
+            Some(_) => {}
+        }
     }
     store_one(
-        &call.database,
+        &call,
         Batch::new(&call.database),
         Incoming::parse(r#"{"_deleted":true}"#, Some(id), named, false)?,
+        None,
         200,
     )
     .await
@@ -82,16 +154,28 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
             match name {
                 "docs" => documents = value,
                 "new_edits" => is_replicated = !serde_json::from_str::<bool>(value)?,
+                "all_or_nothing" if value == "true" => {
+                    return Err(Error::new(
+                        417,
+                        "not_implemented",
+                        "all_or_nothing is not supported",
+                    ));
+                }
                 _ => {}
             }
             Ok(())
         })?;
-        json::elements(documents, "`docs` parameter")?
-            .into_iter()
-            .map(|text| Incoming::parse(text, None, None, is_replicated))
-            .collect::<Result<Vec<_>>>()
+        let (mut parsed, mut refused) = (Vec::new(), Vec::new());
+        for text in json::elements(documents, "`docs` parameter")? {
+            match Incoming::parse(text, None, None, is_replicated) {
+                Ok(document) => parsed.push(document),
+                Err(error) if is_replicated => refused.push(Row::of_unread(text, error)?),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok((parsed, refused))
     };
-    let (_share, documents) = call.parse(body, REQUEST_BYTES_MAX, parse).await?;
+    let (_share, (documents, refused)) = call.parse(body, REQUEST_BYTES_MAX, parse).await?;
     let named = Vec::from_iter(documents.iter().map(|Incoming { id, edit, .. }| {
         (
             id.clone(),
@@ -122,28 +206,38 @@ pub(super) async fn bulk(call: Call, body: Body) -> Result<Response> {
     Ok(out::whole(
         201,
         out::JSON,
-        serde_json::to_vec(&Vec::from_iter(rows))?,
+        serde_json::to_vec(&Vec::from_iter(rows.chain(refused)))?,
     ))
 }
 
+/// `batch=ok` changes only the answer: that still waits for the write, and tells of its failure.
 pub(super) async fn store_one(
-    database: &Database,
+    call: &Call,
     batch: Batch<'_>,
     document: Incoming,
+    attachment: Option<&str>,
     status: u16,
 ) -> Result<Response> {
-    let id = document.id.clone();
-    let rev = store(database, batch, vec![document])
+    let (id, is_batched) = (
+        document.id.clone(),
+        call.params.choice("batch", &["false", "ok"])? == "ok",
+    );
+    let rev = store(&call.database, batch, vec![document])
         .await?
         .remove(0)?
         .to_string();
-    Ok(out::tagged(
-        out::json(status, &json!({"ok": true, "id": id, "rev": rev})),
-        rev,
-    ))
+    if is_batched {
+        return Ok(out::json(202, &json!({"ok": true, "id": id})));
+    }
+    let mut response = out::json(status, &json!({"ok": true, "id": id, "rev": rev}));
+    if status == 201 {
+        let below = Vec::from_iter([id.as_str()].into_iter().chain(attachment));
+        response = out::with_header(response, LOCATION, &call.location(&below));
+    }
+    Ok(out::tagged(response, rev))
 }
 
-async fn store(
+pub(super) async fn store(
     database: &Database,
     mut batch: Batch<'_>,
     mut documents: Vec<Incoming>,
@@ -159,15 +253,7 @@ async fn store(
             .await?;
         }
     }
-    for source in design::validators(database).await? {
-        Box::pin(design::validate(
-            database,
-            &source,
-            &documents,
-            &mut outcomes,
-        ))
-        .await?;
-    }
+    validate(database, &documents, &mut outcomes).await?;
     for (number, Incoming { id, edit, sources }) in documents.into_iter().enumerate() {
         if outcomes[number].is_some() {
             continue;

@@ -24,7 +24,7 @@ impl Protocols {
         let http = Http::new(Data::new(Arc::clone(region)), region.tls.clone(), bounds);
         Protocols {
             v1: V1::new(http.clone(), Arc::clone(region)),
-            couch: Couch(http.clone()),
+            couch: Couch::new(http.clone()),
             live: Live::new(http.clone()),
             http,
         }

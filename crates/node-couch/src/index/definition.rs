@@ -1,0 +1,189 @@
+//! What a view or a Mango index is, and the rows that it gives a document.
+
+use serde_json::value::RawValue;
+use serde_json::{Map, Value as Json, json};
+
+use atoll_core::lenient;
+use atoll_functions::design::Role;
+use atoll_node_data::{DataError, Database};
+
+use super::Row;
+use crate::Result;
+use crate::collation::Collation;
+use crate::design::{self, Design};
+use crate::error::Error;
+use crate::mango::{Path, Selector};
+
+#[derive(Clone, PartialEq)]
+pub(crate) struct Definition {
+    /// The id of its design document; a declared field has none.
+    pub(crate) design: Option<String>,
+    pub(crate) name: String,
+    pub(crate) mapper: Mapper,
+    pub(crate) reduce: Option<String>,
+    pub(crate) collation: Collation,
+    pub(crate) includes_designs: bool,
+    pub(crate) has_local_seq: bool,
+}
+
+#[derive(Clone, PartialEq)]
+pub(crate) enum Mapper {
+    /// With the part of the design document that it may `require`.
+    Function {
+        text: String,
+        modules: Json,
+    },
+    Fields(Fields),
+}
+
+/// The key is an array of their values. A document that lacks one has no row.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Fields {
+    /// Name → `asc` or `desc`, which changes nothing.
+    pub(crate) directions: Map<String, Json>,
+    /// A selector that a document must match.
+    pub(crate) filter: Option<Json>,
+}
+
+/// A document as an index sees it.
+pub(crate) struct Mapped {
+    pub(crate) id: String,
+    pub(crate) json: String,
+}
+
+impl Definition {
+    pub(crate) fn of(design: &Design, name: &str) -> Result<Definition> {
+        let (view, options) = (&design.json["views"][name], &design.json["options"]);
+        let mapper = match &view["map"] {
+            Json::String(text) if design.check_language().map(|()| true)? => Mapper::Function {
+                text: text.clone(),
+                modules: json!({"views": {"lib": design.json["views"]["lib"]}}),
+            },
+            map => {
+                let directions = map["fields"].as_object().filter(|_| design.is_mango());
+                let filters = [&map["partial_filter_selector"], &map["selector"]];
+                let is_filter =
+                    |filter: &&Json| filter.as_object().is_some_and(|all| !all.is_empty());
+                Mapper::Fields(Fields {
+                    directions: directions
+                        .cloned()
+                        .ok_or_else(|| Error::not_found("missing_named_view"))?,
+                    filter: filters.into_iter().find(is_filter).cloned(),
+                })
+            }
+        };
+        Ok(Definition {
+            design: Some(design.id.clone()),
+            name: name.into(),
+            mapper,
+            reduce: view["reduce"].as_str().map(|text| text.trim().to_owned()),
+            collation: if view["options"]["collation"] == "raw" {
+                Collation::Raw
+            } else {
+                Collation::Unicode
+            },
+            includes_designs: options["include_design"] == true,
+            has_local_seq: options["local_seq"] == true,
+        })
+    }
+
+    /// The index of a field that the collection declares.
+    pub(crate) fn declared(path: &Path) -> Definition {
+        Definition {
+            design: None,
+            name: path.to_string(),
+            mapper: Mapper::Fields(Fields {
+                directions: Map::from_iter([(path.to_string(), "asc".into())]),
+                filter: None,
+            }),
+            reduce: None,
+            collation: Collation::Unicode,
+            includes_designs: false,
+            has_local_seq: false,
+        }
+    }
+
+    /// The rows of each document. One that makes the function fail has none.
+    pub(crate) async fn rows(
+        &self,
+        database: &Database,
+        documents: Vec<Mapped>,
+    ) -> Result<Vec<Vec<Row>>> {
+        let (ids, texts): (Vec<_>, Vec<_>) =
+            documents.into_iter().map(|one| (one.id, one.json)).unzip();
+        let (collation, work) = (self.collation, database.data.work());
+        let rows = match &self.mapper {
+            Mapper::Function { text, modules } => {
+                let source = design::source(Role::Map, text, modules, &[]);
+                let emitted = design::run(database, &source, texts).await?;
+                work.run(move || {
+                    let rows = ids.iter().zip(emitted).map(|(id, emitted)| {
+                        let emitted = emitted.inspect_err(
+                            |why| tracing::debug!(?id, %why, "a view leaves a document out"),
+                        );
+                        emitted_rows(collation, id, &emitted.ok()?)
+                    });
+                    rows.map(Option::unwrap_or_default).collect()
+                })
+                .await
+            }
+            Mapper::Fields(fields) => {
+                let (paths, filter) = (
+                    fields.paths()?,
+                    fields.filter.as_ref().map(Selector::parse).transpose()?,
+                );
+                work.run(move || {
+                    let rows = ids.into_iter().zip(texts).map(|(id, text)| {
+                        let document = lenient::parse(text.as_bytes())?;
+                        filter
+                            .iter()
+                            .all(|filter| filter.matches(&document))
+                            .then_some(())?;
+                        let key: Json = paths
+                            .iter()
+                            .map(|path| path.value(&document).cloned())
+                            .collect::<Option<_>>()?;
+                        Some(Row {
+                            place: Row::place(collation, &key, &id, 0),
+                            id,
+                            key: key.to_string(),
+                            value: "null".into(),
+                        })
+                    });
+                    rows.map(Vec::from_iter).collect()
+                })
+                .await
+            }
+        };
+        Ok(rows.map_err(|_| DataError::EndedEarly)?)
+    }
+}
+
+impl Fields {
+    pub(crate) fn paths(&self) -> Result<Vec<Path>> {
+        self.directions
+            .keys()
+            .map(|name| Path::parse(name))
+            .collect()
+    }
+}
+
+/// Rows of one key are in the order of their values.
+fn emitted_rows(collation: Collation, id: &str, emitted: &str) -> Option<Vec<Row>> {
+    let parsed = |raw: &RawValue| lenient::parse(raw.get().as_bytes());
+    let mut pairs: Vec<[&RawValue; 2]> = serde_json::from_str(emitted).ok()?;
+    if pairs.len() > 1 {
+        pairs.sort_by_cached_key(|[key, value]| {
+            [key, value].map(|raw| parsed(raw).map(|json| Collation::Raw.bytes(&json)))
+        });
+    }
+    let row = |(number, [key, value]): (u32, [&RawValue; 2])| {
+        Some(Row {
+            place: Row::place(collation, &parsed(key)?, id, number),
+            id: id.into(),
+            key: key.get().into(),
+            value: value.get().into(),
+        })
+    };
+    (0..).zip(pairs).map(row).collect()
+}

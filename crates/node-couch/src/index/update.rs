@@ -1,0 +1,242 @@
+//! Brings an index up to date from its database's changes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::sync::{Mutex, RwLock};
+
+use atoll_core::revisions::{Sequence, keys};
+use atoll_core::{ReplicaId, VersionVector};
+use atoll_node_data::{DataError, Database};
+use atoll_store::StoreError;
+use atoll_store::engine::EngineError;
+use atoll_store::revisions::{Reader, Totals};
+
+use super::definition::Mapped;
+use super::{Definition, Rows, Scratch};
+use crate::shown::{Extras, Opened, PAGE_BYTES};
+use crate::{Result, server};
+
+const PAGE: usize = 200;
+
+pub(crate) struct Index {
+    pub(crate) database: Database,
+    pub(crate) definition: Definition,
+    scratch: Arc<Scratch>,
+    state: Arc<RwLock<State>>,
+    /// Held while it is updated.
+    turn: Arc<Mutex<()>>,
+}
+
+struct State {
+    rows: Rows,
+    progress: Progress,
+}
+
+#[derive(Clone, Default)]
+struct Progress {
+    /// `None` if the rows are of no use.
+    era: Option<Era>,
+    since: Sequence,
+    /// Of the last change that was read.
+    number: u64,
+    was_complete: bool,
+}
+
+/// While it lasts, a document goes only by a change.
+#[derive(Clone, PartialEq)]
+struct Era {
+    replacements: (ReplicaId, u64),
+    drops: Option<VersionVector>,
+    emptied: VersionVector,
+}
+
+/// What follows a sequence.
+struct Changes {
+    reached: Progress,
+    documents: Vec<Mapped>,
+    deleted: Vec<String>,
+}
+
+impl Index {
+    pub(super) fn new(database: Database, definition: Definition, scratch: Arc<Scratch>) -> Index {
+        let state = State {
+            rows: scratch.rows(),
+            progress: Progress::default(),
+        };
+        Index {
+            database,
+            definition,
+            scratch,
+            state: Arc::new(RwLock::new(state)),
+            turn: Arc::default(),
+        }
+    }
+
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Rows) -> Result<T, EngineError> + Send + 'static,
+    ) -> Result<T> {
+        let state = Arc::clone(&self.state).read_owned().await;
+        let read = self.database.data.work().run(move || read(&state.rows));
+        Ok(read.await.map_err(|_| DataError::EndedEarly)??)
+    }
+
+    /// That of the last change that it has read.
+    pub(crate) async fn number(&self) -> u64 {
+        self.state.read().await.progress.number
+    }
+
+    /// The sequence up to which it has read.
+    pub(crate) async fn update_seq(&self) -> String {
+        let Progress { since, number, .. } = &self.state.read().await.progress;
+        since.write(self.database.data.identity().store, *number)
+    }
+
+    /// Returns when it has all changes that there are now. With `may_be_stale`, it is enough that it had all once.
+    pub(crate) async fn update(&self, may_be_stale: bool) -> Result<()> {
+        let mut goal = self.goal().await?;
+        loop {
+            let is_reached = |progress: &Progress| {
+                let has_all = goal
+                    .since
+                    .positions()
+                    .iter()
+                    .all(|last| progress.since.covers(*last));
+                progress.era == goal.era && (has_all || (may_be_stale && progress.was_complete))
+            };
+            if is_reached(&self.state.read().await.progress) {
+                return Ok(());
+            }
+            let turn = Arc::clone(&self.turn).lock_owned().await;
+            let progress = self.state.read().await.progress.clone();
+            if is_reached(&progress) {
+                return Ok(());
+            }
+            let Changes {
+                reached,
+                documents,
+                deleted,
+            } = self.changes(progress.clone()).await?;
+            if reached.era != goal.era {
+                goal = self.goal().await?;
+            }
+            let ids = Vec::from_iter(documents.iter().map(|document| document.id.clone()));
+            let mut new = BTreeMap::from_iter(deleted.into_iter().map(|id| (id, Vec::new())));
+            new.extend(
+                ids.into_iter()
+                    .zip(self.definition.rows(&self.database, documents).await?),
+            );
+            let fresh = (reached.era != progress.era).then(|| self.scratch.rows());
+            let mut state = Arc::clone(&self.state).write_owned().await;
+            // It runs to its end also if the client goes away.
+            let stored = self.database.data.work().run(move || {
+                let _turn = turn;
+                state.progress = Progress::default();
+                fresh.into_iter().for_each(|fresh| state.rows = fresh);
+                state.rows.replace(&new).map(|()| state.progress = reached)
+            });
+            stored.await.map_err(|_| DataError::EndedEarly)??;
+        }
+    }
+
+    async fn goal(&self) -> Result<Progress> {
+        let era = self.era(VersionVector::default());
+        let Totals { database, counts } = server::totals(&self.database).await?;
+        Ok(Progress {
+            era: Some(Era {
+                emptied: database.emptied,
+                ..era
+            }),
+            since: counts.last,
+            ..Progress::default()
+        })
+    }
+
+    fn era(&self, emptied: VersionVector) -> Era {
+        let (data, collection) = (&self.database.data, &self.database.collection);
+        Era {
+            replacements: data.replacements(),
+            drops: (data.catalog().dropped.drops.0.get(collection)).map(|drops| drops.dots.clone()),
+            emptied,
+        }
+    }
+
+    /// From the beginning, if the era has ended.
+    async fn changes(&self, progress: Progress) -> Result<Changes> {
+        let era = self.era(VersionVector::default());
+        let includes_designs = self.definition.includes_designs;
+        let extras = Extras::for_functions(self.definition.has_local_seq);
+        let read = self.database.read(move |reader| {
+            let era = Some(Era {
+                emptied: reader.totals.database.emptied.clone(),
+                ..era.clone()
+            });
+            let from = if progress.era == era {
+                progress.clone()
+            } else {
+                Progress {
+                    era,
+                    ..Progress::default()
+                }
+            };
+            Ok(Changes::read(reader, from, &extras, includes_designs)?)
+        });
+        Ok(read.await?)
+    }
+}
+
+impl Changes {
+    fn read(
+        reader: &Reader<'_>,
+        mut reached: Progress,
+        extras: &Extras,
+        includes_designs: bool,
+    ) -> Result<Changes, StoreError> {
+        let (mut documents, mut deleted, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let changes = reader.changes(&reached.since, false, PAGE)?;
+        let mut is_last = changes.len() < PAGE;
+        for change in changes {
+            if bytes > PAGE_BYTES {
+                is_last = false;
+                break;
+            }
+            reached.since.set(change.position);
+            reached.number = change.number;
+            let Some(document) = change
+                .document
+                .filter(|one| includes_designs || !one.id().starts_with(keys::DESIGN))
+            else {
+                continue;
+            };
+            let (id, opened) = (document.id().to_owned(), Opened::new(reader, document));
+            match opened
+                .winner(extras)?
+                .filter(|_| !opened.document.winner.is_deleted)
+            {
+                Some(shown) => {
+                    bytes += shown.bytes();
+                    documents.push(Mapped {
+                        id,
+                        json: shown.text(),
+                    });
+                }
+                None => deleted.push(id),
+            }
+        }
+        if is_last {
+            let counts = &reader.totals.counts;
+            counts
+                .last
+                .positions()
+                .iter()
+                .for_each(|last| reached.since.raise(*last));
+            (reached.number, reached.was_complete) = (counts.changes, true);
+        }
+        Ok(Changes {
+            reached,
+            documents,
+            deleted,
+        })
+    }
+}

@@ -1,0 +1,227 @@
+//! `_find`: walks what the plan names, and answers with the documents that match.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::response::Response;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use serde_json::{Value as Json, json};
+use tokio::time::Instant;
+
+use atoll_core::lenient;
+use atoll_core::revisions::keys;
+use atoll_node_data::Database;
+
+use super::plan::Plan;
+use super::query::{NIL, Query};
+use crate::Result;
+use crate::call::Call;
+use crate::collation::Collation;
+use crate::error::Error;
+use crate::index::{Index, Row};
+use crate::out::{self, Out};
+use crate::shown::PAGE;
+use crate::walk::{Listed, Walk};
+
+/// Of the documents that are sorted without an index.
+const HELD_BYTES_MAX: usize = 16 << 20;
+/// With more documents examined for each result, the answer has a warning.
+const EXAMINED_MAX: usize = 10;
+
+struct Search {
+    database: Database,
+    query: Query,
+    walk: Walk,
+    /// Walked instead of the store.
+    index: Option<Arc<Index>>,
+    is_sorted: bool,
+    examined: usize,
+}
+
+/// A document that matches.
+struct Found {
+    /// In the order of the answer.
+    place: Vec<u8>,
+    json: String,
+}
+
+pub(crate) async fn find(call: Call, body: Body) -> Result<Response> {
+    let (began, query) = (Instant::now(), Query::read(&call, body).await?);
+    let Plan {
+        index,
+        stored,
+        mut span,
+        is_sorted,
+        mut warnings,
+    } = Plan::of(&call, &query).await?;
+    query
+        .bookmark
+        .iter()
+        .filter(|_| is_sorted)
+        .for_each(|place| span.pass(place));
+    let index = match index.filter(|_| stored.is_none()) {
+        Some(listed) => {
+            let index = call.indexes.get(&call.database, &listed.definition).await?;
+            Box::pin(index.update(query.may_be_stale)).await?;
+            Some(index)
+        }
+        None => None,
+    };
+    let share = (!is_sorted)
+        .then(|| call.http.body_share(HELD_BYTES_MAX / 4))
+        .transpose()?;
+    let walk = Walk {
+        field: stored,
+        span,
+        extras: Some(query.extras.clone()),
+        is_over: query.limit == 0,
+    };
+    let mut search = Search {
+        database: call.database,
+        query,
+        walk,
+        index,
+        is_sorted,
+        examined: 0,
+    };
+    out::streamed(out::JSON, move |mut out| async move {
+        let _share = share;
+        out.text("{\"docs\":[\n");
+        let last = search.answer(&mut out).await?.or(search.query.bookmark);
+        let mut end = json!({"bookmark": last.map_or(NIL.into(), |place| URL_SAFE_NO_PAD.encode(place))});
+        if search.query.tells_stats {
+            end["execution_stats"] = json!({
+                "total_keys_examined": search.examined, "total_docs_examined": search.examined, "total_quorum_docs_examined": 0,
+                "results_returned": out.rows, "execution_time_ms": began.elapsed().as_secs_f64() * 1e3,
+            });
+        }
+        if search.examined > EXAMINED_MAX * out.rows.max(1) {
+            warnings.push("The number of documents examined is high in proportion to the number of results returned. Consider adding a more specific index to improve this.".into());
+        }
+        if !warnings.is_empty() {
+            end["warning"] = warnings.join("\n").into();
+        }
+        out.text(format!("\n],{}\n", &end.to_string()[1..]));
+        Ok(out)
+    })
+    .await
+}
+
+impl Search {
+    /// Returns the place of the last document.
+    async fn answer(&mut self, out: &mut Out) -> Result<Option<Vec<u8>>> {
+        let (mut skip, mut last) = (0..self.query.skip, None);
+        while !self.walk.is_over && out.rows < self.query.limit {
+            let wanted = skip.len().saturating_add(self.query.limit - out.rows);
+            let found = if self.is_sorted {
+                self.next(wanted).await?
+            } else {
+                self.sorted(wanted).await?
+            };
+            for Found { place, json } in found {
+                if skip.next().is_none() {
+                    out.row(",\n").await;
+                    out.text(json);
+                    last = Some(place);
+                }
+            }
+        }
+        Ok(last)
+    }
+
+    /// The first of all that match.
+    async fn sorted(&mut self, wanted: usize) -> Result<Vec<Found>> {
+        let (mut first, mut bytes, is_descending) =
+            (BTreeMap::new(), 0, self.query.sort.is_descending);
+        while !self.walk.is_over {
+            for Found { place, json } in self.next(usize::MAX).await? {
+                let is_answered = |last: &Vec<u8>| {
+                    if is_descending {
+                        place >= *last
+                    } else {
+                        place <= *last
+                    }
+                };
+                if self.query.bookmark.as_ref().is_some_and(is_answered) {
+                    continue;
+                }
+                bytes += place.len() + json.len();
+                first.insert(place, json);
+                if first.len() > wanted
+                    && let Some((place, json)) = if is_descending {
+                        first.pop_first()
+                    } else {
+                        first.pop_last()
+                    }
+                {
+                    bytes -= place.len() + json.len();
+                }
+                if bytes > HELD_BYTES_MAX {
+                    let reason = format!(
+                        "a query sorts {HELD_BYTES_MAX} bytes at most; create an index, or lower `limit`"
+                    );
+                    return Err(Error::too_large(reason));
+                }
+            }
+        }
+        let mut found =
+            Vec::from_iter(first.into_iter().map(|(place, json)| Found { place, json }));
+        if is_descending {
+            found.reverse();
+        }
+        Ok(found)
+    }
+
+    /// What matches of the next page; `wanted` at most.
+    async fn next(&mut self, wanted: usize) -> Result<Vec<Found>> {
+        let (size, mut found) = (
+            if self.examined == 0 {
+                wanted.min(PAGE)
+            } else {
+                PAGE
+            },
+            Vec::new(),
+        );
+        let page = match &self.index {
+            Some(index) => self.walk.next_in(index, size).await?,
+            None => self.walk.next(&self.database, size).await?,
+        };
+        for listed in page {
+            if found.len() < wanted && !listed.document.id().starts_with(keys::DESIGN) {
+                self.examined += 1;
+                found.extend(self.take(listed));
+            }
+        }
+        Ok(found)
+    }
+
+    /// As in CouchDB, a document must have the fields that are sorted by.
+    fn take(
+        &self,
+        Listed {
+            mut place,
+            document,
+            shown,
+        }: Listed,
+    ) -> Option<Found> {
+        let (query, text) = (&self.query, shown?.text());
+        let json = lenient::parse(text.as_bytes()).filter(|json| query.selector.matches(json))?;
+        let key: Json = query
+            .sort
+            .paths
+            .iter()
+            .map(|path| path.value(&json).cloned())
+            .collect::<Option<_>>()?;
+        if !self.is_sorted {
+            place = Row::place(Collation::Unicode, &key, document.id(), 0);
+        }
+        let json = if query.fields.is_empty() {
+            text
+        } else {
+            query.chosen(&json).to_string()
+        };
+        Some(Found { place, json })
+    }
+}

@@ -1,0 +1,14 @@
+//! Mango: queries by selector, and the indexes that clients create for them.
+
+mod find;
+mod indexes;
+mod path;
+mod plan;
+mod query;
+mod selector;
+
+pub(crate) use self::find::find;
+pub(crate) use self::indexes::{create_index, delete_designs, delete_index, list_indexes};
+pub(crate) use self::path::Path;
+pub(crate) use self::plan::explain;
+pub(crate) use self::selector::Selector;
