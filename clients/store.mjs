@@ -48,7 +48,7 @@ export async function call(method, url, body, headers) {
 }
 
 /** A port that no other test takes while this process lives, also when its node is down: as in crates/testkit/src/ports.rs. */
-async function takePort() {
+export async function takePort() {
   for (let tries = 0; tries < PORTS.count; tries++) {
     const port = PORTS.first + Math.floor(Math.random() * PORTS.count);
     const held = createSocket("udp4").unref();
@@ -170,4 +170,9 @@ export async function processes({ nodes = REGIONS, topology = "AllToAll", progra
     store.start(node, programs[node]);
   }
   return store.ready();
+}
+
+/** Numbers below a bound, the same ones for a seed. */
+export function dice(seed) {
+  return (below) => (seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0, Math.floor((seed / 2 ** 32) * below));
 }

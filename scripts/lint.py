@@ -18,7 +18,7 @@ OXLINT = "oxlint@1.99.0"
 SETTINGS = Path("scripts/lint")
 CACHE = Path.home() / ".cache/atoll/lint"
 NOT_OURS = {".git", "node_modules", "target", "dist", "__pycache__"}
-TESTS = ("e2e/", "clients/stories/", "crates/")
+TESTS = ("e2e/", "clients/sdks/", "clients/stories/", "crates/")
 BY_SUFFIX = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".ts": "javascript"}
 BY_INTERPRETER = {"python3": "python", "sh": "shell", "bash": "shell", "node": "javascript"}
 

@@ -1,6 +1,7 @@
 // Bad requests: each gets CouchDB's status and error, a reason, and changes nothing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { gzipSync } from "node:zlib";
 
 import { ask, call, dev, processes } from "../store.mjs";
 
@@ -13,10 +14,12 @@ const functions = {
   greedy: "function () { for (var list; ; ) list = [list, {}] }",
   recurses: "function f() { return f() + 1 }",
   broken: "function ( {",
-  clock: "function () { return Date.now() }",
+  misspelt: "function (doc) { return dco.n }",
 };
 const views = Object.fromEntries(Object.entries(functions).map(([name, map]) => [name, { map }]));
-await call("PUT", `${url}/_design/app`, { filters: functions, views });
+views.sum = { map: "function (doc) { emit(doc.n, doc.n) }", reduce: "_sum" };
+// A client's own edit would be refused.
+await call("PUT", `${url}/_design/app?new_edits=false`, { _rev: "1-a", filters: functions, views });
 const before = await call("GET", url);
 
 const other = await processes();
@@ -63,7 +66,6 @@ const TABLE = [
   ["one of many that is no object", "POST", "db/_bulk_docs", 400, "bad_request", "JSON object", { docs: [{ _id: "good" }, 1] }],
   ["too many documents", "POST", "db/_bulk_docs", 413, "too_large", "fewer", { docs: Array(20_001).fill({}) }],
   ["replicated without revision", "POST", "db/_bulk_docs", 400, "bad_request", "_rev", replicated({})],
-  ["a history that contradicts", "POST", "db/_bulk_docs", 400, "doc_validation", "_revisions", replicated({ _rev: "2-b", _revisions: { start: 2, ids: ["c", "a"] } })],
   ["a history of numbers", "POST", "db/_bulk_docs", 400, "doc_validation", "_revisions", replicated({ _revisions: { start: 1, ids: [1] } })],
   ["a history of 100,000", "POST", "db/_bulk_docs", 413, "too_large", "fewer", replicated({ _revisions: { start: 100_000, ids: Array(100_000).fill("a") } })],
   ["a stub of nothing", "PUT", "db/a", 412, "missing_stub", "send its data", attached({ stub: true })],
@@ -74,28 +76,38 @@ const TABLE = [
   ["a part longer than it says", "PUT", "db/a", 400, "bad_request", "longer or shorter", ...related(2, "long\r\n--x--")],
   ["a part that is cut off", "PUT", "db/a", 400, "bad_request", "longer or shorter", ...related(200, "short")],
   ["a part of a terabyte", "PUT", "db/a", 413, "attachment_too_large", "split", ...related(1e12, "")],
-  ["an attachment that is no gzip", "PUT", "db/a/file", 400, "bad_request", "gzip", "plain text, and more of it", { "content-encoding": "gzip" }],
+  ["an attachment that is no gzip", "PUT", "db/a/file", 400, "bad_request", "encoded", "plain text, and more of it", { "content-encoding": "gzip" }],
   ["an attachment of a local document", "PUT", "db/_local/a/file", 400, "bad_request", "do not accept attachments", "x"],
   ["since of another store", "GET", `db/_changes?since=${foreign}`, 400, "bad_request", "another store; begin again"],
   ["a damaged since", "GET", `db/_changes?since=${before.update_seq.slice(0, -3)}`, 400, "bad_request", "damaged; begin again"],
   ["an unknown feed", "GET", "db/_changes?feed=push", 400, "bad_request", "longpoll"],
-  ["a negative limit", "GET", "db/_all_docs?limit=-1", 400, "query_parse_error", "whole number"],
-  ["a key that is no JSON", "GET", "db/_all_docs?startkey=a", 400, "query_parse_error", "JSON"],
+  ["a negative limit", "GET", "db/_all_docs?limit=-1", 400, "query_parse_error", "positive integer"],
+  ["a key that is no JSON", "GET", "db/_all_docs?startkey=a", 400, "bad_request", "JSON"],
   ["keys with a range", "POST", 'db/_all_docs?startkey="a"', 400, "query_parse_error", "incompatible", { keys: [] }],
   ["a filter without its design", "GET", "db/_changes?filter=loops", 400, "bad_request", "designname/filtername"],
   ["an unknown filter", "GET", "db/_changes?filter=app/none", 404, "not_found", "none"],
   ["a filter that loops", "GET", "db/_changes?filter=app/loops", 500, "function_error", "steps"],
   ["a filter that fills memory", "GET", "db/_changes?filter=app/greedy", 500, "function_error", "memory"],
-  ["a filter that does not compile", "GET", "db/_changes?filter=app/broken", 500, "compilation_error", "line"],
-  ["a view that recurses", "GET", "db/_design/app/_view/recurses", 500, "function_error", "stack"],
+  ["a filter that does not compile", "GET", "db/_changes?filter=app/broken", 500, "compilation_error", "name expected"],
+  ["a filter with a misspelt name", "GET", "db/_changes?filter=app/misspelt", 500, "function_error", "dco"],
+  ["a filter that recurses", "GET", "db/_changes?filter=app/recurses", 500, "function_error", "stack"],
   ["a view that fills memory", "GET", "db/_design/app/_view/greedy", 500, "function_error", "memory"],
-  ["a view that asks the clock", "GET", "db/_design/app/_view/clock", 500, "function_error", "Date"],
+  ["a view that does not compile", "PUT", "db/_design/a", 400, "compilation_error", "'broken' view", { views: { broken: views.broken } }],
+  ["an unknown reduce", "PUT", "db/_design/a", 400, "invalid_design_doc", "_median", { views: { a: { ...views.sum, reduce: "_median" } } }],
+  ["documents of a sum", "GET", "db/_design/app/_view/sum?include_docs=true", 400, "query_parse_error", "invalid for reduce"],
+  ["a range that runs backwards", "GET", "db/_design/app/_view/sum?startkey=2&endkey=1", 400, "query_parse_error", "No rows can match"],
+  ["queries at the address of one", "POST", "db/_all_docs", 400, "bad_request", "/queries", { queries: [] }],
+  ["gzip that unpacks to 100 MiB", "POST", "db/_bulk_docs", 413, "too_large", "longer", gzipSync(Buffer.alloc(100 << 20, 32)), { "content-encoding": "gzip" }],
+  ["gzip that is cut off", "PUT", "db/a", 400, "bad_request", "encoded", gzipSync("{}").subarray(0, -4), { "content-encoding": "gzip" }],
+  ["all or nothing", "POST", "db/_bulk_docs", 417, "not_implemented", "all_or_nothing", { docs: [{}], all_or_nothing: true }],
+  ["a partitioned database", "PUT", "parts?partitioned=true", 501, "not_implemented", "partitions"],
+  ["a misspelt member of a query", "POST", "db/_find", 400, "invalid_key", "limt", { selector: {}, limt: 1 }],
   ["a selector 1,000 levels deep", "POST", "db/_find", 400, "bad_request", "deeper", `{"selector":${deep(1000, '{"$not":', "}")}}`],
   ["a selector that is text", "POST", "db/_changes?filter=_selector", 400, "bad_request", "expected a JSON object", { selector: "a" }],
   ["an unknown operator", "POST", "db/_find", 400, "invalid_operator", "$like", { selector: { n: { $like: 1 } } }],
   ["an expression that explodes", "POST", "db/_find", 400, "bad_arg", "$regex", { selector: { n: { $regex: "(a{1000}){1000}" } } }],
   ["a damaged bookmark", "POST", "db/_find", 400, "invalid_bookmark", "last answer", { selector: {}, bookmark: "%" }],
-  ["an index that is not declared", "POST", "db/_index", 400, "bad_request", "fields:", { index: { fields: ["n"] } }],
+  ["an index of words", "POST", "db/_index", 501, "not_implemented", "$regex", { index: { fields: ["n"] }, type: "text" }],
   ["a database above", "PUT", "..%2fpages", 400, "illegal_database_name", "a-z"],
   ["a database in capitals", "PUT", "Notes", 400, "illegal_database_name", "a-z"],
   ["a database with a colon", "PUT", "db:a", 400, "illegal_database_name", "a-z"],

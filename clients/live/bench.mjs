@@ -6,8 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import * as Y from "yjs";
 
-import { processes, until } from "../store.mjs";
-import { Editor, bare, dice, encoded, folded, live, metric, stored, updateMessage } from "./editors.mjs";
+import { dice, processes, until } from "../store.mjs";
+import { Editor, bare, encoded, folded, live, metric, stored, updateMessage } from "./editors.mjs";
 
 const KEYSTROKES = 100_000;
 const collections = [{ name: "pads", type: "Text" }, { name: "pages", type: "Register" }];

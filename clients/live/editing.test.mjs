@@ -7,8 +7,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import * as Y from "yjs";
 
-import { REGIONS, ask, call, dev, until } from "../store.mjs";
-import { Editor, KINDS, bare, dice, encoded, folded, keyAt, leaveAll, live, metric, onOneSocket, open, stored, textAt } from "./editors.mjs";
+import { REGIONS, ask, call, dev, dice, until } from "../store.mjs";
+import { Editor, KINDS, bare, encoded, folded, keyAt, leaveAll, live, metric, onOneSocket, open, stored, textAt } from "./editors.mjs";
 
 const store = await dev();
 const { eu, us, ap } = store.servers;

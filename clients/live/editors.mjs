@@ -114,8 +114,3 @@ export function encoded(...parts) {
 }
 
 export const updateMessage = (update) => encoded(0, 2, update);
-
-/** Numbers below a bound, the same ones for a seed. */
-export function dice(seed) {
-  return (below) => (seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0, Math.floor((seed / 2 ** 32) * below));
-}

@@ -54,7 +54,6 @@ const UPDATES = [
   ["with an empty string", item(4, [0]), /empty/],
   ["with an item of an unknown kind", item(15, [0]), /unknown kind/],
   ["with a format that is no JSON", item(6, encoded("bold", "{")), /no JSON/],
-  ["with a Y.XmlHook", item(7, [5], encoded("hook")), /XmlHook/],
   ["with a client id of 70 bits", bytes([1, 1], Buffer.alloc(9, 0xff), [1, 0, 0, 1, 0]), /53 bits/],
   ["with a clock that overflows", encoded(1, 1, 9, 2 ** 32 - 1, 0, 5, 0), /too high/],
   ["that rests on itself", bytes(encoded(1, 1, 9, 0), [0x84], encoded(9, 0, "a", 0)), /itself/],

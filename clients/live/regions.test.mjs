@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { REGIONS, ask, call, processes, until } from "../store.mjs";
-import { KINDS, bare, dice, keyAt, leaveAll, live, metric, open, textAt } from "./editors.mjs";
+import { REGIONS, ask, call, dice, processes, until } from "../store.mjs";
+import { KINDS, bare, keyAt, leaveAll, live, metric, open, textAt } from "./editors.mjs";
 
 async function storeOf(t, settings) {
   const store = await processes(settings);

@@ -22,3 +22,8 @@ apiVersion: atoll.dev/v1alpha1
 kind: Collection
 metadata: { name: pages }
 spec: { storeRef: { name: clients }, type: Register }
+---
+apiVersion: atoll.dev/v1alpha1
+kind: Collection
+metadata: { name: drafts }
+spec: { storeRef: { name: clients }, type: Text, deletedContent: Keep }
