@@ -163,7 +163,7 @@ impl Design {
                 .map(|reduce| reduce.as_str().map(str::trim).ok_or(reduce))
             {
                 Some(Ok(text)) if !text.starts_with('_') => {
-                    functions.push((name.clone(), source(Role::Reduce, text, &self.json, &[])))
+                    functions.push((name.clone(), source(Role::Reduce, text, &self.json, &[])));
                 }
                 Some(Ok(text)) => builtin::Builtin::named(text).map(drop)?,
                 Some(Err(_)) => {

@@ -14,7 +14,7 @@ use atoll_store::revisions::Span;
 use super::call::Call;
 use super::design::Design;
 use super::error::Error;
-use super::index::{Definition, Index, Page, Row};
+use super::index::{Definition, Index, Mapper, Page, Row};
 use super::out::{self, Out};
 use super::params::Params;
 use super::range::{self, Range};
@@ -176,6 +176,10 @@ impl Query {
 
     async fn row(&self, out: &mut Out, index: &Index, row: &Row) -> Result<()> {
         let Row { id, key, value, .. } = row;
+        let value = match index.definition.mapper {
+            Mapper::Function { .. } => value,
+            Mapper::Fields(_) => "null",
+        };
         out.row(",\n").await;
         out.text(format_args!(
             r#"{{"id":{},"key":{key},"value":{value}"#,

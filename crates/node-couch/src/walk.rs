@@ -3,7 +3,6 @@
 use atoll_store::revisions::{Document, Span};
 
 use super::Result;
-use super::index::{Index, Page, Row};
 use super::shown::{Extras, Opened, PAGE, PAGE_BYTES, Shown};
 use atoll_node_data::Database;
 
@@ -29,40 +28,6 @@ impl Walk {
             span,
             ..Walk::default()
         }
-    }
-
-    /// The documents of the next rows of an index, whose span it has then.
-    pub(super) async fn next_in(&mut self, index: &Index, wanted: usize) -> Result<Vec<Listed>> {
-        let (mut span, extras) = (self.span.clone(), self.extras.clone().unwrap_or_default());
-        let Page { rows, is_last } = index.read(move |rows| rows.read(&mut span, wanted)).await?;
-        let before = self.clone();
-        let read = index.database.read(move |reader| {
-            let (mut walk, mut page, mut bytes) = (before.clone(), Vec::new(), 0);
-            walk.is_over = is_last;
-            for Row { place, id, .. } in &rows {
-                if bytes > PAGE_BYTES {
-                    walk.is_over = false;
-                    break;
-                }
-                walk.span.pass(place);
-                if let Some(opened) =
-                    Opened::by_id(reader, id)?.filter(|opened| !opened.document.winner.is_deleted)
-                {
-                    let shown = opened
-                        .winner(&extras)?
-                        .inspect(|shown| bytes += shown.bytes());
-                    page.push(Listed {
-                        place: place.clone(),
-                        document: opened.document,
-                        shown,
-                    });
-                }
-            }
-            Ok((walk, page))
-        });
-        let page;
-        (*self, page) = read.await?;
-        Ok(page)
     }
 
     /// Perhaps none, among many deleted documents.

@@ -14,6 +14,9 @@ use crate::design::{self, Design};
 use crate::error::Error;
 use crate::mango::{Path, Selector};
 
+/// A Mango index has documents up to this size as its values, which spares a query two lookups for each.
+const KEPT_BYTES_MAX: usize = 1024;
+
 #[derive(Clone, PartialEq)]
 pub(crate) struct Definition {
     /// The id of its design document; a declared field has none.
@@ -112,6 +115,7 @@ impl Definition {
         let (ids, texts): (Vec<_>, Vec<_>) =
             documents.into_iter().map(|one| (one.id, one.json)).unzip();
         let (collation, work) = (self.collation, database.data.work());
+        let is_plain = !self.has_local_seq;
         let rows = match &self.mapper {
             Mapper::Function { text, modules } => {
                 let source = design::source(Role::Map, text, modules, &[]);
@@ -147,7 +151,13 @@ impl Definition {
                             place: Row::place(collation, &key, &id, 0),
                             id,
                             key: key.to_string(),
-                            value: "null".into(),
+                            value: match text.len() <= KEPT_BYTES_MAX
+                                && document.get("_conflicts").is_none()
+                                && is_plain
+                            {
+                                true => text,
+                                false => Json::Null.to_string(),
+                            },
                         })
                     });
                     rows.map(Vec::from_iter).collect()

@@ -20,9 +20,9 @@ use crate::Result;
 use crate::call::Call;
 use crate::collation::Collation;
 use crate::error::Error;
-use crate::index::{Index, Row};
+use crate::index::{Index, Page, Row};
 use crate::out::{self, Out};
-use crate::shown::PAGE;
+use crate::shown::{Opened, PAGE, PAGE_BYTES};
 use crate::walk::{Listed, Walk};
 
 /// Of the documents that are sorted without an index.
@@ -38,6 +38,13 @@ struct Search {
     index: Option<Arc<Index>>,
     is_sorted: bool,
     examined: usize,
+}
+
+/// A document that may match.
+struct Candidate {
+    place: Vec<u8>,
+    id: String,
+    text: String,
 }
 
 /// A document that matches.
@@ -184,29 +191,79 @@ impl Search {
             },
             Vec::new(),
         );
-        let page = match &self.index {
-            Some(index) => self.walk.next_in(index, size).await?,
-            None => self.walk.next(&self.database, size).await?,
-        };
-        for listed in page {
-            if found.len() < wanted && !listed.document.id().starts_with(keys::DESIGN) {
+        for candidate in self.candidates(size).await? {
+            if found.len() < wanted && !candidate.id.starts_with(keys::DESIGN) {
                 self.examined += 1;
-                found.extend(self.take(listed));
+                found.extend(self.take(candidate));
             }
         }
         Ok(found)
     }
 
+    async fn candidates(&mut self, size: usize) -> Result<Vec<Candidate>> {
+        let Some(index) = &self.index else {
+            let candidate = |Listed {
+                                 place,
+                                 document,
+                                 shown,
+                             }| {
+                Some(Candidate {
+                    place,
+                    id: document.id().into(),
+                    text: shown?.text(),
+                })
+            };
+            return Ok(self
+                .walk
+                .next(&self.database, size)
+                .await?
+                .into_iter()
+                .filter_map(candidate)
+                .collect());
+        };
+        let (mut span, mut page, mut bytes) = (self.walk.span.clone(), Vec::new(), 0);
+        let Page { rows, is_last } = index.read(move |rows| rows.read(&mut span, size)).await?;
+        for Row {
+            place, id, value, ..
+        } in rows
+        {
+            if bytes > PAGE_BYTES {
+                return Ok(page);
+            }
+            self.walk.span.pass(&place);
+            let text = if value.starts_with('{') {
+                Some(value)
+            } else {
+                self.stored(id.clone()).await?
+            };
+            bytes += text.as_ref().map_or(0, String::len);
+            page.extend(text.map(|text| Candidate { place, id, text }));
+        }
+        self.walk.is_over = is_last;
+        Ok(page)
+    }
+
+    /// A document that its index has not kept.
+    async fn stored(&self, id: String) -> Result<Option<String>> {
+        let extras = self.query.extras.clone();
+        let read = self.database.read(move |reader| {
+            let live =
+                Opened::by_id(reader, &id)?.filter(|opened| !opened.document.winner.is_deleted);
+            Ok(live.map_or(Ok(None), |opened| opened.winner(&extras))?)
+        });
+        Ok(read.await?.map(|shown| shown.text()))
+    }
+
     /// As in CouchDB, a document must have the fields that are sorted by.
     fn take(
         &self,
-        Listed {
+        Candidate {
             mut place,
-            document,
-            shown,
-        }: Listed,
+            id,
+            text,
+        }: Candidate,
     ) -> Option<Found> {
-        let (query, text) = (&self.query, shown?.text());
+        let query = &self.query;
         let json = lenient::parse(text.as_bytes()).filter(|json| query.selector.matches(json))?;
         let key: Json = query
             .sort
@@ -215,7 +272,7 @@ impl Search {
             .map(|path| path.value(&json).cloned())
             .collect::<Option<_>>()?;
         if !self.is_sorted {
-            place = Row::place(Collation::Unicode, &key, document.id(), 0);
+            place = Row::place(Collation::Unicode, &key, &id, 0);
         }
         let json = if query.fields.is_empty() {
             text

@@ -163,7 +163,9 @@ pub(crate) async fn create_index(call: Call, body: Body) -> Result<Response> {
         });
     let (id, name) = (design_id(&design?), name?);
     let is_new = change(&call.database, &id, |views| {
-        let is_new = views[&name]["map"].to_string() != view["map"].to_string();
+        // As text, since the order of fields counts.
+        let [old, new] = [&views[&name], &view].map(|one| one["map"].to_string());
+        let is_new = old != new;
         views[&name] = view.clone();
         is_new
     });

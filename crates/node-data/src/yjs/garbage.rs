@@ -42,9 +42,9 @@ pub(crate) fn collect(merged: Merged<'_>, keeps_deleted: bool) -> Bytes {
 /// What lies in a type that is gone needs no place either.
 fn remove_orphans(merged: &mut Merged<'_>) {
     let mut is_met = vec![false; merged.runs.len()];
-    for mut place in 0..merged.runs.len() {
+    for first in 0..merged.runs.len() {
         // All of these have one parent, or the later ones are its ancestors.
-        let mut chain = Vec::new();
+        let (mut chain, mut place) = (Vec::new(), first);
         while !std::mem::replace(&mut is_met[place], true) {
             let run = &merged.runs[place];
             let named = (run.left.or(run.right).or(run.parent_id()))
