@@ -10,6 +10,8 @@ use crate::message::{Ping, Pong};
 
 const SAMPLES: usize = 8;
 const PROBES: usize = 16;
+/// No network takes so long: one side was kept waiting, as when it is short of CPU.
+const SLOW: Duration = Duration::from_millis(500);
 
 /// The clock of one peer.
 #[derive(Debug, Clone, Default)]
@@ -56,6 +58,9 @@ impl PeerClock {
         let rtt = now.elapsed.saturating_sub(sent.elapsed);
         let half = u64::try_from(rtt.as_millis() / 2).unwrap_or(u64::MAX);
         let offset_ms = signed(pong.source_ms) - signed(now.wall_ms.saturating_sub(half));
+        // Nobody knows on which way a slow probe has waited, so only what is beyond doubt counts.
+        let doubt_ms = if rtt > SLOW { signed(half) + 1 } else { 0 };
+        let offset_ms = offset_ms - offset_ms.clamp(-doubt_ms, doubt_ms);
         // Samples from before a jump of this region's clock compare the peer's with a time that is gone.
         self.samples
             .retain(|sample| now.jump_ms_since(sample.at) == 0);
@@ -161,6 +166,23 @@ mod tests {
         assert_eq!(probe(0, 1510, 100), (Some(460), ms(100), ms(100)));
         assert_eq!(probe(200, 1705, 210), (Some(500), ms(10), ms(10)));
         assert_eq!(probe(300, 1810, 400), (Some(500), ms(10), ms(100)));
+    }
+
+    #[test]
+    fn a_node_that_is_kept_waiting_sees_only_skew_that_is_there() {
+        for (source_ms, offset_ms) in [(0, 0), (4000, 0), (14_000, 9999)] {
+            let mut clock = PeerClock::new();
+            let Ping { id, sent_ms } = clock.ping(at(0, 0));
+            clock.on_pong(
+                &Pong {
+                    id,
+                    sent_ms,
+                    source_ms,
+                },
+                at(4000, 4000),
+            );
+            assert_eq!(clock.offset_ms(), Some(offset_ms));
+        }
     }
 
     /// Caught: a link over which an answer takes longer than sixteen probes had no round trip, and so no lag.
