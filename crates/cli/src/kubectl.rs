@@ -84,6 +84,11 @@ enum Command {
         #[arg(long, value_name = "IMAGE:TAG")]
         image: Option<String>,
     },
+    /// Write one archive for a bug report: objects, events, logs and metrics, without secrets, keys or values
+    Report {
+        /// A file that is not there yet. Default: STORE-report.tar.gz
+        file: Option<PathBuf>,
+    },
     /// Print the version
     Version,
 }
@@ -102,6 +107,18 @@ impl KubectlArguments {
                 output::bytes(install::manifests(image.as_deref())?.as_bytes());
                 Ok(())
             }
+            Command::Report { file } => {
+                let mut evidence = reach::gather(&which.wanted()).await?;
+                match which.places().await {
+                    Ok((places, pending)) => {
+                        crate::report::ask(&mut evidence, &places, &pending).await;
+                    }
+                    Err(failure) => evidence
+                        .missing
+                        .push(format!("the nodes' own words: {failure}")),
+                }
+                crate::report::write(evidence, file)
+            }
             Command::Version => {
                 commands::version::run(&TargetArguments::of(Vec::new(), which.shown))
             }
@@ -110,19 +127,22 @@ impl KubectlArguments {
 }
 
 impl Which {
-    /// The regions of the store that run in this cluster, and the pods that wait for their volumes.
-    async fn places(&self) -> Result<(Vec<Place>, Vec<PendingPod>), Failure> {
-        let wanted = reach::Which {
+    fn wanted(&self) -> reach::Which {
+        reach::Which {
             kubeconfig: self.kubeconfig.clone(),
             context: self.context.clone(),
             namespace: self.namespace.clone(),
             geostore: self.geostore.clone(),
-        };
+        }
+    }
+
+    /// The regions of the store that run in this cluster, and the pods that wait for their volumes.
+    async fn places(&self) -> Result<(Vec<Place>, Vec<PendingPod>), Failure> {
         let Found {
             regions,
             dialer,
             pending,
-        } = reach::find(&wanted).await?;
+        } = reach::find(&self.wanted()).await?;
         if let Some(wanted) = &self.shown.region
             && !regions.contains_key(wanted)
         {

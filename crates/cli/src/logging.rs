@@ -17,7 +17,9 @@ use tracing_subscriber::{EnvFilter, fmt as written};
 pub(crate) fn init(default: &str) -> Outlet {
     let outlet = Outlet::default();
     let filter = EnvFilter::try_from_env("ATOLL_LOG").unwrap_or_else(|_| EnvFilter::new(default));
-    let lines = written::layer().with_writer(std::io::stderr);
+    let lines = written::layer()
+        .with_writer(std::io::stderr)
+        .with_ansi(is_coloured());
     let is_json = std::env::var("ATOLL_LOG_FORMAT").is_ok_and(|format| format == "json");
     let lines = if is_json {
         lines.json().map_event_format(WithTrace::json).boxed()
@@ -31,6 +33,11 @@ pub(crate) fn init(default: &str) -> Outlet {
     // Whoever set a logger before us keeps it.
     let _ = all.try_init();
     outlet
+}
+
+fn is_coloured() -> bool {
+    std::io::IsTerminal::is_terminal(&std::io::stderr())
+        && std::env::var_os("NO_COLOR").is_none_or(|said| said.is_empty())
 }
 
 /// Lines, and at the end of those that belong to a trace its id.
@@ -50,10 +57,8 @@ impl<F> WithTrace<F> {
 
 impl<T> WithTrace<Format<Full, T>> {
     fn text(lines: Format<Full, T>) -> Self {
-        // As it is by default; but where a line is written before it is complete, nobody knows.
-        let is_coloured = std::env::var_os("NO_COLOR").is_none_or(|said| said.is_empty());
         WithTrace {
-            lines: lines.with_ansi(is_coloured),
+            lines: lines.with_ansi(is_coloured()),
             is_json: false,
         }
     }

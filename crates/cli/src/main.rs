@@ -2,7 +2,7 @@
 //!
 //! - `arguments`: the command line; `commands`: one file each, thin
 //! - `target`: which server a command talks to; `kubectl`: the same commands for a store on Kubernetes; `install`: what
-//!   installs its operator
+//!   installs its operator; `report`: an archive for a bug report
 //! - `dev`: a whole store on this machine; `demo` and `bench` stand on it, and on nodes that are processes of
 //!   their own (`cluster`)
 //! - `overview`: all regions as one answer; `findings` and `runbooks`: what is wrong with them, in words
@@ -33,6 +33,7 @@ mod metrics;
 mod output;
 mod overview;
 mod progress;
+mod report;
 mod runbooks;
 mod target;
 mod transfer;

@@ -17,34 +17,11 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// Asks every server at hand for the whole store, and puts the answers together.
 pub(crate) async fn ask(places: &[Place], pending: &[PendingPod]) -> Overview {
     let answers = future::join_all(places.iter().map(ask_one)).await;
-    let mut whole = Overview {
-        pending: pending.to_vec(),
-        ..Overview::default()
-    };
-    for answer in answers {
-        for region in answer.regions {
-            take(&mut whole, region);
-        }
-        if whole.findings.is_empty() {
-            whole.findings = answer.findings;
-        }
-    }
-    let place = |region: &RegionOverview| places.iter().position(|p| p.name() == region.region);
-    whole
-        .regions
-        .sort_by_key(|region| place(region).unwrap_or(usize::MAX));
-    whole.findings = diagnosis::diagnose(&whole);
-    whole
-}
-
-/// Of two that speak of a region, the one counts that got an answer from it.
-fn take(whole: &mut Overview, region: RegionOverview) {
-    let mut known = whole.regions.iter_mut();
-    match known.find(|known| known.region == region.region) {
-        Some(known) if known.status.is_none() && region.status.is_some() => *known = region,
-        Some(_) => {}
-        None => whole.regions.push(region),
-    }
+    diagnosis::together(
+        answers,
+        &Vec::from_iter(places.iter().map(Place::name)),
+        pending,
+    )
 }
 
 async fn ask_one(place: &Place) -> Overview {

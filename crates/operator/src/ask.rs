@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use atoll_api::http::{Finding, Status, TlsStatus};
+use atoll_api::diagnosis;
+use atoll_api::http::{Overview, Status, TlsStatus};
 use atoll_api::manifest::RegionName;
 use atoll_client::tls::{Credentials, Expected, StoreId};
 use atoll_client::{Client, ClientError, Dialer, Network, Settings as ClientSettings};
@@ -101,32 +102,35 @@ pub(crate) async fn ask(
             seen.answer = answer;
         }
     }
-    let asked = tokio::time::timeout(
-        timeout * 2,
-        findings(declared, observed, clients, timeout * 2),
-    );
-    observed.findings = asked.await.ok().flatten();
+    let overview = overview(declared, observed, clients, timeout * 2).await;
+    observed.has_new_node = overview.as_ref().is_some_and(diagnosis::has_new_node);
+    observed.findings = overview.map(|overview| overview.findings);
 }
 
-/// What is wrong with the store, as one of its regions finds that asks all of them: the first that does, of those with a
-/// leader before the others. One that has just answered may have stopped since.
-async fn findings(
+/// The views of all regions that answer, put together as `atoll doctor` does it.
+async fn overview(
     declared: &Declared,
     observed: &Observed,
     clients: &NodeClients,
     timeout: Duration,
-) -> Option<Vec<Finding>> {
-    let (lead, others): (Vec<_>, Vec<_>) = observed
-        .answering()
-        .partition(|(_, said)| said.leader.is_some());
-    for (region, _) in lead.into_iter().chain(others) {
-        if let Ok(client) = client_of(declared, observed, clients, region, timeout)
-            && let Ok(overview) = client.overview().await
-        {
-            return Some(overview.findings);
-        }
-    }
-    None
+) -> Option<Overview> {
+    let asked = Vec::from_iter(
+        observed
+            .answering()
+            .flat_map(|(region, _)| client_of(declared, observed, clients, region, timeout)),
+    );
+    let views = asked.into_iter().map(|client| async move {
+        tokio::time::timeout(timeout, client.overview())
+            .await
+            .ok()?
+            .ok()
+    });
+    let views = futures_util::future::join_all(views).await;
+    let (views, order) = (
+        Vec::from_iter(views.into_iter().flatten()),
+        observed.regions.keys().map(ToString::to_string),
+    );
+    (!views.is_empty()).then(|| diagnosis::together(views, &Vec::from_iter(order), &[]))
 }
 
 /// Where a region's nodes are reached: pods that run here by their addresses, others by their endpoints.
@@ -331,6 +335,8 @@ fn said(status: Status) -> NodeReport {
     NodeReport {
         state: status.state,
         join: status.join,
+        vector: status.vector,
+        level_seconds_left: status.level.as_ref().and_then(|level| level.seconds_left),
         leader: status.leader,
         emptied: status.emptied,
         version: status.version,

@@ -21,7 +21,7 @@ pub(crate) enum PassError {
     /// A volume cannot be made larger.
     #[error(
         "the volume {claim} cannot grow to {size}: {message}; let its storage class grow volumes \
-         (`allowVolumeExpansion`), or add a region with another class and remove this one"
+         (`allowVolumeExpansion`), take the size back, or add a region with another class and remove this one"
     )]
     CannotGrow {
         claim: String,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use atoll_api::diagnosis;
 use atoll_api::http::{Finding, MemberState, RecoveryPhase};
 use atoll_api::manifest::RegionName;
 use jiff::{SignedDuration, Timestamp};
@@ -85,6 +86,9 @@ pub(crate) fn all(
     };
     let lasts = |finding: &&Finding| finding.seconds.is_none_or(|s| s >= FOUND_AFTER_SECONDS);
     let findings = findings.filter(|finding| !is_told(finding) && lasts(finding));
+    let is_starting = observed.is_starting();
+    let findings =
+        findings.filter(|finding| !(is_starting && diagnosis::may_be_of_a_start(finding)));
     let findings = findings.map(found);
     let mut all: Vec<Happening> = findings.collect();
     all.extend(on_machines(declared, observed));
@@ -93,6 +97,7 @@ pub(crate) fn all(
             .here()
             .filter_map(|region| away_or_back(observed, &region.name)),
     );
+    all.extend(level_rises(observed));
     all.extend(of_pods(declared, observed, now));
     let passed_over = declared.manifest.passed_over.iter();
     all.extend(passed_over.map(|what| warning("PassedOver", what.clone(), [what.clone()])));
@@ -113,6 +118,26 @@ pub(crate) fn not_restored(
         );
         warning("RestoreFromIgnored", note, [from])
     })
+}
+
+/// While the last version can still be put back.
+fn level_rises(observed: &Observed) -> Option<Happening> {
+    let mut reports = observed.answering().map(|(_, said)| said);
+    let (said, seconds) = reports
+        .find_map(|said| Some((said, said.level_seconds_left.filter(|left| *left >= 1.0)?)))?;
+    let note = format!(
+        "all nodes run version {}. In {:.0} minutes the store rises from level {} to {}, and no earlier version can read it any more. \
+         To go back before that, set spec.version; for more time, raise updateStrategy.rollbackWindow",
+        said.version,
+        (seconds / 60.0).ceil(),
+        said.level,
+        said.newest_level
+    );
+    Some(warning(
+        "LevelWillRise",
+        note,
+        [said.newest_level.to_string()],
+    ))
 }
 
 fn warning(reason: &str, note: String, about: impl IntoIterator<Item = String>) -> Happening {
@@ -235,10 +260,13 @@ fn of_pods(declared: &Declared, observed: &Observed, now: Timestamp) -> Vec<Happ
             Fate::Ended(code, at) if is_news(at) => (
                 "NodeCrashed",
                 at.as_str(),
-                format!(
-                    "{node} ended with code {code}, and was started again at {at}: `kubectl logs {name} --previous` \
-                     says why"
-                ),
+                match &pod.last_words {
+                    Some(words) => format!("{node} ended with code {code}, and was started again at {at}; it said: {words}"),
+                    None => format!(
+                        "{node} ended with code {code}, and was started again at {at}: `kubectl logs {name} --previous` \
+                         says why"
+                    ),
+                },
             ),
             Fate::OutOfMemory(_) | Fate::Ended(..) => return None,
         };

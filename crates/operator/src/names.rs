@@ -12,6 +12,8 @@ pub(crate) const STORE: &str = "atoll.dev/store";
 pub(crate) const REGION: &str = "atoll.dev/region";
 /// The label of regions that were added to a store that was there.
 pub(crate) const JOINED: &str = "atoll.dev/joined";
+/// The label of regions that were made when pods had default requests. Older ones would have to restart to get them.
+pub(crate) const DEFAULTS: &str = "atoll.dev/defaults";
 /// The label of volume claims: whether a region that began has used them. Until then they hold nothing.
 pub(crate) const USED: &str = "atoll.dev/used";
 /// The label that says who makes an object.

@@ -30,9 +30,12 @@ pub(crate) const ARCHIVES_FROM_LEVEL: u8 = 7;
 pub struct Observed {
     /// By name: those declared, and those with objects here.
     pub regions: BTreeMap<RegionName, RegionSeen>,
-    /// What is wrong, worst first, as one of the regions finds; absent when none could be asked.
+    /// What is wrong, worst first, by the views of all regions; absent when none could be asked.
     #[serde(skip)]
     pub findings: Option<Vec<Finding>>,
+    /// Whether a node has just started.
+    #[serde(skip)]
+    pub has_new_node: bool,
 }
 
 /// What was seen of one region.
@@ -66,6 +69,8 @@ pub struct RegionObjects {
     pub replicas: u8,
     /// What volumes are made with.
     pub template: ClaimTemplate,
+    /// Whether its pods get default requests.
+    pub has_defaults: bool,
     /// The revision that pods made now have; absent while the API server has not said.
     pub update_revision: Option<String>,
     /// The pods, by ordinal.
@@ -121,6 +126,8 @@ pub struct PodSeen {
     pub machine: Option<String>,
     /// What happened to it.
     pub fates: Vec<Fate>,
+    /// What it said when it failed last.
+    pub last_words: Option<String>,
 }
 
 /// What happened to a pod, as far as Kubernetes tells.
@@ -198,6 +205,10 @@ pub struct NodeReport {
     pub rollback_window: Option<TimeSpan>,
     /// The pages that may call it; absent when its version takes none.
     pub browser_origins: Option<Vec<atoll_api::manifest::Origin>>,
+    /// What it has applied, by origin.
+    pub vector: atoll_api::http::Vector,
+    /// The time until the level rises, once nobody is waited for.
+    pub level_seconds_left: Option<f64>,
     /// The store's level; 0 in a version that has none.
     pub level: u8,
     /// The greatest level that its version knows.
@@ -289,6 +300,22 @@ impl ClaimSeen {
 }
 
 impl Observed {
+    /// Whether nodes start or are restarted, with nothing wrong that Kubernetes knows of.
+    pub(crate) fn is_starting(&self) -> bool {
+        let objects = || {
+            self.regions
+                .values()
+                .filter_map(|seen| seen.objects.as_ref())
+        };
+        let pods = || objects().flat_map(|objects| &objects.pods);
+        let is_amiss =
+            |pod: &PodSeen| pod.trouble.is_some() || (!pod.is_ready && !pod.fates.is_empty());
+        let is_short = objects().any(|objects| {
+            objects.pods.iter().filter(|pod| pod.is_ready).count() < usize::from(objects.replicas)
+        });
+        (self.has_new_node || is_short) && !pods().any(is_amiss)
+    }
+
     /// The region that writes the archive: the one that is `named`, unless it does not and another stands in.
     pub(crate) fn archive_writer<'a>(&'a self, named: &'a RegionName) -> &'a RegionName {
         let writes = |region: &&RegionName| {

@@ -78,7 +78,7 @@ impl Tools {
         declared.deleted_collections = self.deleted.note(&declared, &collections);
         span.step(Step::Observe);
         let children = self.caches.children(&namespace, &name);
-        if self.applier.label_strays(&declared, &children).await? {
+        if !declared.is_paused && self.applier.label_strays(&declared, &children).await? {
             // Seen as soon as the API server tells of them.
             return Ok(SOON);
         }
@@ -98,7 +98,13 @@ impl Tools {
         }
         span.step(Step::Plan);
         let (mut plan, mut arranged) = (plan(&declared, &observed), None);
-        if may_go_on {
+        if declared.is_paused {
+            plan.chores.clear();
+            plan.next = Next::Wait(Explanation {
+                reason: ConditionReason::ReconciliationPaused,
+                message: "spec.paused is set: nothing is changed or repaired, and no certificate is renewed".into(),
+            });
+        } else if may_go_on {
             let opened = opened.as_ref();
             let arranging =
                 self.arrange_certificates(&declared, &observed, &plan, opened, &clients);
@@ -125,7 +131,10 @@ impl Tools {
             let acting = self.act(store, &declared, &observed, &clients, &plan, is_time);
             failures.extend(acting.await);
         }
-        let jobs = Box::pin(self.drive_jobs(store, &declared, &observed, &clients)).await;
+        let jobs = match declared.is_paused {
+            true => Ok(false),
+            false => Box::pin(self.drive_jobs(store, &declared, &observed, &clients)).await,
+        };
         let has_jobs = jobs.unwrap_or_else(|failure| {
             tracing::warn!(%failure, "a backup or a restore is not told how far it is");
             true
@@ -145,6 +154,7 @@ impl Tools {
         match failures.into_iter().next().or(failed) {
             Some(failure) => Err(failure),
             None if has_jobs => Ok(SOON.min(self.settings.look_every)),
+            None if declared.is_paused => Ok(self.at_rest()),
             None => Ok(self.again(&plan, arranged.as_ref(), &observed)),
         }
     }

@@ -1,5 +1,7 @@
 //! Validate: from objects as people wrote them to a store that makes sense as a whole, or to all that is wrong.
 
+use std::net::IpAddr;
+
 use atoll_api::certificate::StoreId;
 use atoll_api::manifest::{
     ClientTls, Collection, CollectionDefinition, DataType, DeclaredRegion, DeletionPolicy,
@@ -40,6 +42,8 @@ pub struct Declared {
     pub deletion_policy: DeletionPolicy,
     /// How changes reach nodes.
     pub update: UpdateStrategySpec,
+    /// Whether it is only watched.
+    pub is_paused: bool,
     /// The collections that make sense.
     pub collections: Vec<CollectionDefinition>,
     /// The names of all that have an object.
@@ -67,6 +71,8 @@ pub struct DeclaredTls {
     pub ca_revision: u32,
     /// How long certificates are valid.
     pub lifetime_seconds: i64,
+    /// Further names of all nodes.
+    pub names: Vec<String>,
 }
 
 /// Whether a collection makes sense.
@@ -99,6 +105,7 @@ pub(crate) fn validate(
     )?;
     let tls = declare_tls(store.spec.tls.as_ref());
     check_endpoints(&manifest, tls.is_some())?;
+    check_additions(&manifest)?;
     let regions: Vec<RegionName> = manifest.regions.iter().map(|r| r.name.clone()).collect();
     let (mut good, told) = judge_all(collections, &regions);
     good.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
@@ -113,6 +120,7 @@ pub(crate) fn validate(
         pods: settings.pods.clone(),
         deletion_policy: store.spec.deletion_policy.unwrap_or_default(),
         update: store.spec.update_strategy.clone().unwrap_or_default(),
+        is_paused: store.spec.paused == Some(true),
         uid: store.uid().unwrap_or_default(),
         collections: good,
         deleted_collections: Vec::new(),
@@ -148,6 +156,7 @@ fn declare_tls(spec: Option<&TlsSpec>) -> Option<DeclaredTls> {
         trusted_ca_secret_refs,
         ca_revision,
         certificate_lifetime,
+        names,
     } = spec.cloned().unwrap_or_default();
     let name = |secret: SecretRef| secret.name;
     let lifetime = certificate_lifetime.unwrap_or(LIFETIME_DEFAULT);
@@ -161,9 +170,44 @@ fn declare_tls(spec: Option<&TlsSpec>) -> Option<DeclaredTls> {
             .into_iter()
             .map(name)
             .collect(),
+        // As they are read from a certificate, or it would never be the right one.
+        names: (names.iter().flatten())
+            .map(|name| {
+                name.parse::<IpAddr>()
+                    .map_or_else(|_| name.to_ascii_lowercase(), |ip| ip.to_string())
+            })
+            .collect(),
         ca_revision: ca_revision.unwrap_or_default(),
         lifetime_seconds: i64::try_from(lifetime.as_duration().as_secs()).unwrap_or(i64::MAX),
     })
+}
+
+/// What a template adds must not take the place of the operator's own.
+fn check_additions(manifest: &StoreManifest) -> Result<(), Vec<ManifestError>> {
+    const OURS: [&str; 6] = ["data", "config", "tls", "collector", "backup", "restore"];
+    for template in manifest.regions.iter().map(|region| &region.template) {
+        let mut volumes = template
+            .volumes
+            .iter()
+            .filter_map(|list| list.as_array())
+            .flatten();
+        if let Some(taken) = volumes.find(|volume| OURS.iter().any(|ours| volume["name"] == *ours))
+        {
+            let message = format!(
+                "the operator has a volume {}: choose another name",
+                taken["name"]
+            );
+            return Err(vec![invalid("spec.template.volumes".into(), message)]);
+        }
+        let mut labels = template.labels.iter().flat_map(|labels| labels.keys());
+        if let Some(taken) = labels.find(|name| name.starts_with("atoll.dev/")) {
+            let message = format!(
+                "{taken} is below atoll.dev/, which is the operator's: choose another prefix"
+            );
+            return Err(vec![invalid("spec.template.labels".into(), message)]);
+        }
+    }
+    Ok(())
 }
 
 /// Nodes with certificates do not talk to nodes without.

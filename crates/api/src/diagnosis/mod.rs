@@ -13,12 +13,14 @@ mod nodes;
 mod regions;
 #[cfg(test)]
 mod tests;
+mod views;
 mod world;
 
 use crate::http::{Finding, Overview, StatusWithChores};
 
 pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
+pub use self::views::{has_new_node, is_cut_off_from_more, may_be_of_a_start, together};
 use self::world::World;
 
 /// How long something may be amiss that passes by itself: an election, a restart, a link that is dialled again.

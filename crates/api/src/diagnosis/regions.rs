@@ -98,6 +98,13 @@ fn silent(world: &World<'_>, region: &RegionOverview) -> Option<Found> {
     {
         return Some(found);
     }
+    let silent = world.regions().filter(|region| region.status.is_none());
+    if silent.count() > world.statuses().count() {
+        return Some(found.remedy(
+            "most regions are silent, so those that answer may be the ones that are cut off: ask the others from where they run \
+             before you give up any",
+        ));
+    }
     Some(found.remedy(format!(
         "if it is gone for good: `atoll region remove {name} --force{at}`"
     )))

@@ -102,7 +102,54 @@ fn check(overview: &Overview, expected: &[&str]) -> Vec<Finding> {
     for finding in &findings {
         assert!(!finding.remedies.is_empty(), "{finding:?}");
     }
+    let order = Vec::from_iter(overview.regions.iter().map(|one| one.region.clone()));
+    let seen = together(lonely_views(overview), &order, &overview.pending);
+    assert_eq!(seen.findings, findings, "the views of all regions together");
     findings
+}
+
+/// What each region would say if it reached no other.
+fn lonely_views(overview: &Overview) -> Vec<Overview> {
+    let view = |own: &RegionOverview| {
+        let mut view = overview.clone();
+        for other in view
+            .regions
+            .iter_mut()
+            .filter(|other| other.region != own.region && other.status.is_some())
+        {
+            *other = RegionOverview {
+                region: other.region.clone(),
+                ..RegionOverview::default()
+            };
+        }
+        view
+    };
+    overview.regions.iter().rev().map(view).collect()
+}
+
+#[test]
+fn a_region_that_hears_nobody_advises_no_removal() {
+    let mut overview = store();
+    kill(&mut overview, "eu", 60.0);
+    kill(&mut overview, "us", 60.0);
+    let findings = check(&overview, &["RegionSilent eu", "RegionSilent us"]);
+    assert!(
+        !format!("{findings:?}").contains("region remove"),
+        "{findings:#?}"
+    );
+}
+
+#[test]
+fn only_the_smaller_side_of_a_cut_is_kept_from_removing() {
+    let mut overview = store();
+    let up = region(&mut overview, "ap").clone();
+    kill(&mut overview, "ap", 8.0);
+    *region(&mut overview, "ap") = up;
+    overview.findings = check(&overview, &["RegionsCutOff ap"]);
+    assert!(
+        is_cut_off_from_more(&overview, "ap", "eu") && !is_cut_off_from_more(&overview, "eu", "ap")
+    );
+    assert!(may_be_of_a_start(&overview.findings[0]) && !has_new_node(&overview));
 }
 
 #[test]

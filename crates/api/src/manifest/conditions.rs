@@ -91,6 +91,8 @@ words! {
         RollingUpdate,
         /// Changes of running nodes wait, because `updateStrategy.paused` is set.
         UpdatesPaused,
+        /// The operator only watches, because `spec.paused` is set.
+        ReconciliationPaused,
         /// The topology is being changed.
         ChangingTopology,
         /// Collections are being declared to the regions.
@@ -189,6 +191,8 @@ words! {
         Done,
         /// Nobody can tell now.
         NotKnown,
+        /// Nodes have just started or are restarted, and have not all found each other yet.
+        Starting,
     }
 }
 

@@ -92,7 +92,8 @@ pub struct GeoStoreSpec {
         )
     )]
     pub regions: Vec<RegionSpec>,
-    /// The version of Atoll that runs the nodes. Default: the operator's own.
+    /// The version of Atoll that runs the nodes. Default: the operator's own. An upgrade of the operator then upgrades the store
+    /// at once, and after `updateStrategy.rollbackWindow` there is no way back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(
         feature = "k8s",
@@ -117,6 +118,9 @@ pub struct GeoStoreSpec {
     /// How changes reach nodes that run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update_strategy: Option<UpdateStrategySpec>,
+    /// Whether the operator only watches: it changes and repairs nothing, and renews no certificate. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub paused: Option<bool>,
     /// What holds for every region's nodes unless the region says otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub template: Option<NodeTemplate>,

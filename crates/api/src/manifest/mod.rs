@@ -104,7 +104,9 @@ pub use share::{InvalidShare, Share};
 pub use status::{
     CollectionStatus, GeoStoreStatus, RegionState, RegionStatus, ReplicationLinkStatus,
 };
-pub use template::{NodeTemplate, StorageTemplate};
+pub use template::{
+    LogFormat, LogTemplate, NodeTemplate, ServiceTemplate, ServiceType, StorageTemplate,
+};
 pub use time_span::{InvalidTimeSpan, TimeSpan};
 pub use tls::{ClientTls, SecretRef, TlsMode, TlsSpec};
 pub use topology::{MissingField, TopologyFault};

@@ -18,6 +18,17 @@ pub(crate) struct Rule {
     pub(crate) message: &'static str,
 }
 
+/// A size can be taken back while volumes have not reached it.
+macro_rules! or_has_not_grown {
+    ($rule:literal) => {
+        concat!(
+            $rule,
+            " || (has(oldSelf.status) && has(oldSelf.status.conditions) && \
+             oldSelf.status.conditions.exists(c, c.reason == 'CannotGrow' || c.reason == 'VolumesGrowing'))"
+        )
+    };
+}
+
 /// All rules.
 pub(crate) const RULES: &[Rule] = &[
     Rule {
@@ -160,14 +171,22 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         kind: "GeoStore",
-        path: "spec.regions[].template.storage",
-        rule: STORAGE_GROWS,
+        path: "",
+        rule: or_has_not_grown!(
+            "self.spec.regions.all(r, !has(r.template) || !has(r.template.storage) || oldSelf.spec.regions.all(o, o.name != r.name || \
+             !has(o.template) || !has(o.template.storage) || !has(o.template.storage.size) || (has(r.template.storage.size) && \
+             quantity(r.template.storage.size).compareTo(quantity(o.template.storage.size)) >= 0)))"
+        ),
         message: STORAGE_GROWS_MESSAGE,
     },
     Rule {
         kind: "GeoStore",
-        path: "spec.template.storage",
-        rule: STORAGE_GROWS,
+        path: "",
+        rule: or_has_not_grown!(
+            "!has(self.spec.template) || !has(self.spec.template.storage) || !has(oldSelf.spec.template) || \
+             !has(oldSelf.spec.template.storage) || !has(oldSelf.spec.template.storage.size) || (has(self.spec.template.storage.size) && \
+             quantity(self.spec.template.storage.size).compareTo(quantity(oldSelf.spec.template.storage.size)) >= 0)"
+        ),
         message: STORAGE_GROWS_MESSAGE,
     },
     Rule {
@@ -389,7 +408,6 @@ pub(crate) const RULES: &[Rule] = &[
 ];
 
 const ENDPOINTS_FIT_MESSAGE: &str = "location.endpoint and endpoints begin with https:// where nodes have certificates, and with http:// in tls.mode Plain: correct them";
-const STORAGE_GROWS: &str = "!has(oldSelf.size) || (has(self.size) && quantity(self.size).compareTo(quantity(oldSelf.size)) >= 0)";
 const STORAGE_GROWS_MESSAGE: &str = "a volume cannot shrink: write at least the size before";
 const CLASS_STAYS: &str = "!has(oldSelf.storageClassName) || (has(self.storageClassName) && self.storageClassName == oldSelf.storageClassName)";
 const CLASS_STAYS_MESSAGE: &str = "the storage class of a volume never changes: add a region with the other class, and remove the old one; where no volume was made yet, delete the GeoStore and apply it again";

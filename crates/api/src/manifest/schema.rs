@@ -42,6 +42,8 @@ const OF_KUBERNETES: &[&str] = &[
     "topologySpread",
     "imagePullSecrets",
     "podSecurityContext",
+    "env",
+    "volumeMounts",
 ];
 
 /// Puts the defaults of a kind into its schema.

@@ -35,7 +35,7 @@ pub struct NodeTemplate {
         schemars(with = "Option<Vec<k8s_openapi::api::core::v1::LocalObjectReference>>")
     )]
     pub image_pull_secrets: Option<Value>,
-    /// Requests and limits of the node's container.
+    /// Requests and limits of the node's container. New regions that declare none request 100m CPU and 256Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(
         feature = "k8s",
@@ -88,6 +88,102 @@ pub struct NodeTemplate {
     /// Annotations added to the ServiceAccount of the store's pods, as a cloud's workload identity needs them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub service_account_annotations: Option<BTreeMap<String, String>>,
+    /// Labels added to all that is made for a region, but to its pods and volumes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub labels: Option<BTreeMap<String, String>>,
+    /// The Service for clients.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<ServiceTemplate>,
+    /// What nodes log, and how.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub log: Option<LogTemplate>,
+    /// Variables added to the node's container. They go before the operator's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        feature = "k8s",
+        schemars(with = "Option<Vec<k8s_openapi::api::core::v1::EnvVar>>")
+    )]
+    pub env: Option<Value>,
+    /// Volumes added to pods, as a pod declares them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "k8s", schemars(with = "Option<Vec<NamedObject>>"))]
+    pub volumes: Option<Value>,
+    /// Where the node's container mounts them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        feature = "k8s",
+        schemars(with = "Option<Vec<k8s_openapi::api::core::v1::VolumeMount>>")
+    )]
+    pub volume_mounts: Option<Value>,
+}
+
+/// A name, and what Kubernetes checks when it gets the pod.
+#[cfg(feature = "k8s")]
+#[derive(schemars::JsonSchema)]
+#[schemars(extend("x-kubernetes-preserve-unknown-fields" = true))]
+#[allow(dead_code, reason = "it is only a schema")]
+struct NamedObject {
+    /// Its name.
+    name: String,
+}
+
+/// How clients come to a region.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct ServiceTemplate {
+    /// Default: ClusterIP. With the others, whoever reaches the address may read and write.
+    #[serde(rename = "type", default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<ServiceType>,
+    /// Its annotations, as load balancers read them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub annotations: Option<BTreeMap<String, String>>,
+    /// The networks that a load balancer admits, such as `192.0.2.0/24`. Default: all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub load_balancer_source_ranges: Option<Vec<String>>,
+}
+
+/// The type of a Service.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+pub enum ServiceType {
+    /// Inside the cluster.
+    #[default]
+    #[serde(rename = "ClusterIP")]
+    ClusterIp,
+    /// Also at a port of each machine.
+    NodePort,
+    /// Also at an address of its own.
+    LoadBalancer,
+}
+
+/// A node's log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+pub struct LogTemplate {
+    /// error, warn, info or debug, or as `info,atoll_node=debug`. Default: info.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        feature = "k8s",
+        schemars(
+            length(max = 512),
+            regex(pattern = r"^(([a-z_:]+=)?(off|error|warn|info|debug|trace)(,|$))+$")
+        )
+    )]
+    pub level: Option<String>,
+    /// Default: Text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub format: Option<LogFormat>,
+}
+
+/// How lines of a log are written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+pub enum LogFormat {
+    /// For people.
+    Text,
+    /// One object a line.
+    Json,
 }
 
 /// A node's disk.
@@ -124,8 +220,23 @@ impl NodeTemplate {
             pod_labels,
             pod_annotations,
             service_account_annotations,
+            labels,
+            service,
+            log,
+            env,
+            volumes,
+            volume_mounts,
         } = overrides;
         NodeTemplate {
+            labels: merged(self.labels.as_ref(), labels.as_ref(), by_name),
+            service: service.as_ref().or(self.service.as_ref()).cloned(),
+            log: log.as_ref().or(self.log.as_ref()).cloned(),
+            env: env.as_ref().or(self.env.as_ref()).cloned(),
+            volumes: volumes.as_ref().or(self.volumes.as_ref()).cloned(),
+            volume_mounts: volume_mounts
+                .as_ref()
+                .or(self.volume_mounts.as_ref())
+                .cloned(),
             storage: merged(
                 self.storage.as_ref(),
                 storage.as_ref(),

@@ -35,6 +35,19 @@ pub struct TlsSpec {
     /// How long certificates of nodes are valid; they are renewed when a third of that is left. Default: 2160h.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_lifetime: Option<TimeSpan>,
+    /// Further names or IP addresses by which clients know the nodes, such as `notes.example.org` or `*.example.org`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        feature = "k8s",
+        schemars(
+            length(max = 32),
+            inner(
+                length(min = 1, max = 253),
+                regex(pattern = r"^(\*\.)?[A-Za-z0-9:]([A-Za-z0-9.:-]*[A-Za-z0-9])?$")
+            )
+        )
+    )]
+    pub names: Option<Vec<String>>,
 }
 
 /// How nodes talk to each other and to the operator.

@@ -683,3 +683,21 @@ fn the_definitions_fit_where_kubectl_apply_keeps_them() {
         );
     }
 }
+
+#[test]
+fn a_size_that_volumes_have_not_reached_can_be_taken_back() {
+    let sized = |size: &str| {
+        with(
+            store(),
+            &[("/spec/template", json!({ "storage": { "size": size } }))],
+        )
+    };
+    for (reason, is_taken) in [("CannotGrow", true), ("VolumesBound", false)] {
+        let mut old = sized("2Gi");
+        old["status"] = json!({ "conditions": [{ "reason": reason }] });
+        assert_eq!(
+            said("GeoStore", &sized("1Gi"), Some(&old)).is_empty(),
+            is_taken
+        );
+    }
+}

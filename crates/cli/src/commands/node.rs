@@ -25,6 +25,12 @@ pub(crate) struct NodeCommand {
 
 impl NodeCommand {
     pub(crate) async fn run(self, logs: Outlet) -> Result<(), Failure> {
+        Box::pin(self.serve(logs))
+            .await
+            .inspect_err(leave_last_words)
+    }
+
+    async fn serve(self, logs: Outlet) -> Result<(), Failure> {
         // From here on: a container's first process that does not listen cannot be told to stop.
         let mut signals = Signals::new()?;
         let (config, file) = (read(&self.config)?, self.config.clone());
@@ -59,6 +65,15 @@ impl NodeCommand {
         output::note(&format!("{region} is stopping"));
         running.leave(self.leaving.forgotten(&mut signals)).await;
         Ok(())
+    }
+}
+
+/// Kubernetes shows what a container has written to this file, which is there only in a pod.
+fn leave_last_words(failure: &Failure) {
+    let file = Path::new("/dev/termination-log");
+    if file.is_file() {
+        // The log has it, too.
+        let _ = std::fs::write(file, failure.to_string());
     }
 }
 

@@ -41,6 +41,9 @@ enum Order {
         /// How many of its entries are lost: repeat the number that the command without it names
         #[arg(long, value_name = "NUMBER")]
         lost: Option<u64>,
+        /// Also if the region that is asked is the one that is cut off, and most others are up
+        #[arg(long)]
+        from_minority: bool,
     },
 }
 
@@ -77,7 +80,15 @@ impl RegionCommand {
                     None => progress(member),
                 })
             }
-            Order::Remove { name, lost, .. } => {
+            Order::Remove {
+                name,
+                lost,
+                from_minority,
+                ..
+            } => {
+                if !from_minority {
+                    check_side(target, &client.status().await?.region, &name).await?;
+                }
                 let removed = client.remove_region(&name, lost).await?;
                 output::show(target.format(), &removed, |removed| {
                     format!(
@@ -89,6 +100,17 @@ impl RegionCommand {
             }
         }
     }
+}
+
+async fn check_side(target: &TargetArguments, asked: &str, removed: &str) -> Result<(), Failure> {
+    let overview = overview::ask(&target.places()?, target.pending()).await;
+    if !atoll_api::diagnosis::is_cut_off_from_more(&overview, asked, removed) {
+        return Ok(());
+    }
+    let why = format!(
+        "{removed} is up, with most regions: it is {asked} that is cut off, and this would make two stores"
+    );
+    Err(Failure::new(why).help("repair the network; to do it all the same, add --from-minority"))
 }
 
 fn table(list: &MemberList, overview: &Overview) -> String {

@@ -3,6 +3,7 @@
 //! Pure. Objects hold only what the operator owns: whatever else is in them belongs to somebody else and
 //! stays. They come in the order to apply them: a node's pod is made after all that it needs.
 
+mod additions;
 mod config;
 mod disruption;
 mod link;
@@ -111,7 +112,8 @@ impl Parts<'_> {
 
     /// An object of this region.
     fn object(&self, kind: Kind, name: String, labels: &[(&str, &str)], rest: Value) -> Built {
-        let mut all = self.names.labels();
+        let mut all = self.region.template.labels.clone().unwrap_or_default();
+        all.extend(self.names.labels());
         for (key, value) in labels {
             all.insert((*key).to_owned(), (*value).to_owned());
         }

@@ -17,14 +17,22 @@ fn protocol(parts: &Parts<'_>) -> &'static str {
 
 /// For clients of the region.
 pub(super) fn for_clients(parts: &Parts<'_>) -> Built {
+    let declared = parts.region.template.service.clone().unwrap_or_default();
     let rest = json!({
         "spec": {
-            "type": "ClusterIP",
+            "type": declared.kind.unwrap_or_default(),
             "selector": parts.names.selector(),
             "ports": [{ "name": "http", "port": PORT, "targetPort": "http", "protocol": "TCP", "appProtocol": protocol(parts) }],
         },
     });
-    parts.object(Kind::Service, parts.names.object(), &[], rest)
+    let mut service = parts.object(Kind::Service, parts.names.object(), &[], rest);
+    if let Some(annotations) = declared.annotations {
+        service.body["metadata"]["annotations"] = json!(annotations);
+    }
+    if let Some(ranges) = declared.load_balancer_source_ranges {
+        service.body["spec"]["loadBalancerSourceRanges"] = ranges.into();
+    }
+    service
 }
 
 /// Gives every node a name of its own, from its start on: nodes find each other before they take requests.

@@ -324,3 +324,55 @@ fn what_others_need_comes_first() {
     let kinds: Vec<_> = built.iter().map(|built| built.kind).collect();
     assert!(kinds.is_sorted());
 }
+
+#[test]
+fn a_template_adds_variables_volumes_and_a_service() {
+    let store = with(
+        "log: { level: debug, format: Json }, env: [{ name: ATOLL_LOG, value: warn }], volumes: [{ name: more, emptyDir: {} }], \
+         volumeMounts: [{ name: more, mountPath: /more }], labels: { team: a }, service: { type: NodePort, annotations: { a: b } }",
+    );
+    let pod = pod(&store, PodDefaults::default());
+    let last = |list: &serde_json::Value, count: usize| {
+        serde_json::json!(list.as_array().unwrap().rchunks(count).next()).to_string()
+    };
+    let container = &pod["containers"][0];
+    assert_eq!(
+        last(&container["env"], 2),
+        r#"[{"name":"ATOLL_LOG_FORMAT","value":"json"},{"name":"ATOLL_LOG","value":"warn"}]"#
+    );
+    assert!(
+        last(&pod["volumes"], 1).contains("emptyDir")
+            && last(&container["volumeMounts"], 1).contains("/more")
+    );
+    let declared = declared(&store);
+    let built = build(&declared, &plan(&declared, &Observed::default()));
+    let service = &built
+        .iter()
+        .find(|one| one.kind == Kind::Service && one.name == "shop-eu")
+        .unwrap()
+        .body;
+    let told = [
+        &service["spec"]["type"],
+        &service["metadata"]["annotations"]["a"],
+        &service["metadata"]["labels"]["team"],
+    ];
+    assert_eq!(told, ["NodePort", "b", "a"]);
+}
+
+#[test]
+fn only_new_regions_get_default_requests() {
+    let declared = declared(THREE);
+    let mut plan = plan(&declared, &Observed::default());
+    plan.regions[0].has_defaults = false;
+    let sets = build(&declared, &plan)
+        .into_iter()
+        .filter(|one| one.kind == Kind::StatefulSet);
+    let has = |set: super::Built| {
+        ["100m", "FallbackToLogsOnError", "atoll.dev/defaults"]
+            .map(|word| set.body.to_string().contains(word))
+    };
+    assert_eq!(
+        Vec::from_iter(sets.map(has)),
+        [[false; 3], [true; 3], [true; 3]]
+    );
+}

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use atoll_api::manifest::{BackupSettings, DeletionPolicy, NodeTemplate, RestoreFromSpec};
 use serde_json::{Value, json};
 
-use super::{Built, Kind, Parts, node_config, service_account};
+use super::{Built, Kind, Parts, additions, node_config, service_account};
 use crate::certificates::files;
-use crate::names::{CONFIGURATION, JOINED, NODE_PORT, PORT, STORE, USED};
+use crate::names::{CONFIGURATION, DEFAULTS, JOINED, NODE_PORT, PORT, STORE, USED};
 
 /// Nobody's user id, also where the image has no such user. A template may name others.
 const USER: u32 = 65_532;
@@ -41,12 +41,9 @@ pub(super) fn build(parts: &Parts<'_>, fingerprint: &str) -> Built {
         },
     });
     let joined = if parts.plan.joined { "true" } else { "false" };
-    parts.object(
-        Kind::StatefulSet,
-        parts.names.object(),
-        &[(JOINED, joined)],
-        rest,
-    )
+    let mut labels = vec![(JOINED, joined)];
+    labels.extend(parts.plan.has_defaults.then_some((DEFAULTS, "1")));
+    parts.object(Kind::StatefulSet, parts.names.object(), &labels, rest)
 }
 
 fn claim(parts: &Parts<'_>) -> Value {
@@ -95,6 +92,7 @@ fn pod(parts: &Parts<'_>, fingerprint: &str) -> Value {
         volumes.push(json!({ "name": "collector", "secret": secret }));
     }
     archive_secrets(parts).for_each(|secret| secret.add_to(&mut spec));
+    additions::add_to(&mut spec, parts);
     let scheduling = [
         ("affinity", affinity(parts)),
         ("tolerations", template.tolerations.clone()),

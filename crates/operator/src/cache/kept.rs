@@ -176,6 +176,7 @@ fn of_set(set: &StatefulSet) -> RegionObjects {
             class: template.and_then(|claim| claim.spec.as_ref()?.storage_class_name.clone()),
             is_marked: labels.is_some_and(|labels| labels.contains_key(USED)),
         },
+        has_defaults: set.labels().contains_key(crate::names::DEFAULTS),
         update_revision: status
             .filter(|_| is_current)
             .and_then(|status| status.update_revision.clone()),

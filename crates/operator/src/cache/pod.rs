@@ -8,6 +8,8 @@ use crate::observe::{Fate, PodSeen};
 
 /// The label that a StatefulSet gives its pods.
 const REVISION: &str = "controller-revision-hash";
+/// Characters of last words.
+const WORDS_MAX: usize = 400;
 /// How a container ends that is told to.
 const TOLD_TO_END: [i32; 2] = [0, 143];
 
@@ -28,10 +30,14 @@ pub(crate) fn of_pod(pod: &Pod) -> Option<PodSeen> {
         trouble: if is_ready || is_leaving {
             None
         } else {
-            trouble(pod)
+            trouble(pod).map(|trouble| match last_words(pod) {
+                Some(words) => format!("{trouble}; it said: {words}"),
+                None => trouble,
+            })
         },
         machine: spec.and_then(|spec| spec.node_name.clone()),
         fates: fates(pod),
+        last_words: last_words(pod),
     })
 }
 
@@ -66,6 +72,28 @@ fn trouble(pod: &Pod) -> Option<String> {
         let placed = condition(pod, "PodScheduled").filter(|placed| placed.status == "False")?;
         placed.message.clone()
     })
+}
+
+/// The last line that its container has left, as plain text.
+fn last_words(pod: &Pod) -> Option<String> {
+    let container = pod.status.as_ref()?.container_statuses.as_ref()?.first()?;
+    let message = container
+        .last_state
+        .as_ref()?
+        .terminated
+        .as_ref()?
+        .message
+        .as_ref()?;
+    let line = message
+        .lines()
+        .map(str::trim)
+        .rfind(|line| !line.is_empty())?;
+    Some(
+        line.chars()
+            .filter(|one| !one.is_control())
+            .take(WORDS_MAX)
+            .collect(),
+    )
 }
 
 fn fates(pod: &Pod) -> Vec<Fate> {

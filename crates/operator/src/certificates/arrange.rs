@@ -195,6 +195,7 @@ fn holders(declared: &Declared, region: &RegionName, nodes: u8) -> Vec<(String, 
     });
     let public: Vec<String> = endpoints
         .filter_map(|endpoint| names::host(endpoint.as_str()))
+        .chain(declared.tls.iter().flat_map(|tls| tls.names.clone()))
         .collect();
     let of_node = |ordinal: u8| {
         let name = CertificateName::node(declared.store(), region.clone(), &names.node(ordinal));

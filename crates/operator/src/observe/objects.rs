@@ -62,7 +62,7 @@ pub(crate) fn observe(declared: &Declared, children: &Children) -> Observed {
     }
     Observed {
         regions,
-        findings: None,
+        ..Observed::default()
     }
 }
 

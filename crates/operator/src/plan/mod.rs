@@ -53,6 +53,8 @@ pub struct RegionPlan {
     pub joined: bool,
     /// What its volumes are made with: the StatefulSet's template cannot change.
     pub claims: ClaimTemplate,
+    /// Whether its pods get default requests.
+    pub has_defaults: bool,
 }
 
 /// What may be done at any time, without risk.
@@ -343,6 +345,7 @@ impl World<'_> {
                 || seen
                     .and_then(|seen| seen.joined)
                     .unwrap_or_else(|| !self.is_new()),
+            has_defaults: objects.is_none_or(|objects| objects.has_defaults),
             claims: objects.map_or_else(wanted, |objects| objects.template.clone()),
         }
     }

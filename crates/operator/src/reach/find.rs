@@ -23,21 +23,11 @@ use crate::certificates::files;
 /// # Errors
 /// What is wrong with the kubeconfig, what the API server refuses, or what is not there.
 pub async fn find(which: &Which) -> Result<Found, ReachError> {
-    let (config, proxy) = config(which).await?;
-    let namespace = which.namespace.clone();
-    let namespace = namespace.unwrap_or_else(|| config.default_namespace.clone());
-    let client = server::client(config, proxy).map_err(|error| match error {
-        NoClient::Proxy => ReachError::usage(error.to_string())
-            .help("it is in the kubeconfig's proxy-url, in HTTPS_PROXY, or in HTTP_PROXY"),
-        NoClient::Kube(error) => failed("the kubeconfig", &error),
-    })?;
-    let geostores = Api::<GeoStore>::namespaced(client.clone(), &namespace);
-    let geostores = geostores.list(&ListParams::default()).await;
-    let geostores = geostores.map_err(|error| {
-        failed("finding the GeoStore", &error)
-            .help("is this the cluster, and is Atoll installed there? see `kubectl atoll install`")
-    })?;
-    let geostore = choose(geostores.items, which.geostore.as_deref(), &namespace)?;
+    let Chosen {
+        client,
+        namespace,
+        geostore,
+    } = chosen(which).await?;
     let reach = Reach::of(&geostore, &namespace)
         .ok_or_else(|| ReachError::new("spec.storeId of the GeoStore is not valid"))?;
 
@@ -66,6 +56,36 @@ pub async fn find(which: &Which) -> Result<Found, ReachError> {
         regions: regions.into_iter().map(addressed).collect(),
         dialer,
         pending,
+    })
+}
+
+/// A store, and how its API server is asked.
+pub(super) struct Chosen {
+    pub(super) client: kube::Client,
+    pub(super) namespace: String,
+    pub(super) geostore: GeoStore,
+}
+
+pub(super) async fn chosen(which: &Which) -> Result<Chosen, ReachError> {
+    let (config, proxy) = config(which).await?;
+    let namespace = which.namespace.clone();
+    let namespace = namespace.unwrap_or_else(|| config.default_namespace.clone());
+    let client = server::client(config, proxy).map_err(|error| match error {
+        NoClient::Proxy => ReachError::usage(error.to_string())
+            .help("it is in the kubeconfig's proxy-url, in HTTPS_PROXY, or in HTTP_PROXY"),
+        NoClient::Kube(error) => failed("the kubeconfig", &error),
+    })?;
+    let geostores = Api::<GeoStore>::namespaced(client.clone(), &namespace);
+    let geostores = geostores.list(&ListParams::default()).await;
+    let geostores = geostores.map_err(|error| {
+        failed("finding the GeoStore", &error)
+            .help("is this the cluster, and is Atoll installed there? see `kubectl atoll install`")
+    })?;
+    let geostore = choose(geostores.items, which.geostore.as_deref(), &namespace)?;
+    Ok(Chosen {
+        client,
+        namespace,
+        geostore,
     })
 }
 

@@ -1,10 +1,12 @@
 //! How people with a kubeconfig come to a store's nodes: by connections through the API server, to its pods.
 //!
 //! - `find`: which pods, shown and trusting which certificates
+//! - `evidence`: what Kubernetes knows of a store, for a bug report
 //! - `store`: where a store keeps these
 //! - `forward`: the connections; nothing listens on this machine
 //! - `server`, `proxy`: the API server's client, and which proxy stands before it
 
+mod evidence;
 mod find;
 mod forward;
 mod proxy;
@@ -17,6 +19,7 @@ use std::path::PathBuf;
 use atoll_api::http::PendingPod;
 use atoll_client::Dialer;
 
+pub use self::evidence::{Evidence, gather};
 pub use self::find::find;
 
 /// Which store of which cluster.

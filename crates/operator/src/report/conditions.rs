@@ -121,10 +121,11 @@ pub(super) fn of_store(
     before: &[Condition],
 ) -> Vec<Condition> {
     let mut states = progress(found);
+    let converged = not_before_ready(converged(found), &states[0], found, before);
     states.extend([
         super::health::healthy(found),
         available(found),
-        converged(found),
+        converged,
         clock_skew(found),
         super::clusters::agreed(found),
         super::certificates::valid(found),
@@ -133,6 +134,33 @@ pub(super) fn of_store(
     states.extend(connected(found));
     states.extend(super::backups::backed_up(found));
     dated(states, before, store.metadata.generation, found.now)
+}
+
+/// Whoever waits until a store that starts has converged goes on to use it.
+fn not_before_ready(
+    converged: ConditionState,
+    ready: &ConditionState,
+    found: &Found<'_>,
+    before: &[Condition],
+) -> ConditionState {
+    use ConditionReason::{
+        ChangingTopology, DeclaringCollections, Forming, NodesNotReady, Starting,
+    };
+    let was_true = before
+        .iter()
+        .any(|old| old.type_ == converged.kind.as_str() && old.status == "True");
+    let is_early = [
+        Forming,
+        ChangingTopology,
+        DeclaringCollections,
+        NodesNotReady,
+    ]
+    .contains(&ready.reason)
+        && found.observed.is_starting();
+    if converged.holds == Holds::True && is_early && !was_true {
+        return ConditionState::new(converged.kind, Holds::Unknown, Starting, &*ready.message);
+    }
+    converged
 }
 
 /// Ready, and Reconciling or Stalled while they are true.
@@ -351,6 +379,14 @@ fn connected(found: &Found<'_>) -> [ConditionState; 2] {
     let cut = states
         .iter()
         .find(|(state, _)| *state == ConnectivityState::Partitioned);
+    let findings = found.observed.findings.as_deref().unwrap_or_default();
+    if cut.is_some()
+        && found.observed.is_starting()
+        && findings.iter().all(atoll_api::diagnosis::may_be_of_a_start)
+    {
+        let unknown = (Holds::Unknown, ConditionReason::Starting);
+        return both(unknown, unknown, super::health::STARTING);
+    }
     if let Some((_, sides)) = cut {
         let sides: Vec<String> = sides.iter().map(|side| side.join(", ")).collect();
         let words = format!("these do not hear of each other: {}", sides.join(" | "));
@@ -433,7 +469,16 @@ fn storage(found: &Found<'_>) -> ConditionState {
                 message,
             );
         }
-        let small = objects.claims.iter().find(|claim| claim.has < claim.wanted);
+        // A claim may ask for a size that was taken back.
+        let declared = region
+            .template
+            .storage
+            .as_ref()
+            .and_then(|storage| storage.size);
+        let small = objects
+            .claims
+            .iter()
+            .find(|claim| claim.has < claim.wanted.min(declared));
         if let (Some(claim), Some(wanted)) = (small, small.and_then(|claim| claim.wanted)) {
             let message = format!("{} grows to {wanted}", claim.name);
             return ConditionState::new(

@@ -1,10 +1,14 @@
 //! Whether anything is wrong with the store, by the diagnosis that `atoll status` and `atoll doctor` show, too.
 
+use atoll_api::diagnosis::may_be_of_a_start;
 use atoll_api::http::Finding;
 use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
 
 use super::conditions::Holds;
 use super::{ConditionState, Found};
+
+pub(super) const STARTING: &str =
+    "nodes have just started or are restarted, and have not all found each other yet";
 
 pub(super) fn healthy(found: &Found<'_>) -> ConditionState {
     let new = |holds, reason, message: String| {
@@ -15,10 +19,25 @@ pub(super) fn healthy(found: &Found<'_>) -> ConditionState {
             let message = "no region answers that could tell".to_owned();
             new(Holds::Unknown, ConditionReason::NotKnown, message)
         }
+        Some([])
+            if found.observed.is_starting()
+                && found.observed.answering().count() < found.declared.here().count() =>
+        {
+            new(
+                Holds::Unknown,
+                ConditionReason::Starting,
+                STARTING.to_owned(),
+            )
+        }
         Some([]) => {
             let message = "nothing is wrong, as far as the regions can tell".to_owned();
             new(Holds::True, ConditionReason::Well, message)
         }
+        Some(all) if found.observed.is_starting() && all.iter().all(may_be_of_a_start) => new(
+            Holds::Unknown,
+            ConditionReason::Starting,
+            STARTING.to_owned(),
+        ),
         Some([worst, others @ ..]) => ConditionState {
             finding: Some(worst.name.clone()),
             ..new(Holds::False, ConditionReason::Well, told(worst, others))

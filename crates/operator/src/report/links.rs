@@ -50,6 +50,14 @@ pub(crate) fn of_link(link: &ReplicationLink, found: &Found<'_>) -> ReplicationL
     };
     let conflicts = found.conflicts.get(to.as_str()).copied();
     let is_cut = matches!(seen.state, LinkState::Connecting | LinkState::BackingOff);
+    // Over a cut link its end hears of no new entries.
+    let vectors = found.observed.said(from).zip(said).filter(|_| is_cut);
+    let unsent = vectors.map_or(0, |(source, end)| {
+        let lacks = |(origin, count): (&String, &u64)| {
+            count.saturating_sub(end.vector.get(origin).copied().unwrap_or(0))
+        };
+        source.vector.iter().map(lacks).sum()
+    });
     let detail = seen.detail.as_ref().map(|why| {
         if is_cut {
             let since = not_ready_since(&before).unwrap_or(found.now);
@@ -64,7 +72,7 @@ pub(crate) fn of_link(link: &ReplicationLink, found: &Found<'_>) -> ReplicationL
         state: Some(format!("{:?}", seen.state)),
         role: seen.role.map(|role| format!("{role:?}")),
         lag: Some(rate::span(seen.lag_seconds)),
-        backlog: Some(rate::count(seen.lag_entries)),
+        backlog: Some(rate::count(seen.lag_entries.max(unsent))),
         conflicts_per_minute: conflicts.map(rate::shown).or(before.conflicts_per_minute),
         round_trip: seen.rtt_seconds.map(rate::milliseconds),
         stale: None,

@@ -1,0 +1,87 @@
+//! Several regions' views of a store as one. A region that is cut off sees only itself, and takes all others for dead.
+
+use super::{Kind, diagnose};
+use crate::http::{Finding, Overview, PendingPod, RegionOverview};
+
+/// After a start, names are known late and links are dialled again: on Kubernetes for up to half a minute.
+const START_SECONDS: f64 = 45.0;
+
+/// Of two views of a region, the one counts that got an answer from it. Regions come in the `order` given, then the others.
+#[must_use]
+pub fn together(views: Vec<Overview>, order: &[String], pending: &[PendingPod]) -> Overview {
+    let mut whole = Overview {
+        pending: pending.to_vec(),
+        ..Overview::default()
+    };
+    for view in views {
+        for region in view.regions {
+            let mut known = whole.regions.iter_mut();
+            match known.find(|known| known.region == region.region) {
+                Some(known) if known.status.is_none() && region.status.is_some() => *known = region,
+                Some(_) => {}
+                None => whole.regions.push(region),
+            }
+        }
+        if whole.findings.is_empty() {
+            whole.findings = view.findings;
+        }
+    }
+    let place = |region: &RegionOverview| order.iter().position(|name| *name == region.region);
+    whole
+        .regions
+        .sort_by_key(|region| place(region).unwrap_or(usize::MAX));
+    whole.findings = diagnose(&whole);
+    whole
+}
+
+/// Whether a node has started so recently that others may not have found it yet.
+#[must_use]
+pub fn has_new_node(overview: &Overview) -> bool {
+    let regions = overview.regions.iter();
+    let mut nodes = regions.flat_map(|region| region.status.iter().chain(&region.others));
+    nodes.any(|node| {
+        node.uptime_seconds
+            .is_some_and(|seconds| seconds < START_SECONDS)
+    })
+}
+
+/// Whether a start or a restart of a node could be all there is to a finding.
+#[must_use]
+pub fn may_be_of_a_start(finding: &Finding) -> bool {
+    use Kind::{
+        CollectionsDiffer, LagAboveObjective, LeaderMissing, LinkDown, NodeDown, RegionSilent,
+        RegionsCutOff,
+    };
+    let passing = [
+        RegionsCutOff,
+        RegionSilent,
+        LeaderMissing,
+        NodeDown,
+        LinkDown,
+        LagAboveObjective,
+        CollectionsDiffer,
+    ];
+    passing.iter().any(|kind| kind.as_str() == finding.name)
+        && finding
+            .seconds
+            .is_none_or(|seconds| seconds < 2.0 * START_SECONDS)
+}
+
+/// Whether `asked` is cut off from a larger side, which has `other`. That is no reason to remove `other`.
+#[must_use]
+pub fn is_cut_off_from_more(overview: &Overview, asked: &str, other: &str) -> bool {
+    let is_cut = |finding: &&Finding| finding.name == Kind::RegionsCutOff.as_str();
+    let away = Vec::from_iter(
+        overview
+            .findings
+            .iter()
+            .filter(is_cut)
+            .flat_map(|finding| finding.subject.split(", ")),
+    );
+    let up = overview
+        .regions
+        .iter()
+        .filter(|region| region.status.is_some() && !away.contains(&region.region.as_str()));
+    let up = Vec::from_iter(up.map(|region| region.region.as_str()));
+    away.contains(&asked) && up.contains(&other) && up.len() > away.len()
+}
