@@ -50,7 +50,7 @@ def prose(page: Path) -> str:
 
 
 def matching(patterns: list[str]) -> list[Path]:
-    return sorted(page for pattern in patterns for page in Path().glob(pattern))
+    return sorted(page for pattern in patterns for page in Path().glob(pattern) if "node_modules" not in page.parts)
 
 
 if __name__ == "__main__":

@@ -133,6 +133,8 @@ def incident(site):
     until("what us writes comes to eu by ap", 60, lambda: (site.value(relayed) or 0) > 0)
     print(f"  entries that ap took on for us: {site.value(relayed):.0f}", flush=True)
     token = site.clients["us"].put("pages", "zqkey-late", "zqvalue-late")["atoll-session"]
+    firing = lambda name: site.query(f'ALERTS{{alertname="{name}",alertstate="firing"}}')
+    until("AtollLinkDown fires", 240, lambda: firing("AtollLinkDown"))
     site.nodes["ap"].stop()
     late = {"atoll-session": token, "atoll-timeout": "50ms"}
     failed = 0
@@ -141,10 +143,8 @@ def incident(site):
         failed += site.clients["eu"].ask("GET", "/v1/collections/pages/keys/zqkey-late", headers={**late, "atoll-session": token})[0] == 503
         time.sleep(0.1)
     assert failed > 0, "a session that has not come is not waited for"
-    firing = lambda name: site.query(f'ALERTS{{alertname="{name}",alertstate="firing"}}')
-    for name in ("AtollRegionsCutOff", "AtollLinkDown", "AtollRegionSilent"):
-        until(f"{name} fires", 240, lambda: firing(name))
-        print(f"  {name} fires", flush=True)
+    until("AtollRegionSilent fires", 240, lambda: firing("AtollRegionSilent"))
+    assert not firing("AtollRegionsCutOff") and not firing("AtollLinkDown"), "what follows from a dead region fires, too"
     site.start_node("ap")
     site.way.cut(False)
     return lambda: {name: not firing(name) for name in ("AtollRegionsCutOff", "AtollLinkDown", "AtollRegionSilent")}

@@ -25,6 +25,8 @@ OPERATORS = [
 BAD, ODD = "red", "orange"
 NO, YES = ((0, "green"), (1, BAD)), ((0, BAD), (1, "green"))
 WINDOW = "$__rate_interval"
+# A region that does not answer keeps its tile.
+ABSENT = f"0 * max by (atoll_region) (atoll:regions:expected{{{R}}})"
 
 
 def quantile(share, metric, matchers, by):
@@ -33,16 +35,19 @@ def quantile(share, metric, matchers, by):
 
 OVERVIEW = Board("atoll-overview", "Atoll: Store overview", "One row a region: is it well, how far behind, how busy, how full.", STORE, [
     Row("The store", [
-        Panel("Connected", "1: every region hears of every other.", "stat", "bool_yes_no", [(f"min(atoll_topology_connected{{{S}}})", "connected")], 4, YES, ["Atoll: Replication"]),
-        Panel("Redundant", "1: and would with any one link lost.", "stat", "bool_yes_no", [(f"min(atoll_topology_redundant{{{S}}})", "redundant")], 4, ((0, ODD), (1, "green")), ["Atoll: Replication"]),
-        Panel("Worst lag", "The link that is behind most.", "stat", "s", [(f"max(atoll:link_lag_seconds{{{S}}})", "lag")], 4, ((2, ODD), (10, BAD)), ["Atoll: Replication"]),
-        Panel("Oldest proof", "How long ago the two regions that are least sure were known to be equal.", "stat", "s", [(f"max(atoll_converged_age_seconds{{{S}}})", "age")], 4, ((20, ODD), (60, BAD)), ["Atoll: Replication"]),
-        Panel("Conflicts", "A second, as the region that notices most has them.", "stat", "cps", [(f"max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}}))", "conflicts")], 4, ((1, ODD),), ["Atoll: Conflicts"]),
-        Panel("Alerts", "Of this store that fire now.", "stat", "short", [(f'count(ALERTS{{{S},alertstate="firing"}}) or vector(0)', "alerts")], 4, NO),
+        Panel("Regions", "What is the matter with each.", "stat", "short", [(f"max by (atoll_region) (atoll:region:state{{{R}}})", "{{atoll_region}}")], 14,
+              ((1, ODD), (2, BAD)), ["Atoll: Replication"], ["well", "misses a region", "cut off", "no leader", "no answer"], 5),
+        Panel("Alerts that fire", "`atoll doctor explain ALERT` has the runbook.", "table", "short", [(f'count by (alertname, severity, atoll_region) (ALERTS{{{S},alertstate="firing"}})', "")], 10, height=5),
+        Panel("Connected", "1: every region hears of every other.", "stat", "bool_yes_no", [(f"min(atoll_topology_connected{{{S}}})", "connected")], 4, YES, ["Atoll: Replication"], height=4),
+        Panel("Redundant", "1: and would with any one link lost.", "stat", "bool_yes_no", [(f"min(atoll_topology_redundant{{{S}}})", "redundant")], 4, ((0, ODD), (1, "green")), ["Atoll: Replication"], height=4),
+        Panel("Worst lag", "The link that is behind most.", "stat", "s", [(f"max(atoll:link_lag_seconds{{{S}}})", "lag")], 4, ((2, ODD), (10, BAD)), ["Atoll: Replication"], height=4),
+        Panel("Oldest proof", "How long ago the two regions that are least sure were known to be equal.", "stat", "s", [(f"max(atoll_converged_age_seconds{{{S}}})", "age")], 4, ((20, ODD), (60, BAD)), ["Atoll: Replication"], height=4),
+        Panel("Conflicts", "A second, as the region that notices most has them.", "stat", "cps", [(f"max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}})) or 0 * count(atoll_raft_nodes{{{S}}})", "conflicts")], 4, ((1, ODD),), ["Atoll: Conflicts"], height=4),
+        Panel("Alerts", "Of this store that fire now.", "stat", "short", [(f'count(ALERTS{{{S},alertstate="firing"}}) or 0 * count(atoll_raft_nodes{{{S}}})', "alerts")], 4, NO, height=4),
     ]),
     Row("Regions", [
-        Panel("Leader", "1: some node of the region leads it.", "stat", "bool_yes_no", [(f"max by (atoll_region) (atoll_raft_leads{{{R}}})", "{{atoll_region}}")], 6, YES, ["Atoll: Node"]),
-        Panel("Nodes that answer", "Of each region.", "stat", "short", [(f"count by (atoll_region) (atoll_raft_nodes{{{R}}})", "{{atoll_region}}")], 6, (), ["Atoll: Node"]),
+        Panel("Leader", "1: some node of the region leads it.", "stat", "bool_yes_no", [(f"max by (atoll_region) (atoll_raft_leads{{{R}}}) or {ABSENT}", "{{atoll_region}}")], 6, YES, ["Atoll: Node"]),
+        Panel("Nodes that answer", "Of each region.", "stat", "short", [(f"count by (atoll_region) (atoll_raft_nodes{{{R}}}) or {ABSENT}", "{{atoll_region}}")], 6, YES, ["Atoll: Node"]),
         Panel("Lag of links into the region", "Age of the oldest entry that is missing.", "timeseries", "s", [(f"max by (link_to, link_from) (atoll:link_lag_seconds{{{TO}}})", "{{link_from}} → {{link_to}}")], 12, (), ["Atoll: Replication"]),
         Panel("Requests", "A second, of clients: without probes.", "timeseries", "reqps", [(f"sum by (atoll_region) (atoll:requests:rate5m{{{R}}})", "{{atoll_region}}")], 8, (), ["Atoll: Node"]),
         Panel("Failing", "Share of answers that are 5xx.", "timeseries", "percentunit", [(f"atoll:request_errors:ratio5m{{{R}}} or 0 * atoll:requests:rate5m{{{R}}}", "{{atoll_region}}")], 8, (), ["Atoll: Node"]),
@@ -67,11 +72,11 @@ OVERVIEW = Board("atoll-overview", "Atoll: Store overview", "One row a region: i
 
 REPLICATION = Board("atoll-replication", "Atoll: Replication", "Which link lags, and why: network, waiting, applying, or nothing coming at all.", STORE, [
     Row("Links", [
-        Panel("Lag, from row to column", "Seconds, now.", "table", "s", [(f"max by (link_from, link_to) (atoll:link_lag_seconds{{{TO}}})", "")], 8, ((2, ODD), (10, BAD))),
-        Panel("Links that carry entries", "1: up.", "table", "short", [(f"max by (link_from, link_to) (atoll_replication_link_up{{{TO}}})", "")], 8, YES),
-        Panel("Silence", "For how long nothing was heard.", "table", "s", [(f"max by (link_from, link_to) (atoll_replication_link_silent_seconds{{{TO}}})", "")], 8, ((3, ODD), (10, BAD))),
+        Panel("Lag, from row to column", "Seconds, now.", "matrix", "s", [(f"max by (link_from, link_to) (atoll:link_lag_seconds{{{TO}}})", "")], 8, ((2, ODD), (10, BAD))),
+        Panel("Links that carry entries", "From row to column.", "matrix", "short", [(f"max by (link_from, link_to) (atoll_replication_link_up{{{TO}}})", "")], 8, YES, words=["down", "up"]),
+        Panel("Silence", "For how long nothing was heard.", "matrix", "s", [(f"max by (link_from, link_to) (atoll_replication_link_silent_seconds{{{TO}}})", "")], 8, ((3, ODD), (10, BAD))),
         Panel("Lag", "Age of the oldest entry that is missing.", "timeseries", "s", [(f"max by (link_from, link_to) (atoll:link_lag_seconds{{{TO}}})", "{{link_from}} → {{link_to}}")], 12),
-        Panel("Entries behind", "By who wrote them.", "timeseries", "short", [(f"max by (link_from, link_to, origin) (atoll_replication_lag_entries{{{TO}}})", "{{link_from}} → {{link_to}}, of {{origin}}")], 12),
+        Panel("Entries behind", "What a region lacks of those that another has, by who wrote them; also over a cut link.", "timeseries", "short", [(f"max by (origin) (atoll_log_applied{{{S}}}) - on (origin) group_right max by (atoll_region, origin) (atoll_log_applied{{{R}}})", "{{atoll_region}}, of {{origin}}")], 12),
     ]),
     Row("Why", [
         Panel("Round trip", "99th percentile: the network.", "timeseries", "s", [(quantile(0.99, "atoll_replication_rtt_seconds", TO, "link_from, link_to"), "{{link_from}} → {{link_to}}")], 8),
@@ -100,8 +105,8 @@ C = R + ',collection=~"$collection"'
 CONFLICTS = Board("atoll-conflicts", "Atoll: Conflicts", "Which collection conflicts, how, what becomes of it, and how long it takes.", [*STORE, COLLECTION], [
     Row("How many", [
         Panel("By collection", "A second: the hottest first.", "timeseries", "cps", [(f"topk(10, max by (collection) (atoll:conflicts:rate5m{{{C}}}))", "{{collection}}")], 12),
-        Panel("By kind", "A second.", "timeseries", "cps", [(f"sum by (kind) (max by (collection, kind, outcome) (rate(atoll_conflicts_total{{{C}}}[{WINDOW}])))", "{{kind}}")], 12),
-        Panel("By outcome", "What the policies make of them.", "timeseries", "cps", [(f"sum by (outcome) (max by (collection, kind, outcome) (rate(atoll_conflicts_total{{{C}}}[{WINDOW}])))", "{{outcome}}")], 12),
+        Panel("By kind", "A second, over five minutes.", "timeseries", "cps", [(f"sum by (kind) (max by (collection, kind, outcome) (atoll:conflicts_by_kind:rate5m{{{C}}}))", "{{kind}}")], 12),
+        Panel("By outcome", "What the policies make of them.", "timeseries", "cps", [(f"sum by (outcome) (max by (collection, kind, outcome) (atoll:conflicts_by_kind:rate5m{{{C}}}))", "{{outcome}}")], 12),
         Panel("In all", "Since the nodes started.", "table", "short", [(f"max by (collection, kind, outcome) (atoll_conflicts_total{{{C}}})", "")], 12),
     ]),
     Row("How long", [

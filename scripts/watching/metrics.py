@@ -90,6 +90,9 @@ NODE = [
            "is behind, and on nodes that do not lead.", "the writes of `retention.changes`",
            "[AtollLogNearBound](runbooks/AtollLogNearBound.md)"),
     Metric("atoll_log_retained_bytes", "gauge", "bytes", ["blocked_by"], "Bytes of log kept.", "below `atoll_objective_log_bytes`", "as above"),
+    Metric("atoll_log_applied", "gauge", "entries", ["origin"],
+           "Entries of an origin that this node has applied. The difference between regions is what a cut link has not brought.",
+           "the same in all regions", "see the links"),
     Metric("atoll_log_own_missing", "gauge", "entries", [],
            "Own entries that others hold and this region lacks: its data was put back to an older state.", "0",
            "[AtollRolledBack](runbooks/AtollRolledBack.md)"),
@@ -165,7 +168,7 @@ OPERATOR = [
 def series():
     """Names that may stand in an expression → labels that may stand with them."""
     # Prometheus' own.
-    known = {"up": set(SCRAPE_LABELS), "ALERTS": {"alertname", "alertstate", "severity", "namespace", *NODE_LABELS}}
+    known = {"up": set(SCRAPE_LABELS), "ALERTS": {"alertname", "alertstate", "severity", "namespace", "link_from", "link_to", *NODE_LABELS}}
     for metrics, common in ((NODE, NODE_LABELS), (OPERATOR, [])):
         for metric in metrics:
             labels = {*metric.labels, *common, *SCRAPE_LABELS}

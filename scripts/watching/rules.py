@@ -38,7 +38,26 @@ RECORDS = [
     Record("atoll:regions:declared",
            f'group by ({REGION}) (label_replace(atoll_operator_regions, "namespace", "$1", "atoll_namespace", "(.+)") or '
            'label_replace(atoll_replication_link_up, "atoll_region", "$1", "link_from", "(.+)"))', REGION),
+    Record("atoll:conflicts_by_kind:rate5m", f"max by ({REGION}, collection, kind, outcome) (rate(atoll_conflicts_total[5m]))",
+           f"{REGION}, collection, kind, outcome"),
+    Record("atoll:regions:of_operator",
+           f'group by ({REGION}) (label_replace(atoll_operator_regions, "namespace", "$1", "atoll_namespace", "(.+)"))', REGION),
+    # Where nobody is left who declares them, those of the last hour; unless an operator runs that has seen their store deleted.
+    Record("atoll:regions:expected",
+           f"group by ({REGION}) (atoll_raft_nodes) or atoll:regions:declared and on ({REGION}) "
+           f'(group by ({REGION}) (max_over_time(atoll_raft_nodes[1h])) or group by ({REGION}) (ALERTS{{alertname="AtollRegionSilent"}})) or '
+           f"(group by ({REGION}) (max_over_time(atoll_raft_nodes[1h])) unless on ({STORE}) (atoll_raft_nodes or atoll:regions:declared)) "
+           f"unless on ({REGION}) (max_over_time(atoll:regions:of_operator[2h]) and on () max(atoll_operator_leads) == 1)", REGION),
+    # 4: no node answers; 3: none leads; 2: it hears no other region that is up; 1: it misses some region; 0: well.
+    Record("atoll:region:state",
+           f"4 * (atoll:regions:expected unless on ({REGION}) atoll_raft_nodes) or 3 + (max by ({REGION}) (atoll_raft_leads) == 0) or "
+           f"2 + (max by ({REGION}) (atoll_replication_link_up) == 0 and on ({STORE}) count by ({STORE}) (atoll_raft_leads == 1) > 1) or "
+           f"1 - min by ({REGION}) (atoll_topology_connected) or 0 * max by ({REGION}) (atoll_raft_leads)", REGION),
 ]
+
+# One cause is one alert: these keep those silent that only follow from them.
+REGION_IS_DOWN = f"on ({STORE}) atoll:region:state >= 3"
+STORE_IS_SPLIT = f"on ({STORE}) atoll:region:state >= 1"
 
 S = 'atoll_store="shop"'
 R = f'{S},atoll_region="eu"'
@@ -48,14 +67,15 @@ L = f'{S},link_from="us",link_to="eu"'
 
 ALERTS = [
     Alert("AtollLagAboveObjective",
-          f"atoll:link_lag_seconds > on ({STORE}) group_left max by ({STORE}) (atoll_objective_lag_seconds)", "2m", "warning",
+          f"atoll:link_lag_seconds > on ({STORE}) group_left max by ({STORE}) (atoll_objective_lag_seconds) "
+          f"unless on ({LINK}) atoll_replication_link_up == 0 unless {STORE_IS_SPLIT}", "2m", "warning",
           "{{ $labels.link_to }} is {{ $value | humanizeDuration }} behind {{ $labels.link_from }}",
           {f'atoll_replication_lag_seconds{{{L},origin="us"}}': "0x2 9x9", f"atoll_objective_lag_seconds{{{R}}}": "2x60"}, "8m",
           {f'atoll_replication_lag_seconds{{{L},origin="us"}}': "0.1x20"}, "20m"),
-    Alert("AtollLinkDown", f"max by ({LINK}) (atoll_replication_link_up) == 0", "1m", "warning",
+    Alert("AtollLinkDown", f"max by ({LINK}) (atoll_replication_link_up) == 0 unless {STORE_IS_SPLIT}", "1m", "warning",
           "Nothing comes from {{ $labels.link_from }} to {{ $labels.link_to }}",
           {f"atoll_replication_link_up{{{L}}}": "1x2 0x9"}, "6m", {f"atoll_replication_link_up{{{L}}}": "1x20"}, "20m"),
-    Alert("AtollRegionsCutOff", f"min by ({STORE}) (atoll_topology_connected) == 0", "30s", "critical",
+    Alert("AtollRegionsCutOff", f"min by ({STORE}) (atoll_topology_connected) == 0 unless {REGION_IS_DOWN}", "30s", "critical",
           "Some regions of {{ $labels.atoll_store }} do not hear of others",
           {f"atoll_topology_connected{{{R}}}": "1x2 0x9"}, "6m", {f"atoll_topology_connected{{{R}}}": "1x20"}, "20m"),
     Alert("AtollNotRedundant",
@@ -89,7 +109,7 @@ ALERTS = [
           {f'atoll_merge_failures_total{{{R},collection="notes"}}': "10x20"}, "25m"),
     Alert("AtollNotConverged",
           f"max by ({REGION}, peer) (atoll_converged_age_seconds) > on ({STORE}) group_left clamp_min(10 * max by ({STORE}) "
-          "(atoll_objective_lag_seconds), 60)", "2m", "warning",
+          f"(atoll_objective_lag_seconds), 60) unless {STORE_IS_SPLIT}", "2m", "warning",
           "{{ $labels.atoll_region }} and {{ $labels.peer }} have not been proved equal for {{ $value | humanizeDuration }}",
           {f'atoll_converged_age_seconds{{{R},peer="us"}}': "1x2 100+60x9", f"atoll_objective_lag_seconds{{{R}}}": "2x60"}, "8m",
           {f'atoll_converged_age_seconds{{{R},peer="us"}}': "1x20"}, "20m"),
@@ -117,8 +137,7 @@ ALERTS = [
           {f'atoll_raft_leads{{{R},instance="eu-0"}}': "1x20"}, "20m"),
     Alert("AtollRegionSilent",
           # Once it fires, it lasts for as long as the region is declared.
-          f'(group by ({REGION}) (max_over_time(atoll_raft_nodes[1h])) or group by ({REGION}) (ALERTS{{alertname="AtollRegionSilent"}}) '
-          f"and on ({REGION}) atoll:regions:declared) unless on ({REGION}) group by ({REGION}) (atoll_raft_nodes)", "1m", "critical",
+          f"atoll:regions:expected unless on ({REGION}) atoll_raft_nodes", "1m", "critical",
           "No node of region {{ $labels.atoll_region }} answers Prometheus",
           {f"atoll_raft_nodes{{{R}}}": "3x2 _x15"}, "12m", {f"atoll_raft_nodes{{{R}}}": "3x20"}, "25m"),
     Alert("AtollCertificateExpiring",
@@ -181,7 +200,31 @@ ALERTS = [
           {f'atoll_operator_passes_total{{{O},outcome="remote"}}': "180x60"}, "60m"),
 ]
 
+
+def split(is_dead: bool) -> dict[str, str]:
+    """Three regions, of which ap is cut off, or dead, from the fourth minute on."""
+    series = {}
+    for region in ("eu", "us", "ap"):
+        own, ends = f'{S},atoll_region="{region}"', is_dead and region == "ap"
+        stays = "1x3 _x20" if ends else "1x23"
+        series |= {f"atoll_raft_nodes{{{own}}}": stays, f"atoll_raft_leads{{{own}}}": stays, f"atoll_objective_lag_seconds{{{own}}}": stays}
+        series[f"atoll_topology_connected{{{own}}}"] = stays if ends else "1x3 0x20"
+        for other in sorted({"eu", "us", "ap"} - {region}):
+            link, is_cut = f'{own},link_from="{other}",link_to="{region}"', "ap" in (region, other) and not ends
+            series[f"atoll_replication_link_up{{{link}}}"] = "1x3 0x20" if is_cut else stays
+            series[f"atoll_replication_lag_seconds{{{link}}}"] = "1x3 60+60x20" if is_cut else stays
+            series[f'atoll_converged_age_seconds{{{own},peer="{other}"}}'] = "1x3 60+60x20" if is_cut else stays
+    return series
+
+
 CASES = [
+    Case(".*", "a cut is one alert", split(is_dead=False), {"2m": 0, "20m": 1}),
+    Case("AtollRegionsCutOff", "which is this one", split(is_dead=False), {"20m": 1}),
+    Case(".*", "a dead region is one alert", split(is_dead=True), {"2m": 0, "20m": 1}),
+    Case("AtollRegionSilent", "which is this one", split(is_dead=True), {"20m": 1}),
+    Case("AtollRegionSilent", "a store that was deleted on purpose is not missed",
+         {f"atoll_raft_nodes{{{N},{R}}}": "3x10 _x100", f"atoll_operator_leads{{{O}}}": "1x110",
+          f'atoll_operator_regions{{namespace="operators",atoll_namespace="team",{R}}}': "1x10 _x100"}, {"17m": 0, "30m": 0, "80m": 0}),
     Case("AtollConflictRateJump", "the first conflicts of a collection are a jump",
          {f'atoll_conflicts_total{{{R},collection="pages",kind="write-write",outcome="latest-kept"}}': "_x60 0+120x30"}, {"75m": 1}),
     Case("AtollConflictRateJump", "as many as ever are none",
@@ -247,7 +290,7 @@ def case(one):
     for series, values in one.series.items():
         yield from (f"      - series: {quote(series)}", f"        values: {quote(values)}")
     yield "    promql_expr_test:"
-    firing = f'count(ALERTS{{alertname="{one.alert}",alertstate="firing"}}) or vector(0)'
+    firing = f'count(ALERTS{{alertname=~"{one.alert}",alertstate="firing"}}) or vector(0)'
     for at, count in one.firing.items():
         yield from (f"      - expr: {quote(firing)}", f"        eval_time: {at}", f"        exp_samples: [{{ labels: '{{}}', value: {count} }}]")
 

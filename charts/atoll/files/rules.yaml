@@ -16,24 +16,32 @@ groups:
         expr: 'min by (namespace, atoll_store, atoll_region, instance) (atoll_disk_free_bytes / atoll_disk_size_bytes)'
       - record: atoll:regions:declared
         expr: 'group by (namespace, atoll_store, atoll_region) (label_replace(atoll_operator_regions, "namespace", "$1", "atoll_namespace", "(.+)") or label_replace(atoll_replication_link_up, "atoll_region", "$1", "link_from", "(.+)"))'
+      - record: atoll:conflicts_by_kind:rate5m
+        expr: 'max by (namespace, atoll_store, atoll_region, collection, kind, outcome) (rate(atoll_conflicts_total[5m]))'
+      - record: atoll:regions:of_operator
+        expr: 'group by (namespace, atoll_store, atoll_region) (label_replace(atoll_operator_regions, "namespace", "$1", "atoll_namespace", "(.+)"))'
+      - record: atoll:regions:expected
+        expr: 'group by (namespace, atoll_store, atoll_region) (atoll_raft_nodes) or atoll:regions:declared and on (namespace, atoll_store, atoll_region) (group by (namespace, atoll_store, atoll_region) (max_over_time(atoll_raft_nodes[1h])) or group by (namespace, atoll_store, atoll_region) (ALERTS{alertname="AtollRegionSilent"})) or (group by (namespace, atoll_store, atoll_region) (max_over_time(atoll_raft_nodes[1h])) unless on (namespace, atoll_store) (atoll_raft_nodes or atoll:regions:declared)) unless on (namespace, atoll_store, atoll_region) (max_over_time(atoll:regions:of_operator[2h]) and on () max(atoll_operator_leads) == 1)'
+      - record: atoll:region:state
+        expr: '4 * (atoll:regions:expected unless on (namespace, atoll_store, atoll_region) atoll_raft_nodes) or 3 + (max by (namespace, atoll_store, atoll_region) (atoll_raft_leads) == 0) or 2 + (max by (namespace, atoll_store, atoll_region) (atoll_replication_link_up) == 0 and on (namespace, atoll_store) count by (namespace, atoll_store) (atoll_raft_leads == 1) > 1) or 1 - min by (namespace, atoll_store, atoll_region) (atoll_topology_connected) or 0 * max by (namespace, atoll_store, atoll_region) (atoll_raft_leads)'
   - name: atoll.alerts
     rules:
       - alert: AtollLagAboveObjective
-        expr: 'atoll:link_lag_seconds > on (namespace, atoll_store) group_left max by (namespace, atoll_store) (atoll_objective_lag_seconds)'
+        expr: 'atoll:link_lag_seconds > on (namespace, atoll_store) group_left max by (namespace, atoll_store) (atoll_objective_lag_seconds) unless on (namespace, atoll_store, link_from, link_to) atoll_replication_link_up == 0 unless on (namespace, atoll_store) atoll:region:state >= 1'
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.link_to }} is {{ $value | humanizeDuration }} behind {{ $labels.link_from }}'
           runbook: 'atoll doctor explain AtollLagAboveObjective'
       - alert: AtollLinkDown
-        expr: 'max by (namespace, atoll_store, link_from, link_to) (atoll_replication_link_up) == 0'
+        expr: 'max by (namespace, atoll_store, link_from, link_to) (atoll_replication_link_up) == 0 unless on (namespace, atoll_store) atoll:region:state >= 1'
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: 'Nothing comes from {{ $labels.link_from }} to {{ $labels.link_to }}'
           runbook: 'atoll doctor explain AtollLinkDown'
       - alert: AtollRegionsCutOff
-        expr: 'min by (namespace, atoll_store) (atoll_topology_connected) == 0'
+        expr: 'min by (namespace, atoll_store) (atoll_topology_connected) == 0 unless on (namespace, atoll_store) atoll:region:state >= 3'
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -82,7 +90,7 @@ groups:
           summary: 'The merge function of {{ $labels.collection }} fails'
           runbook: 'atoll doctor explain AtollMergeFailing'
       - alert: AtollNotConverged
-        expr: 'max by (namespace, atoll_store, atoll_region, peer) (atoll_converged_age_seconds) > on (namespace, atoll_store) group_left clamp_min(10 * max by (namespace, atoll_store) (atoll_objective_lag_seconds), 60)'
+        expr: 'max by (namespace, atoll_store, atoll_region, peer) (atoll_converged_age_seconds) > on (namespace, atoll_store) group_left clamp_min(10 * max by (namespace, atoll_store) (atoll_objective_lag_seconds), 60) unless on (namespace, atoll_store) atoll:region:state >= 1'
         for: 2m
         labels: { severity: warning }
         annotations:
@@ -124,7 +132,7 @@ groups:
           summary: 'Region {{ $labels.atoll_region }} has no leader: it takes no writes'
           runbook: 'atoll doctor explain AtollLeaderMissing'
       - alert: AtollRegionSilent
-        expr: '(group by (namespace, atoll_store, atoll_region) (max_over_time(atoll_raft_nodes[1h])) or group by (namespace, atoll_store, atoll_region) (ALERTS{alertname="AtollRegionSilent"}) and on (namespace, atoll_store, atoll_region) atoll:regions:declared) unless on (namespace, atoll_store, atoll_region) group by (namespace, atoll_store, atoll_region) (atoll_raft_nodes)'
+        expr: 'atoll:regions:expected unless on (namespace, atoll_store, atoll_region) atoll_raft_nodes'
         for: 1m
         labels: { severity: critical }
         annotations:

@@ -36,6 +36,9 @@ impl LocalRegion {
             own_missing: self
                 .rolled_back()
                 .map_or(0, |found| found.held.saturating_sub(found.has)),
+            applied: (catalog.regions.present())
+                .map(|member| (shown(member.replica), self.vector().get(member.replica)))
+                .collect(),
             level: catalog.level.0,
             damaged: self.damaged_file().is_some(),
             let_go: catalog

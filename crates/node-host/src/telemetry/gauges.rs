@@ -23,6 +23,8 @@ pub struct Gauges {
     pub log: LogGauge,
     /// Own entries that others hold and this region does not: its data was put back to an older state.
     pub own_missing: u64,
+    /// Origin → how many of its entries are applied.
+    pub applied: Vec<(String, u64)>,
     /// The store's level.
     pub level: u8,
     /// Bytes of state received in the region's last recovery.
@@ -361,6 +363,16 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "{level}",
         "The store's level: which rules and formats hold.",
         |gauges, tell| tell(gauges.level.into(), &[]),
+    );
+    gauges.counts(
+        "atoll.log.applied",
+        "{entry}",
+        "Entries of an origin that this node has applied.",
+        |gauges, tell| {
+            for (origin, count) in &gauges.applied {
+                tell(*count, &[KeyValue::new("origin", origin.clone())]);
+            }
+        },
     );
     gauges.counts(
         "atoll.log.own_missing",

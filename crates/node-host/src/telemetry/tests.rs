@@ -78,6 +78,7 @@ fn gauges() -> Gauges {
             blocked_by: Some("us".into()),
         },
         own_missing: 3,
+        applied: vec![("us".into(), 9)],
         level: 2,
         converged_ages: vec![("us".into(), 12.0)],
         topology: Some(TopologyGauge {
