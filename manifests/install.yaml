@@ -709,6 +709,11 @@ spec:
                 - message: 'catchUpRate of zero gives nothing: write more, such as
                     50Mi, or leave it out'
                   rule: '!has(self.catchUpRate) || !self.catchUpRate.matches(''^0+([.]0+)?[A-Za-z]*$'')'
+              paused:
+                description: 'Whether the operator only watches: it changes and repairs
+                  nothing, and renews no certificate. Default: false.'
+                nullable: true
+                type: boolean
               regions:
                 description: The regions, each with its own leader.
                 items:
@@ -1271,6 +1276,80 @@ spec:
                                   type: array
                               type: object
                           type: object
+                        env:
+                          description: Variables added to the node's container. They
+                            go before the operator's own.
+                          items:
+                            properties:
+                              name:
+                                maxLength: 512
+                                type: string
+                              value:
+                                maxLength: 512
+                                type: string
+                              valueFrom:
+                                properties:
+                                  configMapKeyRef:
+                                    properties:
+                                      key:
+                                        maxLength: 512
+                                        type: string
+                                      name:
+                                        maxLength: 512
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  fieldRef:
+                                    properties:
+                                      apiVersion:
+                                        maxLength: 512
+                                        type: string
+                                      fieldPath:
+                                        maxLength: 512
+                                        type: string
+                                    required:
+                                    - fieldPath
+                                    type: object
+                                  resourceFieldRef:
+                                    properties:
+                                      containerName:
+                                        maxLength: 512
+                                        type: string
+                                      divisor:
+                                        nullable: true
+                                        pattern: ^[+-]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]+)?$
+                                        x-kubernetes-int-or-string: true
+                                      resource:
+                                        maxLength: 512
+                                        type: string
+                                    required:
+                                    - resource
+                                    type: object
+                                  secretKeyRef:
+                                    properties:
+                                      key:
+                                        maxLength: 512
+                                        type: string
+                                      name:
+                                        maxLength: 512
+                                        type: string
+                                      optional:
+                                        type: boolean
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                type: object
+                            required:
+                            - name
+                            type: object
+                          maxItems: 64
+                          nullable: true
+                          type: array
                         image:
                           description: 'The image in full; absent: the operator''s,
                             at the store''s version.'
@@ -1301,6 +1380,34 @@ spec:
                           maxItems: 64
                           nullable: true
                           type: array
+                        labels:
+                          additionalProperties:
+                            maxLength: 512
+                            type: string
+                          description: Labels added to all that is made for a region,
+                            but to its pods and volumes.
+                          maxProperties: 64
+                          nullable: true
+                          type: object
+                        log:
+                          description: What nodes log, and how.
+                          nullable: true
+                          properties:
+                            format:
+                              description: How lines of a log are written.
+                              enum:
+                              - Text
+                              - Json
+                              nullable: true
+                              type: string
+                            level:
+                              description: 'error, warn, info or debug, or as `info,atoll_node=debug`.
+                                Default: info.'
+                              maxLength: 512
+                              nullable: true
+                              pattern: ^(([a-z_:]+=)?(off|error|warn|info|debug|trace)(,|$))+$
+                              type: string
+                          type: object
                         nodeSelector:
                           additionalProperties:
                             maxLength: 512
@@ -1438,6 +1545,7 @@ spec:
                           type: string
                         resources:
                           description: Requests and limits of the node's container.
+                            New regions that declare none request 100m CPU and 256Mi.
                           nullable: true
                           properties:
                             claims:
@@ -1466,6 +1574,37 @@ spec:
                                 x-kubernetes-int-or-string: true
                               maxProperties: 64
                               type: object
+                          type: object
+                        service:
+                          description: The Service for clients.
+                          nullable: true
+                          properties:
+                            annotations:
+                              additionalProperties:
+                                maxLength: 512
+                                type: string
+                              description: Its annotations, as load balancers read
+                                them.
+                              maxProperties: 64
+                              nullable: true
+                              type: object
+                            loadBalancerSourceRanges:
+                              description: 'The networks that a load balancer admits,
+                                such as `192.0.2.0/24`. Default: all.'
+                              items:
+                                maxLength: 512
+                                type: string
+                              maxItems: 64
+                              nullable: true
+                              type: array
+                            type:
+                              description: The type of a Service.
+                              enum:
+                              - ClusterIP
+                              - NodePort
+                              - LoadBalancer
+                              nullable: true
+                              type: string
                           type: object
                         serviceAccountAnnotations:
                           additionalProperties:
@@ -1496,10 +1635,6 @@ spec:
                               type: string
                           type: object
                           x-kubernetes-validations:
-                          - message: 'a volume cannot shrink: write at least the size
-                              before'
-                            rule: '!has(oldSelf.size) || (has(self.size) && quantity(self.size).compareTo(quantity(oldSelf.size))
-                              >= 0)'
                           - message: 'the storage class of a volume never changes:
                               add a region with the other class, and remove the old
                               one; where no volume was made yet, delete the GeoStore
@@ -1594,6 +1729,54 @@ spec:
                             - topologyKey
                             - whenUnsatisfiable
                             type: object
+                          maxItems: 64
+                          nullable: true
+                          type: array
+                        volumeMounts:
+                          description: Where the node's container mounts them.
+                          items:
+                            properties:
+                              mountPath:
+                                maxLength: 512
+                                type: string
+                              mountPropagation:
+                                maxLength: 512
+                                type: string
+                              name:
+                                maxLength: 512
+                                type: string
+                              readOnly:
+                                type: boolean
+                              recursiveReadOnly:
+                                maxLength: 512
+                                type: string
+                              subPath:
+                                maxLength: 512
+                                type: string
+                              subPathExpr:
+                                maxLength: 512
+                                type: string
+                            required:
+                            - mountPath
+                            - name
+                            type: object
+                          maxItems: 64
+                          nullable: true
+                          type: array
+                        volumes:
+                          description: Volumes added to pods, as a pod declares them.
+                          items:
+                            description: A name, and what Kubernetes checks when it
+                              gets the pod.
+                            properties:
+                              name:
+                                description: Its name.
+                                maxLength: 512
+                                type: string
+                            required:
+                            - name
+                            type: object
+                            x-kubernetes-preserve-unknown-fields: true
                           maxItems: 64
                           nullable: true
                           type: array
@@ -2292,6 +2475,80 @@ spec:
                             type: array
                         type: object
                     type: object
+                  env:
+                    description: Variables added to the node's container. They go
+                      before the operator's own.
+                    items:
+                      properties:
+                        name:
+                          maxLength: 512
+                          type: string
+                        value:
+                          maxLength: 512
+                          type: string
+                        valueFrom:
+                          properties:
+                            configMapKeyRef:
+                              properties:
+                                key:
+                                  maxLength: 512
+                                  type: string
+                                name:
+                                  maxLength: 512
+                                  type: string
+                                optional:
+                                  type: boolean
+                              required:
+                              - key
+                              - name
+                              type: object
+                            fieldRef:
+                              properties:
+                                apiVersion:
+                                  maxLength: 512
+                                  type: string
+                                fieldPath:
+                                  maxLength: 512
+                                  type: string
+                              required:
+                              - fieldPath
+                              type: object
+                            resourceFieldRef:
+                              properties:
+                                containerName:
+                                  maxLength: 512
+                                  type: string
+                                divisor:
+                                  nullable: true
+                                  pattern: ^[+-]?([0-9]+([.][0-9]*)?|[.][0-9]+)([KMGTPE]i|[numkMGTPE]|[eE][+-]?[0-9]+)?$
+                                  x-kubernetes-int-or-string: true
+                                resource:
+                                  maxLength: 512
+                                  type: string
+                              required:
+                              - resource
+                              type: object
+                            secretKeyRef:
+                              properties:
+                                key:
+                                  maxLength: 512
+                                  type: string
+                                name:
+                                  maxLength: 512
+                                  type: string
+                                optional:
+                                  type: boolean
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                      required:
+                      - name
+                      type: object
+                    maxItems: 64
+                    nullable: true
+                    type: array
                   image:
                     description: 'The image in full; absent: the operator''s, at the
                       store''s version.'
@@ -2322,6 +2579,34 @@ spec:
                     maxItems: 64
                     nullable: true
                     type: array
+                  labels:
+                    additionalProperties:
+                      maxLength: 512
+                      type: string
+                    description: Labels added to all that is made for a region, but
+                      to its pods and volumes.
+                    maxProperties: 64
+                    nullable: true
+                    type: object
+                  log:
+                    description: What nodes log, and how.
+                    nullable: true
+                    properties:
+                      format:
+                        description: How lines of a log are written.
+                        enum:
+                        - Text
+                        - Json
+                        nullable: true
+                        type: string
+                      level:
+                        description: 'error, warn, info or debug, or as `info,atoll_node=debug`.
+                          Default: info.'
+                        maxLength: 512
+                        nullable: true
+                        pattern: ^(([a-z_:]+=)?(off|error|warn|info|debug|trace)(,|$))+$
+                        type: string
+                    type: object
                   nodeSelector:
                     additionalProperties:
                       maxLength: 512
@@ -2457,7 +2742,8 @@ spec:
                     nullable: true
                     type: string
                   resources:
-                    description: Requests and limits of the node's container.
+                    description: Requests and limits of the node's container. New
+                      regions that declare none request 100m CPU and 256Mi.
                     nullable: true
                     properties:
                       claims:
@@ -2487,6 +2773,36 @@ spec:
                         maxProperties: 64
                         type: object
                     type: object
+                  service:
+                    description: The Service for clients.
+                    nullable: true
+                    properties:
+                      annotations:
+                        additionalProperties:
+                          maxLength: 512
+                          type: string
+                        description: Its annotations, as load balancers read them.
+                        maxProperties: 64
+                        nullable: true
+                        type: object
+                      loadBalancerSourceRanges:
+                        description: 'The networks that a load balancer admits, such
+                          as `192.0.2.0/24`. Default: all.'
+                        items:
+                          maxLength: 512
+                          type: string
+                        maxItems: 64
+                        nullable: true
+                        type: array
+                      type:
+                        description: The type of a Service.
+                        enum:
+                        - ClusterIP
+                        - NodePort
+                        - LoadBalancer
+                        nullable: true
+                        type: string
+                    type: object
                   serviceAccountAnnotations:
                     additionalProperties:
                       maxLength: 512
@@ -2515,9 +2831,6 @@ spec:
                         type: string
                     type: object
                     x-kubernetes-validations:
-                    - message: 'a volume cannot shrink: write at least the size before'
-                      rule: '!has(oldSelf.size) || (has(self.size) && quantity(self.size).compareTo(quantity(oldSelf.size))
-                        >= 0)'
                     - message: 'the storage class of a volume never changes: add a
                         region with the other class, and remove the old one; where
                         no volume was made yet, delete the GeoStore and apply it again'
@@ -2614,6 +2927,54 @@ spec:
                     maxItems: 64
                     nullable: true
                     type: array
+                  volumeMounts:
+                    description: Where the node's container mounts them.
+                    items:
+                      properties:
+                        mountPath:
+                          maxLength: 512
+                          type: string
+                        mountPropagation:
+                          maxLength: 512
+                          type: string
+                        name:
+                          maxLength: 512
+                          type: string
+                        readOnly:
+                          type: boolean
+                        recursiveReadOnly:
+                          maxLength: 512
+                          type: string
+                        subPath:
+                          maxLength: 512
+                          type: string
+                        subPathExpr:
+                          maxLength: 512
+                          type: string
+                      required:
+                      - mountPath
+                      - name
+                      type: object
+                    maxItems: 64
+                    nullable: true
+                    type: array
+                  volumes:
+                    description: Volumes added to pods, as a pod declares them.
+                    items:
+                      description: A name, and what Kubernetes checks when it gets
+                        the pod.
+                      properties:
+                        name:
+                          description: Its name.
+                          maxLength: 512
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    maxItems: 64
+                    nullable: true
+                    type: array
                 type: object
               tls:
                 description: 'How nodes, clients and the operator talk. Default: by
@@ -2677,6 +3038,17 @@ spec:
                     - Plain
                     nullable: true
                     type: string
+                  names:
+                    description: Further names or IP addresses by which clients know
+                      the nodes, such as `notes.example.org` or `*.example.org`.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^(\*\.)?[A-Za-z0-9:]([A-Za-z0-9.:-]*[A-Za-z0-9])?$
+                      type: string
+                    maxItems: 32
+                    nullable: true
+                    type: array
                   trustedCaSecretRefs:
                     description: Secrets with CAs (`ca.crt`) of the same store in
                       other clusters.
@@ -2814,8 +3186,9 @@ spec:
                     type: string
                 type: object
               version:
-                description: 'The version of Atoll that runs the nodes. Default: the
-                  operator''s own.'
+                description: |-
+                  The version of Atoll that runs the nodes. Default: the operator's own. An upgrade of the operator then upgrades the store
+                  at once, and after `updateStrategy.rollbackWindow` there is no way back.
                 maxLength: 128
                 minLength: 1
                 nullable: true
@@ -3078,6 +3451,19 @@ spec:
             together, too many for what is made of them: shorten one'
           rule: self.spec.regions.all(r, self.metadata.name.size() + r.name.size()
             <= 45)
+        - message: 'a volume cannot shrink: write at least the size before'
+          rule: self.spec.regions.all(r, !has(r.template) || !has(r.template.storage)
+            || oldSelf.spec.regions.all(o, o.name != r.name || !has(o.template) ||
+            !has(o.template.storage) || !has(o.template.storage.size) || (has(r.template.storage.size)
+            && quantity(r.template.storage.size).compareTo(quantity(o.template.storage.size))
+            >= 0))) || (has(oldSelf.status) && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c,
+            c.reason == 'CannotGrow' || c.reason == 'VolumesGrowing'))
+        - message: 'a volume cannot shrink: write at least the size before'
+          rule: '!has(self.spec.template) || !has(self.spec.template.storage) || !has(oldSelf.spec.template)
+            || !has(oldSelf.spec.template.storage) || !has(oldSelf.spec.template.storage.size)
+            || (has(self.spec.template.storage.size) && quantity(self.spec.template.storage.size).compareTo(quantity(oldSelf.spec.template.storage.size))
+            >= 0) || (has(oldSelf.status) && has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c,
+            c.reason == ''CannotGrow'' || c.reason == ''VolumesGrowing''))'
     served: true
     storage: true
     subresources:
@@ -3661,6 +4047,39 @@ rules:
   - apiGroups: [events.k8s.io]
     resources: [events]
     verbs: [create, patch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: atoll-view
+  labels:
+    app.kubernetes.io/name: atoll
+    app.kubernetes.io/instance: atoll
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: kubectl
+    rbac.authorization.k8s.io/aggregate-to-view: "true"
+rules:
+  - apiGroups: [atoll.dev]
+    resources: [geostores, collections, replicationlinks, storebackups, storerestores]
+    verbs: [get, list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: atoll-edit
+  labels:
+    app.kubernetes.io/name: atoll
+    app.kubernetes.io/instance: atoll
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: kubectl
+    rbac.authorization.k8s.io/aggregate-to-edit: "true"
+    rbac.authorization.k8s.io/aggregate-to-admin: "true"
+rules:
+  - apiGroups: [atoll.dev]
+    resources: [geostores, collections, storebackups, storerestores]
+    verbs: [create, update, patch, delete, deletecollection]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

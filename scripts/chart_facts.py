@@ -1,4 +1,4 @@
-"""What helm makes of some values of charts/atoll, each a fact with what must be in it and what must not."""
+"""What helm makes of some values of the charts, each a fact with what must be in it and what must not."""
 
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -12,6 +12,7 @@ class Fact(NamedTuple):
     values: Sequence[str]
     has: Sequence[str] = ()
     lacks: Sequence[str] = ()
+    chart: str = "atoll"
 
 
 FACTS = [
@@ -32,6 +33,11 @@ FACTS = [
     Fact("an alert opens its runbook", "prometheusrule",
          ["prometheusRule.enabled=true", 'prometheusRule.runbooks="https://git.example.org/atoll/docs/runbooks/"'],
          has=["runbook_url: 'https://git.example.org/atoll/docs/runbooks/AtollLinkDown.md'"]),
+    Fact("teams may see and make stores", "team-roles", [], has=["aggregate-to-view", "aggregate-to-edit", "aggregate-to-admin"]),
+    Fact("a store without collections gets the sample", "store", [], has=["name: pages", "type: Register"], chart="atoll-store"),
+    Fact("one with its own does not", "store", ['collections={"votes":{"type":"Counter"}}'], has=["type: Counter"], lacks=["pages"],
+         chart="atoll-store"),
+    Fact("the sample can be refused", "store", ['collections={"pages":null}'], lacks=["pages"], chart="atoll-store"),
 ]
 
 

@@ -55,7 +55,7 @@ def write(is_allowed, wanted):
 def check_facts(helm: str) -> None:
     faults = []
     for fact in chart_facts.FACTS:
-        made = run([helm, "template", "atoll", str(CHARTS[0]), *chart_facts.arguments(fact)])
+        made = run([helm, "template", "atoll", f"charts/{fact.chart}", *chart_facts.arguments(fact)])
         faults += chart_facts.faults(fact, made)
     for fault in faults:
         print(f"charts: {fault}")

@@ -4,6 +4,7 @@ image:
   # -- Where the image is. The same one runs the operator and, unless a store says otherwise, the nodes.
   repository: atoll
   # -- Its tag. Default: the chart's appVersion. Nodes of stores that name a `version` have that one.
+  # **All other stores follow a new tag at once**, and cannot go back after their roll-back window.
   tag: ""
   # -- When it is pulled: Always, IfNotPresent or Never.
   pullPolicy: IfNotPresent
@@ -56,6 +57,8 @@ serviceAccount:
 rbac:
   # -- Make the roles that the operator needs, and bind them.
   create: true
+  # -- Let those who may view a namespace see its stores, and those who may edit it make them. Not with `watchNamespaces`.
+  aggregate: true
 
 networkPolicy:
   # -- Let only what is needed reach the operator.

@@ -1,5 +1,5 @@
 // A device for the story `offline`: it writes under a live sync by HTTPS until its input ends, or for ten minutes, and a
-// second one follows through another region. Arguments: the CA's file, then NAME=ADDRESS of each of the two Services.
+// second one follows through another region. Arguments: the CA's file, then NAME=HOST:PORT of each of the two Services.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { Agent } from "node:https";
@@ -17,7 +17,7 @@ function follow(service) {
   const fetch = (url, options) => PouchDB.fetch(url, { ...options, agent });
   const local = device();
   local
-    .sync(new PouchDB(`https://${address}:7400/couch/notes/alice`, { fetch }), {
+    .sync(new PouchDB(`https://${address}/couch/notes/alice`, { fetch }), {
       live: true,
       retry: true,
       back_off_function: () => (told.reconnects++, 500),

@@ -33,7 +33,7 @@ def tell(story):
         return "access-control-allow-origin: https://notes.example.org" in told
 
     story.eventually("the sample's origin is allowed", allows_the_page)
-    command = ["node", str(CLIENTS / "live.mjs"), ca, *(f"{name}={address}" for name, address in services.items())]
+    command = ["node", str(CLIENTS / "live.mjs"), ca, *(f"{name}={address}:7400" for name, address in services.items())]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as devices:
         try:
             story.expect("two devices sync", devices.stdout.readline() == "syncing\n")

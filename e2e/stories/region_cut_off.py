@@ -26,6 +26,7 @@ def tell(story):
         story.eventually("the operator says that a region is away", lambda: shop.condition(story, "Converged")[0] != "True", 90)
         story.figure(f"TopologyConnected while cut: {shop.condition(story, 'TopologyConnected')}")
         story.figure(story.eventually("a link says whom it cannot reach", lambda: unreachable(story, away), 90))
+        story.expect("no removal of a region that is well is advised", f"remove {stays}" not in shop.condition(story, "Healthy")[2])
         story.apply(shop.collection("votes", kind="Counter"))
         story.eventually("a collection is declared meanwhile", lambda: votes(story, stays), 90)
     finally:
