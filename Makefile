@@ -3,7 +3,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
-.PHONY: verify fix crds bench image e2e e2e-kind e2e-short mixed proxies telemetry-test
+.PHONY: verify fix crds bench image release pictures e2e e2e-kind e2e-short mixed proxies telemetry-test
 
 # One directory outside the tree for every target, keyed by the compiler. Dev builds link RocksDB as conda-forge has it, if that is
 # the version of Cargo.lock. They need a flag for it, and so have a directory of their own. RocksDB is compiled where there is no
@@ -36,6 +36,7 @@ CARGO_TEST := cargo test --locked --no-fail-fast
 PLAIN_CARGO := env -u ROCKSDB_LIB_DIR -u $(LINK_FLAGS) cargo
 CARGO_RELEASE := $(PLAIN_CARGO) build --locked --release --package atoll
 SCHEDULES := 2000
+ACTIONLINT := actionlint=1.7.12
 # bench/ is a workspace of its own.
 IN_BENCH := --locked --manifest-path bench/Cargo.toml --target-dir "$(CARGO_TARGET_DIR)/bench"
 
@@ -121,6 +122,7 @@ verify: setup ## format, lints, docs, purity, licences, crds/, charts, dashboard
 	python3 scripts/charts.py
 	python3 scripts/argocd.py
 	python3 scripts/links.py
+	home=$$(scripts/prebuilt.sh $(ACTIONLINT)); if [ -n "$$home" ]; then "$$home/bin/actionlint"; else echo "no actionlint at hand, so workflows were not checked"; fi
 	cargo clippy --locked --workspace --all-targets -- -D warnings
 	$(PLAIN_CARGO) clippy $(IN_BENCH) --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings -A rustdoc::private_intra_doc_links" cargo doc --locked --workspace --no-deps --document-private-items
@@ -142,10 +144,12 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts|recovery|rules|couch|copies|live BENCH_ARGS="…"
+bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts|recovery|rules|couch|views|copies|live BENCH_ARGS="…"
 	$(CARGO_RELEASE)
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
+else ifeq ($(PART),views)
+	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node clients/couch/bench.mjs
 else ifeq ($(PART),live)
 	@clients/install live
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node --expose-gc clients/live/bench.mjs
@@ -167,6 +171,18 @@ image: setup ## the container image as an archive; PROFILE=dev for the dev profi
 	$(if $(filter dev,$(PROFILE)),$(CARGO_BUILD) --bin atoll,$(CARGO_RELEASE))
 	@python3 scripts/image.py atoll:$(VERSION) "$(IMAGE)" --program "$(PROFILE_DIR)/atoll=/usr/local/bin/atoll"
 	@echo "$(IMAGE)"
+
+RELEASE ?= $(CARGO_TARGET_DIR)/release-$(VERSION)
+REPOSITORY ?= atoll
+release: setup ## program, image, charts, krew manifest, SBOM and checksums in a folder; RELEASE=folder REPOSITORY=… URL=… PROFILE=dev
+	$(if $(filter dev,$(PROFILE)),$(CARGO_BUILD) --bin atoll,$(CARGO_RELEASE))
+	command -v helm >/dev/null || e2e/cluster/build.sh helm
+	python3 scripts/release.py program "$(RELEASE)" "$(PROFILE_DIR)/atoll" --image "$(REPOSITORY)"
+	python3 scripts/release.py finish "$(RELEASE)" --image "$(REPOSITORY)" $(if $(URL),--url "$(URL)")
+
+pictures: build ## draw the dashboards while a store is well, cut and dying (Chromium)
+	@clients/install ../e2e/pictures
+	ATOLL="$(CARGO_TARGET_DIR)/debug/atoll" node e2e/pictures/draw.mjs "$$(scripts/telemetry.sh prometheus)/prometheus" "$(CARGO_TARGET_DIR)/pictures"
 
 e2e: ## user stories on a real Kubernetes on this machine (root, Go); STORIES="…" KEEP=1
 	@e2e/run local $(STORIES)

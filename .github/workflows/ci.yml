@@ -23,11 +23,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
 
-      - name: Rust
-        run: |
-          rustup toolchain install stable --profile minimal --component clippy,rustfmt
-          rustup default stable
-          echo "RUST_VERSION=$(rustc --version | cut -d ' ' -f 2)" >> "$GITHUB_ENV"
+      - uses: ./.github/actions/rust
 
       # RocksDB is the long part of a cold build, and changes only with Cargo.lock and the compiler.
       - uses: actions/cache@v4
@@ -43,3 +39,20 @@ jobs:
       - run: make verify
       - run: make test
       - run: make demo
+
+  dockerfile:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+      - run: docker build --tag atoll:test .
+      - run: docker run --rm --read-only atoll:test version
+
+  advisories:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: ./.github/actions/rust
+      - run: cargo install --locked cargo-audit
+      - run: cargo audit
