@@ -137,7 +137,7 @@ mod tests {
                 "{text}"
             );
         }
-        assert!(mapped("function (", &[]).is_err() && mapped("2", &[]).is_err());
+        assert!(mapped("function (", &["{}"]).is_err() && mapped("2", &["{}"]).is_err());
     }
 
     #[test]
