@@ -141,7 +141,7 @@ const cases = {
     assert.deepEqual((await call("POST", `${url}/_find`, { ...query, bookmark: first.bookmark })).docs, [{ n: 17 }]);
     const scanned = await call("POST", `${url}/_find`, { selector: { n: { $gt: 17 } }, sort: [{ n: "desc" }] });
     assert.deepEqual(ids(scanned.docs), ["n00019", "n00018"]);
-    assert.match(scanned.warning, /declare a field/);
+    assert.match(scanned.warning, /No matching index found/);
   },
 
   async "one device pushes, and another pulls"(db) {

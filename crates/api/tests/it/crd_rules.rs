@@ -342,6 +342,10 @@ fn collection_cases() -> Vec<Case> {
     let conflicts = |value: Value| with(collection(), &[("/spec/conflicts", value)]);
     vec![
         case(
+            "deletedContent is for the type Text",
+            with(collection(), &[("/spec/deletedContent", json!("Keep"))]),
+        ),
+        case(
             "the name of a collection has at most",
             with(collection(), &[("/metadata/name", json!("p".repeat(64)))]),
         ),

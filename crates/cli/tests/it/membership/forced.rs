@@ -76,7 +76,9 @@ async fn a_killed_region_is_removed_by_force_with_the_right_number() {
     store.regions[2].ready().await;
     until("the removed region has joined again", async || {
         let status = clients[2].status().await.ok()?;
-        (status.recovery.is_some() && status.state == Some(MemberState::Active)).then_some(())
+        // Its former life is active, too, while the recovery begins.
+        let is_done = status.recovery?.phase == atoll_api::http::RecoveryPhase::Done;
+        (is_done && status.state == Some(MemberState::Active)).then_some(())
     })
     .await;
     assert!(has(&clients[2], "b").await);
