@@ -70,6 +70,10 @@ class Story:
         """The names of the objects of a kind."""
         return sorted(item["metadata"]["name"] for item in self.get(kind, *selectors)["items"])
 
+    def pod_uids(self) -> set[str]:
+        """A pod that is replaced keeps its name, and gets another of these."""
+        return {pod["metadata"]["uid"] for pod in self.get("pods")["items"]}
+
     def wait(self, condition, what, seconds=120):
         """`kubectl wait --for=condition=…`, and how long it took."""
         began = time.monotonic()

@@ -33,10 +33,10 @@ def tell(story: Story) -> None:
             running[name] = stack.enter_context(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
             stack.callback(running[name].kill)
             story.expect(f"{name} syncs", running[name].stdout.readline() == "syncing\n")
-        before = pods(story)
+        before = story.pod_uids()
         story.kubectl("patch", STORE, "--type=merge", "-p", json.dumps({"spec": {"template": {"log": {"format": "Json"}}}}))
         said |= said_until_ready(story)
-        story.expect("every pod was replaced", not before & pods(story))
+        story.expect("every pod was replaced", not before & story.pod_uids())
         for name, process in running.items():
             told = json.loads(process.communicate(timeout=120)[0])
             story.expect(f"{name} has all, and no failure: {told['failures'][:3]}", process.returncode == 0 and not told["failures"])
@@ -56,7 +56,3 @@ def said_until_ready(story: Story) -> set[str]:
 
     story.eventually("the store is ready and healthy", is_ready, 400)
     return said
-
-
-def pods(story: Story) -> set[str]:
-    return {pod["metadata"]["uid"] for pod in story.get("pods")["items"]}

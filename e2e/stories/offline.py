@@ -37,10 +37,10 @@ def tell(story):
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as devices:
         try:
             story.expect("two devices sync", devices.stdout.readline() == "syncing\n")
-            before = pods(story)
+            before = story.pod_uids()
             story.kubectl("patch", "geostore/offline", "--type=merge", "-p", json.dumps({"spec": {"version": NEXT}}))
             watch(story, "geostore/offline", 400)
-            story.expect("every pod was replaced", not before & pods(story))
+            story.expect("every pod was replaced", not before & story.pod_uids())
             printed, _ = devices.communicate(timeout=120)
         finally:
             devices.kill()
@@ -49,7 +49,3 @@ def tell(story):
     story.expect(f"PouchDB reported no failure: {told['failures'][:3]}", not told["failures"])
     story.figure(f"{told['written']} notes arrived; the devices tried to reconnect {told['reconnects']} times")
     story.eventually("the origin is still allowed", allows_the_page)
-
-
-def pods(story):
-    return {pod["metadata"]["uid"] for pod in story.get("pods")["items"]}
