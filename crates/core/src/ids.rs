@@ -160,7 +160,31 @@ impl FromStr for RegionName {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CollectionName(Arc<str>);
 
+/// Of the collection of users. It breaks the rule, so nobody can declare it or name it in a request.
+const ACCESS: &str = "atoll:access";
+
 impl CollectionName {
+    pub(crate) fn of_access() -> CollectionName {
+        CollectionName(ACCESS.into())
+    }
+
+    /// Reads a name in an entry or in the state, where the collection of users may stand.
+    ///
+    /// # Errors
+    /// As parsing.
+    pub fn stored(text: &str) -> Result<CollectionName, InvalidName> {
+        match text {
+            ACCESS => Ok(CollectionName::of_access()),
+            _ => text.parse(),
+        }
+    }
+
+    /// Whether it is that of [the collection of users](crate::permission::COLLECTION).
+    #[must_use]
+    pub fn is_access(&self) -> bool {
+        *self.0 == *ACCESS
+    }
+
     /// The name as text.
     #[must_use]
     pub fn as_str(&self) -> &str {

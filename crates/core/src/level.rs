@@ -47,6 +47,8 @@ impl Level {
     pub const EXACT_TEXTS: Level = Level::NINTH;
     /// A local document goes with a delete of its database that it has not seen, and half a character hides no field from an index.
     pub const EXACT_REVISIONS: Level = Level::NINTH;
+    /// Users, and a store that is closed to others. Every node of every region enforces them.
+    pub const ACCESS: Level = Level::NINTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::NINTH;
 

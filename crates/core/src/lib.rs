@@ -44,6 +44,7 @@ pub mod level;
 pub mod member;
 pub mod merge;
 pub mod path;
+pub mod permission;
 pub mod piece;
 pub mod provenance;
 mod rejection;

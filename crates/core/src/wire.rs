@@ -655,7 +655,7 @@ impl TryFrom<pb::Operation> for Operation {
             writes,
         } = operation;
         Ok(Operation {
-            collection: collection.parse::<CollectionName>().map_err(malformed)?,
+            collection: CollectionName::stored(&collection).map_err(malformed)?,
             key: Key::new(key).map_err(malformed)?,
             context: context.map(TryInto::try_into).transpose()?,
             lineage: lineage.map(|lineage| lineage.read()),

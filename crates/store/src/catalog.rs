@@ -176,6 +176,17 @@ impl Catalog {
             level: self.level,
         })
     }
+
+    /// The same, also of the collection of users.
+    pub(crate) fn lens_to_write(&self, collection: &CollectionName) -> Option<Lens<'_>> {
+        self.lens(collection).or_else(|| {
+            (collection.is_access() && self.level >= Level::ACCESS).then(|| Lens {
+                spec: &atoll_core::permission::COLLECTION,
+                regions: &self.regions,
+                level: self.level,
+            })
+        })
+    }
 }
 
 pub(crate) fn by_name(specs: Vec<CollectionSpec>) -> BTreeMap<CollectionName, CollectionSpec> {

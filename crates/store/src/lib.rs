@@ -13,6 +13,7 @@
 //! - [`revisions`]: reading CouchDB's databases
 //! - [`query`], [`listing`], [`log`]: reading keys, the ledger, and entries in order of arrival
 
+pub mod access;
 mod catalog;
 pub mod command;
 pub mod compare;

@@ -29,6 +29,8 @@ pub struct Lookup {
     pub bytes_max: Option<usize>,
     /// Keys that have expired by then are absent.
     pub now_ms: u64,
+    /// Only keys that begin with one of these. Other rows are not counted, and no page starts at one.
+    pub under: Option<Vec<String>>,
 }
 
 /// Keys in order of their values, and then of their own bytes.
@@ -76,6 +78,13 @@ impl Lookup {
         Ok(matches)
     }
 
+    fn is_wanted(&self, index: &Index, row: &[u8]) -> bool {
+        self.under.as_ref().is_none_or(|prefixes| {
+            let is_under = |key: Key| prefixes.iter().any(|one| key.as_str().starts_with(one));
+            index::decode_row(index, row).is_ok_and(|(_, key)| is_under(key))
+        })
+    }
+
     /// One more than the limit, without what all rows begin with.
     fn rows(&self, read: &dyn Read, index: &Index) -> Result<Vec<Vec<u8>>, StoreError> {
         let prefix = |value: Option<&Scalar>| index.row(value.map_or(b"", Scalar::as_bytes), b"");
@@ -100,7 +109,9 @@ impl Lookup {
             Bound::Excluded(&to),
             direction,
             &mut |row, _| {
-                rows.push(row[skipped..].to_vec());
+                if self.is_wanted(index, &row[skipped..]) {
+                    rows.push(row[skipped..].to_vec());
+                }
                 query::flow(rows.len() <= self.limit)
             },
         )?;

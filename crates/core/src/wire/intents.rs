@@ -195,7 +195,7 @@ impl TryFrom<pb::Intent> for Intent {
             pb::intent::Action::Ops(ops) => Action::Ops(ops),
         };
         Ok(Intent {
-            collection: collection.parse().map_err(malformed)?,
+            collection: crate::CollectionName::stored(&collection).map_err(malformed)?,
             key: Key::new(key).map_err(malformed)?,
             action,
             precondition,

@@ -71,7 +71,7 @@ pub fn decode(bytes: &[u8]) -> Result<SlotName, BadRecord> {
     let collection = std::str::from_utf8(&bytes[..end]).map_err(|e| damaged(KIND, e))?;
     let (key, path) = decode_in_collection(&bytes[end + 1..])?;
     Ok(SlotName {
-        collection: collection.parse().map_err(|e| damaged(KIND, e))?,
+        collection: CollectionName::stored(collection).map_err(|e| damaged(KIND, e))?,
         key,
         path,
     })

@@ -196,7 +196,7 @@ impl Work<'_> {
     ) -> Result<Operation, Failure<StoreError>> {
         let (entry, catalog) = (origin.entry, Arc::clone(&self.catalog));
         let lens = catalog
-            .lens(&intent.collection)
+            .lens_to_write(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
         let mut operation = match lens.spec.data_type {
             DataType::Revisions => self.expand_revisions(entry, intent, extent, answers)?,
@@ -304,6 +304,9 @@ impl Work<'_> {
         self.tx.remember_key(&entry)?;
         self.index_revisions(&entry)?;
         for operation in &entry.operations {
+            if operation.collection.is_access() {
+                self.group.access.push(operation.key.clone());
+            }
             if let Some(notice) = Notice::of(operation)
                 && self.catalog.has_texts(&operation.collection)
                 && !self.tx.is_void(&entry, operation)

@@ -95,6 +95,8 @@ pub struct Group {
     pub damaged: Vec<Bytes>,
     /// Keys that this region swept because they had expired.
     pub expired: u64,
+    /// The keys that changed in the collection of users.
+    pub access: Vec<Key>,
     /// The collections that were dropped.
     pub dropped: Vec<CollectionName>,
 }

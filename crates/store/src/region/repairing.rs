@@ -23,6 +23,10 @@ impl Work<'_> {
         self.tx.damage().is_tolerated = true;
         for key in repair.differences.iter().map(|one| &one.slot) {
             let right = right.get(key).cloned().unwrap_or_default();
+            let of_users = slot_key::decode(key)
+                .ok()
+                .filter(|at| at.collection.is_access());
+            self.group.access.extend(of_users.map(|at| at.key));
             let stored = self
                 .read
                 .get(Family::State, key)?
