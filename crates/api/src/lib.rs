@@ -3,6 +3,7 @@
 //! Everything here is data and its checks: no I/O, no clock. What is public here is public to users:
 //! names, fields and reasons only grow.
 //!
+//! - [`access`]: users, what they may do, and whose JWTs count
 //! - [`certificate`]: whom the certificates of a store name
 //! - [`manifest`]: the files that `kubectl apply` and `atoll dev` read, and how they are refused
 //! - [`node_config`]: the file that `atoll node` reads
@@ -13,6 +14,7 @@
 //!
 //! With feature `k8s` the manifest's structs are custom resources as well (`manifest::crds`).
 
+pub mod access;
 pub mod certificate;
 pub mod diagnosis;
 pub mod http;

@@ -92,9 +92,20 @@ impl Found {
                 let is_of_the_link = self.subject == other.subject;
                 matches!(other.kind, LinkDown | LagAboveObjective) && is_of_the_link
             }
-            WritesStopped | NodeDown | CollectionsDiffer | LagAboveObjective
-            | CertificateUnused | CertificateExpiring | ConflictRateJump | ConstraintBroken
-            | TelemetryDropped | BackupBehind | RegionsDiffer | HomeAway | ChoreFailing => false,
+            WritesStopped
+            | NodeDown
+            | CollectionsDiffer
+            | LagAboveObjective
+            | CertificateUnused
+            | CertificateExpiring
+            | ConflictRateJump
+            | ConstraintBroken
+            | TelemetryDropped
+            | BackupBehind
+            | RegionsDiffer
+            | HomeAway
+            | ChoreFailing
+            | Kind::UsersDiffer => false,
         }
     }
 }

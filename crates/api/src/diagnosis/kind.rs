@@ -86,6 +86,8 @@ kinds! {
     ConflictRateJump,
     /// No collector takes the telemetry.
     TelemetryDropped,
+    /// Regions have changed a user, a password or an issuer at once, and nothing else is found.
+    UsersDiffer,
     /// A node's work in the background keeps failing, and nothing else is found.
     ChoreFailing,
 }

@@ -94,7 +94,11 @@ pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     if found.is_empty() {
         let known = overview.findings.iter().cloned();
         return known
-            .filter(|one| one.name == Kind::ChoreFailing.as_str())
+            .filter(|one| {
+                [Kind::UsersDiffer, Kind::ChoreFailing]
+                    .map(Kind::as_str)
+                    .contains(&&*one.name)
+            })
             .collect();
     }
     explain::grouped(found)
@@ -112,6 +116,17 @@ pub fn failing_chores(said: &StatusWithChores) -> Vec<Finding> {
         Some(found.remedy("put right what it names: the chore goes on by itself"))
     });
     explain::grouped(failing.collect())
+}
+
+/// That of a region's leader at which concurrent versions of users differ.
+#[must_use]
+pub fn contested_users(said: &StatusWithChores) -> Vec<Finding> {
+    let contested = said.access.map_or(0, |access| access.contested);
+    let found = (contested > 0 && said.status.leads == Some(true)).then(|| {
+        let summary = format!("regions have changed {contested} of the users, passwords and issuers at once: only what all versions give counts");
+        Found::new(Kind::UsersDiffer, nodes::of(&said.status), summary).remedy("`atoll user list` marks them; put or remove each again")
+    });
+    explain::grouped(Vec::from_iter(found))
 }
 
 /// `eu`, `eu and us`, `eu, us and ap`.

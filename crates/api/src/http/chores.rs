@@ -14,6 +14,9 @@ pub struct StatusWithChores {
     /// Those that run; none in version 0.2.0.
     #[serde(default)]
     pub chores: Vec<ChoreStatus>,
+    /// Whether the store is closed; absent in version 0.2.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<crate::access::AccessStatus>,
 }
 
 /// One task of a node.
@@ -38,6 +41,10 @@ impl StatusWithChores {
     /// Of both parts.
     #[must_use]
     pub fn new(status: Status, chores: Vec<ChoreStatus>) -> Self {
-        StatusWithChores { status, chores }
+        StatusWithChores {
+            status,
+            chores,
+            access: None,
+        }
     }
 }

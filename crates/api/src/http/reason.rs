@@ -143,6 +143,8 @@ reasons! {
     BackupUnusable = 409, "The archive cannot be used for this";
     /// The archive's server does not answer, or refuses.
     BackupUnreachable = 503, "The archive cannot be reached";
+    /// Too many wrong passwords, or more requests than the user's limit.
+    TooManyRequests = 429, "Too many requests";
 }
 
 /// A word that this version does not know.
@@ -170,6 +172,7 @@ impl Reason {
             | Reason::NotInForce
             | Reason::IndexBuilding
             | Reason::BackupUnreachable
+            | Reason::TooManyRequests
             | Reason::Overloaded => true,
             Reason::InvalidKey
             | Reason::InvalidValue

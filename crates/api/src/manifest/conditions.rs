@@ -59,6 +59,8 @@ words! {
         StorageHealthy,
         /// The archive has all but the last minutes; there only in a store that declares one.
         BackedUp,
+        /// The store is closed: only what was granted may be done.
+        AccessControlled,
         /// A backup or a restore is done.
         Complete,
         /// A backup or a restore cannot be done, and is tried no more; there only then.
@@ -189,6 +191,14 @@ words! {
         Running,
         /// It is done.
         Done,
+        /// Only what was granted may be done.
+        Closed,
+        /// All who reach the store may read and write everything.
+        Open,
+        /// A user's namespace may not give what it is given.
+        NotAllowed,
+        /// Some regions do not have a user as it is declared yet.
+        NotEverywhere,
         /// Nobody can tell now.
         NotKnown,
         /// Nodes have just started or are restarted, and have not all found each other yet.

@@ -21,6 +21,7 @@ pub fn crds() -> Vec<CustomResourceDefinition> {
         ReplicationLink::crd(),
         StoreBackup::crd(),
         StoreRestore::crd(),
+        super::StoreUser::crd(),
     ]
     .into_iter()
     .map(finished)

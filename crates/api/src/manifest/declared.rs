@@ -42,6 +42,10 @@ pub struct StoreManifest {
     pub restore_from: Option<RestoreFromSpec>,
     /// The collections in the order written.
     pub collections: Vec<DeclaredCollection>,
+    /// Who may use it.
+    pub access: super::AccessSpec,
+    /// Its users in the order written.
+    pub users: Vec<super::DeclaredUser>,
     /// What is written and counts for nothing, in words.
     pub passed_over: Vec<String>,
 }

@@ -49,7 +49,7 @@ pub enum Fault {
         found: String,
     },
     /// A document of an unknown kind.
-    #[error("`{found}` is not a kind of {API_VERSION}: write GeoStore or Collection")]
+    #[error("`{found}` is not a kind of {API_VERSION}: write GeoStore, Collection or StoreUser")]
     UnknownKind {
         /// As found.
         found: String,

@@ -146,6 +146,9 @@ pub struct GeoStoreSpec {
     /// The archive that a new store begins with. It has no effect on one that has begun.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<RestoreFromSpec>,
+    /// Who may use it. Default: all who reach it may read and write everything.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<super::AccessSpec>,
 }
 
 /// Which regions pull from which.

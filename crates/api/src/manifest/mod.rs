@@ -8,6 +8,7 @@
 //! text → documents → specs (`decode`: every unknown field, wrong type and bad value at once) →
 //! declarations (`regions`, `topology`, `collections`: what only makes sense together)
 
+mod access;
 mod archive_url;
 mod backup;
 mod byte_size;
@@ -55,7 +56,13 @@ pub(crate) mod text;
 mod time_span;
 mod tls;
 mod topology;
+mod users;
 
+pub use access::{
+    AccessSpec, DeclaredUser, IssuerSpec, StoreUserSpec, Tenant, UserFault, UserPlace, UserStoreRef,
+};
+#[cfg(feature = "k8s")]
+pub use access::{StoreUser, StoreUserStatus};
 pub use archive_url::{ArchiveService, ArchiveUrl, InvalidArchiveUrl};
 pub use backup::{BackupPolicy, BackupSettings, BackupSpec, RestoreFromSpec, WhenEmpty};
 pub use byte_size::{ByteSize, InvalidByteSize};

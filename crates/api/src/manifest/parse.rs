@@ -32,6 +32,7 @@ pub fn parse<P: AsRef<str>, T: AsRef<str>>(
         mut report,
         stores,
         collections,
+        users,
         order,
         damaged_stores,
     } = read;
@@ -48,9 +49,11 @@ pub fn parse<P: AsRef<str>, T: AsRef<str>>(
     }
     let declared = store.and_then(|store| regions::declare(store, &mut report));
     let collections = collections::declare(&collections, store, &mut report);
+    let users = store.map(|store| super::users::declare(&users, store, &mut report));
     match declared {
         Some(store) if report.errors.is_empty() => Ok(StoreManifest {
             collections,
+            users: users.unwrap_or_default(),
             ..store
         }),
         _ => Err(in_order(report.errors, &order)),
@@ -98,6 +101,7 @@ struct Read {
     /// GeoStores of which too much is missing: there is one, but nothing can be said about it.
     damaged_stores: usize,
     collections: Vec<CollectionDocument>,
+    users: Vec<super::users::UserDocument>,
     order: Vec<(String, usize)>,
 }
 
@@ -165,6 +169,10 @@ impl Read {
                 if let Some(collection) = self.decoded(&place, value) {
                     self.collections.push(collection);
                 }
+            }
+            (API_VERSION, "StoreUser") => {
+                let user = self.decoded(&place, value);
+                self.users.extend(user);
             }
             // Made by the operator, or done by it once: no declarations.
             (API_VERSION, "ReplicationLink" | "StoreBackup" | "StoreRestore") => {}

@@ -33,7 +33,6 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         deletion_policy: _,
         update_strategy: _,
         paused: _,
-        tls: _,
         template,
         objectives,
         retention,
@@ -41,7 +40,14 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         browser_origins,
         backup: archive,
         restore_from,
+        tls,
+        access,
     } = &document.object.spec;
+    let access = access.clone().unwrap_or_default();
+    for fault in access.faults(super::TlsSpec::mode_of(tls.as_ref()) == super::TlsMode::Mutual) {
+        let (field, message) = (format!("spec.access.{}", fault.field), fault.message);
+        report.add(&document.place, field, DecodeFault::Invalid { message });
+    }
     let browser_origins = browser_origins.clone().unwrap_or_default();
     if browser_origins.len() > Origin::COUNT_MAX {
         let message = format!("write at most {} origins", Origin::COUNT_MAX);
@@ -90,6 +96,8 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         conflict_retention: declare_conflict_retention(retention.as_ref()),
         telemetry: telemetry.clone().unwrap_or_default(),
         collections: Vec::new(),
+        access,
+        users: Vec::new(),
         passed_over: topology::passed_over(topology),
     })
 }

@@ -382,6 +382,30 @@ pub(crate) const RULES: &[Rule] = &[
         message: "restoreFrom has both at and backup: remove one",
     },
     Rule {
+        kind: "GeoStore",
+        path: "spec",
+        rule: "!has(self.access) || !has(self.access.closed) || !self.access.closed || !has(self.tls) || !has(self.tls.mode) || self.tls.mode != 'Plain'",
+        message: "access.closed needs certificates, or everybody can pass for a node: remove it, or make a store without tls.mode Plain",
+    },
+    Rule {
+        kind: "StoreUser",
+        path: "",
+        rule: "self.metadata.name.size() <= 63 && !self.metadata.name.contains('.')",
+        message: "the name of a user has at most 63 characters, and no dot: choose another one",
+    },
+    Rule {
+        kind: "StoreUser",
+        path: "spec.storeRef",
+        rule: "self == oldSelf",
+        message: "a user does not move to another store: make a new one there",
+    },
+    Rule {
+        kind: "StoreUser",
+        path: "spec.permissions[]",
+        rule: "self.collections.size() > 0 && self.collections.all(c, c.matches('^([a-z0-9][a-z0-9._-]*[*]?|[*])$'))",
+        message: "collections are names, or beginnings of names with * at the end: write such as [carts, checkout.*]",
+    },
+    Rule {
         kind: "StoreBackup",
         path: "",
         rule: "self.metadata.name.size() <= 63",

@@ -3,6 +3,7 @@
 //! [`ROUTES`] says what there is; `schemas` says what the shapes look like, and a test holds them to the
 //! structs of [`crate::http`]. The node serves the result under `/v1/openapi.json`.
 
+mod access;
 mod backups;
 mod members;
 mod overview;
@@ -48,9 +49,15 @@ pub fn document() -> Value {
             { "name": "conflicts", "description": "The ledger of conflicts." },
             { "name": "state", "description": "What a node knows about itself and others." },
             { "name": "admin", "description": "What administrators change." },
+            { "name": "access", "description": "Users, and signing in." },
         ],
+        "security": [{}, { "bearer": [] }, { "basic": [] }],
         "paths": paths(),
         "components": {
+            "securitySchemes": {
+                "bearer": { "type": "http", "scheme": "bearer", "description": "A token, or a JWT." },
+                "basic": { "type": "http", "scheme": "basic", "description": "A user, with a password or a token." },
+            },
             "parameters": parameters::all(),
             "headers": parameters::answer_headers(),
             "schemas": schemas::all(),

@@ -21,6 +21,12 @@ pub(crate) fn all() -> Value {
             "Also show a Document that is soft-deleted.",
         ),
         (
+            "managedBy",
+            "managedBy",
+            text(),
+            "Who declares it, and removes it when it is declared no more. What another has made is not taken over.",
+        ),
+        (
             "keepDeclared",
             "keepDeclared",
             flag(),
@@ -278,6 +284,8 @@ pub(crate) fn in_path(name: &str) -> Value {
             json!({ "type": "string", "examples": ["eu-0"] }),
             "The node, by its name.",
         ),
+        "user" => (text(), "The user, by its name."),
+        "issuer" => (text(), "The issuer, by its name."),
         _ => (text(), "The id."),
     };
     let mut parameter = parameter("path", name, &schema, meaning);

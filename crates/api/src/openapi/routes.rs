@@ -8,6 +8,7 @@ pub const REASONS_EVERYWHERE: &[Reason] = &[
     Reason::InvalidHeader,
     Reason::Unauthorized,
     Reason::Forbidden,
+    Reason::TooManyRequests,
     Reason::MethodNotAllowed,
     Reason::Timeout,
     Reason::TooLarge,
@@ -271,7 +272,16 @@ const fn write(
 const KEY: &str = "/v1/collections/{collection}/keys/{key}";
 
 /// Every route that people are promised, in the order shown.
-pub const ROUTES: &[Route] = &[
+pub const ROUTES: &[Route] = &{
+    let mut all = [OTHERS[0]; OTHERS.len() + super::access::ROUTES.len()];
+    let (others, access) = all.split_at_mut(OTHERS.len());
+    others.copy_from_slice(OTHERS);
+    access.copy_from_slice(super::access::ROUTES);
+    all
+};
+
+/// All but those of `/v1/access`.
+const OTHERS: &[Route] = &[
     Route {
         matter: Matter::Data,
         answered_by: AnsweredBy::Consistency,

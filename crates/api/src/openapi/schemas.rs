@@ -53,6 +53,7 @@ pub(crate) fn all() -> Value {
     .chain(super::overview::all())
     .chain(super::rules::all())
     .chain(super::backups::all())
+    .chain(super::access::all())
     {
         all.insert(name.to_owned(), object(required, optional));
     }
@@ -331,6 +332,10 @@ fn status() -> Shape {
             ("compared", of("ComparedStatus")),
             ("backup", of("BackupStatus")),
             ("restoring", text()),
+            (
+                "access",
+                object(vec![("closed", flag()), ("contested", integer())], vec![]),
+            ),
             (
                 "chores",
                 list(&object(

@@ -97,6 +97,13 @@ fn store_cases() -> Vec<Case> {
     let url = "s3://backups/shop";
     vec![
         case(
+            "access.closed needs",
+            with(
+                tls(json!({ "mode": "Plain" })),
+                &[("/spec/access", json!({ "closed": true }))],
+            ),
+        ),
+        case(
             "backup.region is not",
             with(
                 store(),
@@ -517,6 +524,26 @@ fn what_a_backup_or_a_restore_may_not_be_is_refused_with_what_to_do() {
         &[
             case("a restore needs its moment", job("a", "shop")),
             after("a restore is done once", restore("a"), restore("b")),
+        ],
+    );
+}
+
+#[test]
+fn what_a_user_may_not_be_is_refused_with_what_to_do() {
+    let user = |name: &str, store: &str, pattern: &str| {
+        let permissions = json!([{ "collections": [pattern], "verbs": ["Read"] }]);
+        json!({ "metadata": { "name": name }, "spec": { "storeRef": { "name": store }, "permissions": permissions } })
+    };
+    check(
+        "StoreUser",
+        &[
+            case("the name of a user", user("a.b", "shop", "*")),
+            case("collections are names", user("a", "shop", "*.carts")),
+            after(
+                "a user does not move",
+                user("a", "shop", "a.*"),
+                user("a", "crm", "a.*"),
+            ),
         ],
     );
 }

@@ -397,14 +397,70 @@ fn backup_settings() -> Value {
     json!({"to": "s3://backups/shop", "every": "1h", "keep": "48h", "region": "eu", "secret": "archive"})
 }
 
+fn of<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(
+    name: &'static str,
+    sample: &Value,
+) -> (&'static str, Value) {
+    (name, check(name, &read::<T>(sample)))
+}
+
+fn of_access() -> [(&'static str, Value); 14] {
+    use atoll_api::access;
+    let permission = json!({"collections": ["pages"], "keys": "eu/", "verbs": ["Read"]});
+    let identities = json!([{"serviceAccount": "a/b"}, {"issuer": "company", "claims": {"groups": "staff"}}, {"certificate": "a.example.org"}]);
+    let spec = json!({"permissions": [permission], "roles": ["staff"], "administration": "Operate", "identities": identities, "limits": {"requestsPerSecond": 5}});
+    let token = json!({"id": "1", "note": "ci", "expiresAt": TIME, "session": true});
+    let mut user = json!({"name": "ann", "versions": [null], "changedBy": "root", "managedBy": "operator", "hasPassword": true, "tokens": [token]});
+    user.as_object_mut()
+        .unwrap()
+        .extend(spec.as_object().unwrap().clone());
+    let issuer = json!({"url": "https://a", "audience": "b", "jwksUrl": "https://c", "jwks": {}, "ca": "d", "serviceAccounts": true});
+    let known = json!({"name": "company", "issuer": issuer, "keys": 1, "managedBy": "operator", "problem": "e"});
+    let used = json!({"collection": "pages", "verb": "Read", "count": 1});
+    [
+        of::<access::AccessState>(
+            "AccessState",
+            &json!({"closed": true, "users": 1, "issuers": 1, "withoutCredentials": [used]}),
+        ),
+        of::<access::AccessChange>("AccessChange", &json!({"closed": true})),
+        of::<access::Permission>("Permission", &permission),
+        of::<access::UserSpec>("UserSpec", &spec),
+        of::<access::User>("User", &user),
+        of::<access::UserList>("UserList", &json!({"users": [user], "next": "bob"})),
+        of::<access::TokenRequest>(
+            "TokenRequest",
+            &json!({"expiresIn": "1h", "note": "ci", "replaces": ["1"]}),
+        ),
+        of::<Value>(
+            "NewToken",
+            &json!(read::<access::NewToken>(
+                &json!({"id": "1", "token": "a", "expiresAt": TIME})
+            )),
+        ),
+        of::<Value>(
+            "NewPassword",
+            &json!(read::<access::NewPassword>(
+                &json!({"password": "a", "oldPassword": "b"})
+            )),
+        ),
+        of::<Value>(
+            "SignIn",
+            &json!(read::<access::SignIn>(
+                &json!({"user": "ann", "password": "a"})
+            )),
+        ),
+        of::<access::Me>(
+            "Me",
+            &json!({"name": "ann", "by": "token", "users": ["ann"], "permissions": [permission], "administration": "Grant", "closed": true}),
+        ),
+        of::<access::Issuer>("Issuer", &issuer),
+        of::<access::IssuerStatus>("IssuerStatus", &known),
+        of::<access::IssuerList>("IssuerList", &json!({"issuers": [known]})),
+    ]
+}
+
 fn of_backups() -> [(&'static str, Value); 12] {
     use atoll_api::http;
-    fn of<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(
-        name: &'static str,
-        sample: &Value,
-    ) -> (&'static str, Value) {
-        (name, check(name, &read::<T>(sample)))
-    }
     let url = "s3://backups/shop";
     let restored = json!({"collection": "pages", "broughtBack": 1, "reverted": 2, "deleted": 3, "kept": 4, "refused": 5, "examples": ["x"]});
     let job = json!({"name": "a", "state": "Failed", "reason": "NoLeader", "message": "x", "objects": 1, "bytes": 2, "collections": [restored]});
@@ -530,10 +586,9 @@ fn every_shape_is_on_the_wire_as_promised() {
     let members = json!(line).as_object().unwrap().clone();
     with_value.as_object_mut().unwrap().extend(members);
     check("ChangeLine", &with_value);
-    check(
-        "Status",
-        &StatusWithChores::new(status(), vec![ChoreStatus::default()]),
-    );
+    let mut whole = StatusWithChores::new(status(), vec![ChoreStatus::default()]);
+    whole.access = Some(atoll_api::access::AccessStatus::default());
+    check("Status", &whole);
     let key = KeyRef {
         collection: "pages".into(),
         key: "a".into(),
@@ -604,10 +659,12 @@ fn every_shape_is_on_the_wire_as_promised() {
         "TopologyPlan": check("TopologyPlan", &TopologyPlan { revision: 2, steps: vec!["drop eu:us".into()] }),
         "TopologyStatus": check("TopologyStatus", &TopologyStatus { revision: 1, topology: Some(topology().topology), regions: topology().regions, unheard: vec!["us".into()] }),
     });
-    shown
-        .as_object_mut()
-        .unwrap()
-        .extend(of_backups().map(|(name, sample)| (name.to_owned(), sample)));
+    shown.as_object_mut().unwrap().extend(
+        of_backups()
+            .into_iter()
+            .chain(of_access())
+            .map(|(name, sample)| (name.to_owned(), sample)),
+    );
     let described: BTreeSet<String> = document()["components"]["schemas"]
         .as_object()
         .unwrap()

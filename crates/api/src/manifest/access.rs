@@ -1,0 +1,428 @@
+//! `spec.access` of a GeoStore, and StoreUsers: as written, and what they come to in the store.
+
+use serde::{Deserialize, Serialize};
+
+use atoll_core::permission::Rights;
+
+use super::names::StoreName;
+use super::tls::SecretRef;
+use crate::access::{
+    self, Administration, FieldFault, Identity, Issuer, Limits, Permission, UserSpec,
+};
+
+/// Who may use the store.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+pub struct AccessSpec {
+    /// Whether only what StoreUsers grant may be done. Default: as it is; a store is open until somebody closes it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub closed: Option<bool>,
+    /// Other namespaces whose StoreUsers count, and the most that these may give. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tenants: Vec<Tenant>,
+    /// Whose JWTs count. This cluster's service accounts need no entry. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub issuers: Vec<IssuerSpec>,
+}
+
+/// Namespaces that may declare users.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+pub struct Tenant {
+    /// Their names.
+    pub namespaces: Vec<String>,
+    /// The most that their users may be given.
+    pub permissions: Vec<Permission>,
+}
+
+/// An identity provider.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct IssuerSpec {
+    /// What identities call it.
+    pub name: String,
+    /// What its JWTs have in `iss`. Its keys are found there by OpenID's discovery.
+    pub url: String,
+    /// What they have to have in `aud`.
+    pub audience: String,
+    /// Where its keys are, in place of discovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub jwks_url: Option<String>,
+    /// Its keys themselves, as the text of a JSON Web Key Set. Nothing is fetched then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "k8s", schemars(length(max = 32_768)))]
+    pub jwks: Option<String>,
+    /// A Secret with CAs (`ca.crt`) of its server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ca_secret_ref: Option<SecretRef>,
+}
+
+/// Somebody who may use a store.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(
+    feature = "k8s",
+    derive(kube::CustomResource, schemars::JsonSchema),
+    allow(clippy::duplicated_attributes, reason = "every column names its type"),
+    kube(
+        group = "atoll.dev",
+        version = "v1alpha1",
+        kind = "StoreUser",
+        plural = "storeusers",
+        category = "atoll",
+        namespaced,
+        derive = "PartialEq",
+        status = "StoreUserStatus",
+        doc = "A user of a GeoStore: what it may do, and who signs in as it. Its token is in the Secret that its status names.",
+        printcolumn(name = "Store", type_ = "string", json_path = ".spec.storeRef.name"),
+        printcolumn(
+            name = "Ready",
+            type_ = "string",
+            json_path = ".status.conditions[?(@.type==\"Ready\")].status"
+        ),
+        printcolumn(
+            name = "Reason",
+            type_ = "string",
+            json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
+        ),
+        printcolumn(name = "Secret", type_ = "string", json_path = ".status.binding.name"),
+        printcolumn(
+            name = "Age",
+            type_ = "date",
+            json_path = ".metadata.creationTimestamp"
+        )
+    )
+)]
+#[serde(rename_all = "camelCase")]
+pub struct StoreUserSpec {
+    /// The store. Never changes.
+    pub store_ref: UserStoreRef,
+    /// What it may do with data. Default: nothing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub permissions: Vec<Permission>,
+    /// StoreUsers of the same namespace whose own rights it has, too. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<String>,
+    /// What it may administer; only in the store's own namespace. Default: nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub administration: Option<Administration>,
+    /// Who signs in as it without a token or a password. Default: nobody.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub identities: Vec<Identity>,
+    /// How much it may ask. Default: no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub limits: Option<Limits>,
+    /// Raise it for a new token in the Secret; the old one works for a day more. Default: 0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "k8s", schemars(range(min = 0, max = 1_000_000), extend("format" = "int32")))]
+    pub token_revision: Option<u32>,
+}
+
+/// A GeoStore.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+pub struct UserStoreRef {
+    /// Its name.
+    pub name: StoreName,
+    /// Its namespace. Default: the StoreUser's own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+}
+
+/// How a StoreUser stands.
+#[cfg(feature = "k8s")]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, schemars::JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StoreUserStatus {
+    /// The generation that all of this is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub observed_generation: Option<i64>,
+    /// The Secret with the store's address and a token, by the Service Binding convention.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub binding: Option<SecretRef>,
+    /// What a service account's token has to be projected for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub audience: Option<String>,
+    /// Ready; and Reconciling or Stalled while it is not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]
+    pub conditions: Vec<k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition>,
+}
+
+/// A StoreUser as its store is to have it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeclaredUser {
+    /// In the store: that of its object, behind its namespace and a dot if that is a tenant's.
+    pub name: String,
+    /// Of its Secret.
+    pub binding: String,
+    /// With roles and service accounts as the store knows them.
+    pub spec: UserSpec,
+    /// As written.
+    pub token_revision: u32,
+}
+
+/// Why a StoreUser does not count.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UserFault {
+    /// It makes no sense.
+    Invalid(Vec<FieldFault>),
+    /// Its namespace may not give that.
+    NotAllowed(FieldFault),
+}
+
+/// Where a StoreUser and its store are.
+#[derive(Clone, Copy, Debug)]
+pub struct UserPlace<'a> {
+    /// The object's name.
+    pub name: &'a str,
+    /// Its namespace.
+    pub namespace: &'a str,
+    /// That of the store.
+    pub store_namespace: &'a str,
+}
+
+impl IssuerSpec {
+    /// With the CAs that its Secret holds.
+    #[must_use]
+    pub fn issuer(&self, ca: Option<String>) -> Issuer {
+        Issuer {
+            url: self.url.clone(),
+            audience: self.audience.clone(),
+            jwks_url: self.jwks_url.clone(),
+            jwks: self.jwks.clone().map(Into::into),
+            ca,
+            service_accounts: false,
+        }
+    }
+}
+
+impl AccessSpec {
+    /// What the names of issuers begin with that stand for a cluster's service accounts.
+    pub const CLUSTERS: &str = "kubernetes";
+
+    /// What is wrong with it.
+    pub(super) fn faults(&self, has_certificates: bool) -> Vec<FieldFault> {
+        let mut faults = Vec::new();
+        let below = |list: &str, at: usize, one: FieldFault| {
+            FieldFault::new(format!("{list}[{at}].{}", one.field), one.message)
+        };
+        if self.closed == Some(true) && !has_certificates {
+            let message = "without certificates everybody can pass for a node: remove tls.mode Plain, or this field";
+            faults.push(FieldFault::new("closed", message));
+        }
+        for (at, tenant) in self.tenants.iter().enumerate() {
+            let wrong = access::check_permissions(&tenant.permissions);
+            faults.extend(wrong.into_iter().map(|one| below("tenants", at, one)));
+        }
+        for (at, one) in self.issuers.iter().enumerate() {
+            let is_taken = one.name.starts_with(Self::CLUSTERS)
+                || self.issuers[..at]
+                    .iter()
+                    .any(|other| other.name == one.name);
+            let taken = is_taken.then(|| format!("{} is taken: choose another name", one.name));
+            let name = access::check_name(&one.name)
+                .err()
+                .or(taken)
+                .map(|why| FieldFault::new("name", why));
+            let wrong = name.into_iter().chain(one.issuer(None).faults());
+            faults.extend(wrong.map(|one| below("issuers", at, one)));
+        }
+        faults
+    }
+
+    /// Checks a StoreUser of this store.
+    ///
+    /// # Errors
+    /// Why it does not count.
+    pub fn declare_user(
+        &self,
+        place: UserPlace<'_>,
+        written: &StoreUserSpec,
+    ) -> Result<DeclaredUser, UserFault> {
+        let is_tenant = place.namespace != place.store_namespace;
+        let in_store = |name: &str| match is_tenant {
+            true => format!("{}.{name}", place.namespace),
+            false => name.to_owned(),
+        };
+        let identities = written.identities.iter().map(|identity| Identity {
+            service_account: (identity.service_account.as_ref())
+                .map(|name| format!("{}/{name}", place.namespace)),
+            ..identity.clone()
+        });
+        let user = DeclaredUser {
+            name: in_store(place.name),
+            binding: format!("{}-{}", place.name, written.store_ref.name),
+            spec: UserSpec {
+                permissions: written.permissions.clone(),
+                roles: written.roles.iter().map(|role| in_store(role)).collect(),
+                administration: written.administration,
+                identities: identities.collect(),
+                limits: written.limits,
+            },
+            token_revision: written.token_revision.unwrap_or_default(),
+        };
+        if is_tenant {
+            self.check_share(place.namespace, written)
+                .map_err(UserFault::NotAllowed)?;
+        }
+        let of_spec = |one: FieldFault| FieldFault::new(format!("spec.{}", one.field), one.message);
+        let mut faults = Vec::from_iter(user.spec.faults(&user.name).into_iter().map(of_spec));
+        let dotted = place
+            .name
+            .contains('.')
+            .then(|| "a dot would let it pass for a tenant's user: write none".to_owned());
+        faults.extend(
+            access::check_name(&user.name)
+                .err()
+                .or(dotted)
+                .map(|why| FieldFault::new("metadata.name", why)),
+        );
+        if let Some(at) = written.roles.iter().position(|role| role.contains('.')) {
+            faults.push(FieldFault::new(
+                format!("spec.roles[{at}]"),
+                "write the name of a StoreUser of this namespace",
+            ));
+        }
+        match faults.is_empty() {
+            true => Ok(user),
+            false => Err(UserFault::Invalid(faults)),
+        }
+    }
+
+    fn check_share(&self, namespace: &str, written: &StoreUserSpec) -> Result<(), FieldFault> {
+        let is_its = |tenant: &&Tenant| tenant.namespaces.iter().any(|one| one == namespace);
+        let shares = Vec::from_iter(self.tenants.iter().filter(is_its));
+        if shares.is_empty() {
+            let message = format!(
+                "namespace {namespace} is no tenant of this store: have it added to the GeoStore's spec.access.tenants"
+            );
+            return Err(FieldFault::new("spec.storeRef", message));
+        }
+        if written.administration.is_some() {
+            return Err(FieldFault::new(
+                "spec.administration",
+                "only users of the store's own namespace administer it: remove it",
+            ));
+        }
+        // As they are written: no share holds braces but for the subject, which then has to stand in the same place.
+        let as_written = |one: &Permission| Vec::from_iter(one.grants(&one.keys));
+        let most = Rights::from_iter(
+            shares
+                .iter()
+                .flat_map(|tenant| &tenant.permissions)
+                .flat_map(as_written),
+        );
+        for (at, given) in written.permissions.iter().enumerate() {
+            if let Some(beyond) = most.lacks(&Rights::from_iter(as_written(given))) {
+                let share = Vec::from_iter(most.grants().iter().map(ToString::to_string));
+                let message = format!(
+                    "namespace {namespace} may not let anybody {beyond}; its share is: {}",
+                    share.join(", ")
+                );
+                return Err(FieldFault::new(format!("spec.permissions[{at}]"), message));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl UserFault {
+    /// All that is wrong.
+    #[must_use]
+    pub fn fields(&self) -> &[FieldFault] {
+        match self {
+            UserFault::Invalid(all) => all,
+            UserFault::NotAllowed(one) => std::slice::from_ref(one),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn declared(namespace: &str, name: &str, spec: &str) -> Result<DeclaredUser, String> {
+        let access = "tenants: [{namespaces: [checkout], permissions: [{collections: [checkout.*], keys: eu/, verbs: [Read]}]}]";
+        let access: AccessSpec = serde_yaml_ng::from_str(access).unwrap();
+        let written =
+            serde_yaml_ng::from_str(&format!("{{storeRef: {{name: shop}}, {spec}}}")).unwrap();
+        let place = UserPlace {
+            name,
+            namespace,
+            store_namespace: "platform",
+        };
+        access
+            .declare_user(place, &written)
+            .map_err(|fault| fault.fields()[0].field.clone())
+    }
+
+    #[test]
+    fn a_tenant_gives_no_more_than_its_share() {
+        let with = |collection: &str, keys: &str, verb: &str| {
+            format!(
+                "permissions: [{{collections: ['{collection}'], keys: '{keys}', verbs: [{verb}]}}]"
+            )
+        };
+        assert!(
+            declared(
+                "checkout",
+                "cart",
+                &with("checkout.carts", "eu/{subject}/", "Read")
+            )
+            .is_ok()
+        );
+        assert!(declared("platform", "cart", &with("*", "", "Write")).is_ok());
+        for beyond in [
+            with("checkout*", "eu/", "Read"),
+            with("checkout.a", "e", "Read"),
+            with("checkout.a", "{subject}/", "Read"),
+            with("checkout.a", "eu/", "Write"),
+        ] {
+            assert_eq!(
+                declared("checkout", "cart", &beyond).unwrap_err(),
+                "spec.permissions[0]",
+                "{beyond}"
+            );
+        }
+        assert_eq!(
+            declared("checkout", "cart", "administration: Operate").unwrap_err(),
+            "spec.administration"
+        );
+        assert_eq!(
+            declared("other", "cart", "roles: []").unwrap_err(),
+            "spec.storeRef"
+        );
+    }
+
+    #[test]
+    fn nobody_names_what_is_of_another_namespace() {
+        let user = declared(
+            "checkout",
+            "cart",
+            "roles: [root], identities: [{serviceAccount: web}]",
+        )
+        .unwrap();
+        assert_eq!(
+            (&*user.name, &*user.binding),
+            ("checkout.cart", "cart-shop")
+        );
+        assert_eq!(user.spec.roles, ["checkout.root"]);
+        assert_eq!(
+            user.spec.identities[0].service_account.as_deref(),
+            Some("checkout/web")
+        );
+        assert_eq!(
+            declared("platform", "checkout.cart", "roles: []").unwrap_err(),
+            "metadata.name"
+        );
+        assert_eq!(
+            declared("platform", "cart", "roles: [checkout.cart]").unwrap_err(),
+            "spec.roles[0]"
+        );
+        assert_eq!(
+            declared("checkout", "cart", "identities: [{serviceAccount: a/b}]").unwrap_err(),
+            "spec.identities[0]"
+        );
+    }
+}

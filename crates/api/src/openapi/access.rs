@@ -1,0 +1,341 @@
+//! Routes and schemas of `/v1/access`.
+
+use super::reference as of;
+use super::route::{Answer, AnsweredBy, Content, Matter, Method, Route};
+use super::schema::{Field, Shape, any, by_name, choice, flag, integer, list, object, text, time};
+use crate::http::Reason;
+
+const CHANGED: &[Answer] = &[ok("It stands.", "Receipt")];
+const CHANGING: &[&str] = &["AtollWriteConcern", "AtollTimeout"];
+const DECLARING: &[&str] = &["managedBy", "AtollWriteConcern", "AtollTimeout"];
+const REASONS: &[Reason] = &[
+    Reason::InvalidValue,
+    Reason::NotFound,
+    Reason::WrongState,
+    Reason::RegionTooOld,
+    Reason::NoLeader,
+    Reason::OutcomeUnknown,
+    Reason::WriteConcernTimeout,
+];
+const ACCESS: &str = "/v1/access";
+const USER: &str = "/v1/access/users/{user}";
+const ISSUER: &str = "/v1/access/issuers/{issuer}";
+const SESSION: &str = "/v1/access/session";
+
+const fn ok(meaning: &'static str, schema: &'static str) -> Answer {
+    Answer {
+        status: 200,
+        meaning,
+        content: Content::Json(schema),
+    }
+}
+
+/// A change that administrators make.
+const fn change(
+    method: Method,
+    path: &'static str,
+    id: &'static str,
+    summary: &'static str,
+) -> Route {
+    Route {
+        method,
+        path,
+        id,
+        tag: "access",
+        summary,
+        matter: Matter::Administration,
+        answered_by: AnsweredBy::Leader,
+        parameters: CHANGING,
+        body: Content::Nothing,
+        answers: CHANGED,
+        reasons: REASONS,
+    }
+}
+
+const fn get(
+    path: &'static str,
+    id: &'static str,
+    summary: &'static str,
+    answers: &'static [Answer],
+) -> Route {
+    Route {
+        parameters: &[],
+        answers,
+        ..change(Method::Get, path, id, summary)
+    }
+}
+
+/// What everybody may do for themselves, also from a page.
+const fn own(route: Route) -> Route {
+    Route {
+        matter: Matter::Data,
+        ..route
+    }
+}
+
+/// The same, where the answer depends on the way by which the caller came.
+const fn here(route: Route) -> Route {
+    Route {
+        answered_by: AnsweredBy::Any,
+        parameters: &[],
+        ..own(route)
+    }
+}
+
+const fn taking(schema: &'static str, route: Route) -> Route {
+    Route {
+        body: Content::Json(schema),
+        ..route
+    }
+}
+
+pub(super) const ROUTES: &[Route] = &[
+    get(
+        ACCESS,
+        "getAccess",
+        "Tells whether the store is closed.",
+        &[ok("As this region has it.", "AccessState")],
+    ),
+    taking(
+        "AccessChange",
+        change(
+            Method::Put,
+            ACCESS,
+            "putAccess",
+            "Closes or opens the store.",
+        ),
+    ),
+    Route {
+        parameters: &["start", "limit"],
+        ..get(
+            "/v1/access/users",
+            "listUsers",
+            "Lists users.",
+            &[ok("A page of them.", "UserList")],
+        )
+    },
+    own(get(
+        USER,
+        "getUser",
+        "Shows a user, to administrators and to itself.",
+        &[ok("The user.", "User")],
+    )),
+    Route {
+        parameters: DECLARING,
+        ..taking(
+            "UserSpec",
+            change(Method::Put, USER, "putUser", "Makes or replaces a user."),
+        )
+    },
+    change(
+        Method::Delete,
+        USER,
+        "removeUser",
+        "Removes a user with its password and tokens.",
+    ),
+    own(Route {
+        answers: &[ok("The token, which is shown this once.", "NewToken")],
+        ..taking(
+            "TokenRequest",
+            change(
+                Method::Post,
+                "/v1/access/users/{user}/tokens",
+                "createToken",
+                "Makes a token.",
+            ),
+        )
+    }),
+    own(change(
+        Method::Delete,
+        "/v1/access/users/{user}/tokens/{id}",
+        "revokeToken",
+        "Revokes a token or a session.",
+    )),
+    own(taking(
+        "NewPassword",
+        change(
+            Method::Put,
+            "/v1/access/users/{user}/password",
+            "putPassword",
+            "Sets a password.",
+        ),
+    )),
+    here(get(
+        "/v1/access/me",
+        "me",
+        "Tells who asks, and what they may do.",
+        &[ok("The caller.", "Me")],
+    )),
+    here(Route {
+        answers: &[ok("The caller, and a cookie for twelve hours.", "Me")],
+        ..taking(
+            "SignIn",
+            change(Method::Post, SESSION, "signIn", "Signs a browser in."),
+        )
+    }),
+    here(Route {
+        answers: &[Answer {
+            status: 204,
+            meaning: "The cookie counts no more.",
+            content: Content::Nothing,
+        }],
+        ..change(Method::Delete, SESSION, "signOut", "Signs a browser out.")
+    }),
+    get(
+        "/v1/access/issuers",
+        "listIssuers",
+        "Lists those whose JWTs count.",
+        &[ok("All of them.", "IssuerList")],
+    ),
+    get(
+        ISSUER,
+        "getIssuer",
+        "Shows an issuer.",
+        &[ok("The issuer.", "IssuerStatus")],
+    ),
+    Route {
+        parameters: DECLARING,
+        ..taking(
+            "Issuer",
+            change(
+                Method::Put,
+                ISSUER,
+                "putIssuer",
+                "Lets the JWTs of an issuer count.",
+            ),
+        )
+    },
+    change(Method::Delete, ISSUER, "removeIssuer", "Removes an issuer."),
+];
+
+fn administration() -> Field {
+    ("administration", choice(&["Operate", "Grant"]))
+}
+
+fn user_spec() -> Vec<Field> {
+    let identity = vec![
+        ("serviceAccount", text()),
+        ("issuer", text()),
+        ("claims", by_name(&text())),
+        ("certificate", text()),
+    ];
+    vec![
+        ("permissions", list(&of("Permission"))),
+        ("roles", list(&text())),
+        administration(),
+        ("identities", list(&object(vec![], identity))),
+        (
+            "limits",
+            object(vec![("requestsPerSecond", integer())], vec![]),
+        ),
+    ]
+}
+
+pub(super) fn all() -> Vec<Shape> {
+    let verb = || choice(&["Read", "Write"]);
+    let used = object(
+        vec![
+            ("collection", text()),
+            ("verb", verb()),
+            ("count", integer()),
+        ],
+        vec![],
+    );
+    let token = object(
+        vec![("id", text())],
+        vec![("note", text()), ("expiresAt", time()), ("session", flag())],
+    );
+    let of_user = vec![("versions", list(&any())), ("managedBy", text())];
+    vec![
+        (
+            "AccessState",
+            vec![
+                ("closed", flag()),
+                ("users", integer()),
+                ("issuers", integer()),
+                ("withoutCredentials", list(&used)),
+            ],
+            vec![],
+        ),
+        ("AccessChange", vec![("closed", flag())], vec![]),
+        (
+            "Permission",
+            vec![("collections", list(&text())), ("verbs", list(&verb()))],
+            vec![("keys", text())],
+        ),
+        ("UserSpec", vec![], user_spec()),
+        (
+            "User",
+            vec![
+                ("name", text()),
+                ("changedBy", text()),
+                ("hasPassword", flag()),
+                ("tokens", list(&token)),
+            ],
+            [user_spec(), of_user].concat(),
+        ),
+        (
+            "UserList",
+            vec![("users", list(&of("User")))],
+            vec![("next", text())],
+        ),
+        (
+            "TokenRequest",
+            vec![],
+            vec![
+                ("expiresIn", text()),
+                ("note", text()),
+                ("replaces", list(&text())),
+            ],
+        ),
+        (
+            "NewToken",
+            vec![("id", text()), ("token", text())],
+            vec![("expiresAt", time())],
+        ),
+        (
+            "NewPassword",
+            vec![("password", text())],
+            vec![("oldPassword", text())],
+        ),
+        (
+            "SignIn",
+            vec![("user", text()), ("password", text())],
+            vec![],
+        ),
+        (
+            "Me",
+            vec![
+                ("by", text()),
+                ("users", list(&text())),
+                ("permissions", list(&of("Permission"))),
+                ("closed", flag()),
+            ],
+            vec![("name", text()), administration()],
+        ),
+        (
+            "Issuer",
+            vec![("url", text()), ("audience", text())],
+            vec![
+                ("jwksUrl", text()),
+                ("jwks", any()),
+                ("ca", text()),
+                ("serviceAccounts", flag()),
+            ],
+        ),
+        (
+            "IssuerStatus",
+            vec![("name", text()), ("keys", integer())],
+            vec![
+                ("issuer", of("Issuer")),
+                ("managedBy", text()),
+                ("problem", text()),
+            ],
+        ),
+        (
+            "IssuerList",
+            vec![("issuers", list(&of("IssuerStatus")))],
+            vec![],
+        ),
+    ]
+}
