@@ -9,6 +9,7 @@
 //! TLS says too little. Whoever speaks plain HTTP to TLS is told so in plain HTTP.
 
 use std::io;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -20,9 +21,9 @@ use tokio_rustls::TlsAcceptor;
 
 use atoll_api::certificate::Holder;
 use atoll_client::Stream;
-use atoll_client::tls::{ClientCertificates, TlsFault, TlsFaultKind, name_of, not_after};
+use atoll_client::tls::{ClientCertificates, TlsFault, TlsFaultKind, name_of, names_in, not_after};
 
-use super::Caller;
+use super::{Actor, Caller, Proof};
 use atoll_node_host::tls::{NodeTls, Side, seconds_left};
 
 /// The first byte of TLS: a record that holds a handshake.
@@ -51,10 +52,33 @@ pub struct Guest {
     pub stream: Stream,
     /// `None` where nothing is demanded.
     pub caller: Option<Caller>,
+    pub arrival: Arrival,
     /// What was shown, by nodes and administrators.
     pub pass: Option<Pass>,
     /// When the certificate ends that anybody showed, in seconds since 1970.
     pub not_after: Option<i64>,
+}
+
+/// The way by which somebody came.
+#[derive(Clone, Default)]
+pub struct Arrival {
+    pub from: Option<IpAddr>,
+    pub is_by_tls: bool,
+    /// Who a client's certificate says it is, and when that ends, in seconds since 1970.
+    pub certified: Option<(Actor, Option<i64>)>,
+}
+
+impl Arrival {
+    fn by(stream: &Stream) -> Arrival {
+        let from = match stream {
+            Stream::Tcp(stream) => stream.peer_addr().ok(),
+            Stream::Other(_) | Stream::Tls(_) => None,
+        };
+        Arrival {
+            from: from.map(|address| address.ip().to_canonical()),
+            ..Arrival::default()
+        }
+    }
 }
 
 /// What lets a connection stay.
@@ -123,6 +147,7 @@ impl Door {
     pub fn guest(&self, stream: Stream) -> Guest {
         let caller = (!self.is_open()).then_some(Caller::Client { is_known: true });
         Guest {
+            arrival: Arrival::by(&stream),
             stream,
             caller,
             pass: None,
@@ -136,6 +161,10 @@ impl Door {
             Door::Open { .. } | Door::PlainClients => return Some(self.guest(stream)),
             Door::Clients(tls) => (tls, ClientCertificates::Optional),
             Door::Nodes(tls) => (tls, ClientCertificates::Required),
+        };
+        let mut arrival = Arrival {
+            is_by_tls: true,
+            ..Arrival::by(&stream)
         };
         let stream = begun(stream, tls).await?;
         let config = tls.current().server_config(demanded)?;
@@ -158,6 +187,17 @@ impl Door {
             .collect();
         let caller = self.caller(tls, &chain);
         let not_after = chain.first().and_then(|leaf| not_after(leaf));
+        let of_client = chain
+            .first()
+            .filter(|_| matches!(self, Door::Clients(_)) && tls.demands_clients());
+        arrival.certified = of_client.map(|leaf| {
+            (
+                Actor::new(Proof::Certificate {
+                    names: names_in(leaf),
+                }),
+                not_after,
+            )
+        });
         let pass = matches!(self, Door::Nodes(_)).then(|| Pass {
             tls: tls.clone(),
             not_after,
@@ -167,6 +207,7 @@ impl Door {
         Some(Guest {
             stream: Stream::Other(Box::new(stream)),
             caller: Some(caller),
+            arrival,
             pass,
             not_after,
         })

@@ -1,11 +1,21 @@
-//! Who may ask for what, in a store whose nodes have certificates.
+//! Who may ask for what. See docs/develop/access.md.
+//!
+//! | files | do |
+//! |---|---|
+//! | [`records`], [`book`], [`edits`] | users as they are stored, kept in memory and changed |
+//! | [`sign_in`], [`jwt`], [`passwords`], [`known`], [`issuers`] | verify what is shown, which gives an [`actor`] |
+//! | [`standing`], [`access`] | what an actor may do |
+//! | [`audit`], [`counting`] | what was done |
+//! | [`door`], this file | listeners and certificates |
+//!
+//! Before any of that, in a store whose nodes have certificates:
 //!
 //! | | clients | nodes of the region | nodes of other regions | administrators |
 //! |---|---|---|---|---|
 //! | probes | yes, also without the certificate that others must show | yes | yes | yes |
 //! | state: status, links, members, metrics | yes | yes | yes | yes |
 //! | data | yes | yes: handed on | no | yes |
-//! | administration | no | yes: handed on | no | yes |
+//! | administration | users who may | yes: handed on | no | yes |
 //! | links, copies of the state, writes for a home | no | yes | yes | no |
 //! | the region's own: Raft, formation | no | yes | no | no |
 #![allow(
@@ -13,9 +23,23 @@
     reason = "what is public here is for the other crates of a node"
 )]
 
+mod access;
+mod actor;
+mod audit;
+mod book;
+mod counting;
 mod door;
+mod edits;
+mod issuers;
+mod jwt;
+mod known;
+mod passwords;
+mod records;
+mod sign_in;
+mod standing;
 
 use std::fmt;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use atoll_api::certificate::CertificateName;
 use atoll_api::http::Reason;
@@ -23,7 +47,17 @@ use atoll_api::manifest::RegionName;
 use atoll_api::openapi::Matter;
 use atoll_client::tls::{TlsFault, TlsFaultKind};
 
-pub use self::door::{Door, Guest, Pass};
+pub use self::access::Access;
+pub use self::actor::{Actor, NoAccess, Proof};
+pub use self::audit::Deed;
+pub use self::book::{Book, Trusted};
+pub use self::door::{Arrival, Door, Guest, Pass};
+pub use self::edits::{Author, Minting};
+pub use self::issuers::fetch_keys;
+pub use self::jwt::is_jwt;
+pub use self::records::Edit;
+pub use self::sign_in::{NotSignedIn, Shown};
+pub use self::standing::Standing;
 use atoll_node_host::tls::{Belonging, NodeTls, Side};
 
 /// Who asks, by the way they came and the certificate that they showed.
@@ -91,7 +125,7 @@ impl Caller {
         let detail = match (self, matter) {
             (Caller::Client { .. }, _) => {
                 "the store is administered at node.listen, with a certificate that names an administrator: \
-                 atoll://STORE/-/NAME"
+                 atoll://STORE/-/NAME; or here, by a user with `administration`"
                     .to_owned()
             }
             (Caller::Administrator { .. }, _) => {
@@ -122,6 +156,10 @@ impl Caller {
             detail,
         }
     }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn nobody() -> Denied {

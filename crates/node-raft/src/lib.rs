@@ -41,6 +41,7 @@ pub mod spool;
 mod state_machine;
 pub mod suspects;
 mod syncing;
+mod user_changes;
 mod waiters;
 pub mod watching;
 pub mod write_error;

@@ -22,6 +22,7 @@ use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 use crate::chunks::{self, BufferedChunks};
 use crate::rates::ConflictRates;
 use crate::suspects::{Range, Suspects};
+use crate::user_changes::UserChanges;
 use crate::waiters::Waiters;
 use atoll_node_host::subscribers::Subscribers;
 use atoll_node_host::telemetry::Metrics;
@@ -110,6 +111,7 @@ pub struct Published {
     pub waiters: Waiters,
     pub chunks: BufferedChunks,
     pub suspects: Suspects,
+    pub users: UserChanges,
     pub texts: Subscribers<(CollectionName, Key), Notice>,
 }
 
@@ -140,6 +142,7 @@ impl Published {
             waiters: Waiters::default(),
             chunks: BufferedChunks::default(),
             suspects: Suspects::default(),
+            users: UserChanges::default(),
             texts: Subscribers::default(),
         }
     }
@@ -175,8 +178,13 @@ impl Published {
             texts,
             damaged,
             expired,
+            access,
             dropped,
         } = group;
+        // Before anybody learns of the commit.
+        if !access.is_empty() {
+            self.users.note(Some(access));
+        }
         self.metrics.expired(expired);
         self.chunks.add(chunks);
         for slot in damaged {
@@ -205,6 +213,7 @@ impl Published {
             let mut tail = self.tail.lock().unwrap_or_else(PoisonError::into_inner);
             if self.incarnation() != Incarnation::of(region) {
                 *tail = Tail::default();
+                self.users.note_all();
                 let _ = self.noticed.send(None);
                 self.waiters.wake_all();
                 self.texts.end_all();
@@ -253,6 +262,7 @@ impl Published {
         *self.catalog.write().unwrap_or_else(PoisonError::into_inner) =
             Arc::clone(region.catalog());
         *self.tail.lock().unwrap_or_else(PoisonError::into_inner) = Tail::default();
+        self.users.note_all();
         // Before anybody is woken: those who wait for progress read at once.
         self.set_replacing(false);
         let _ = self.noticed.send(None);

@@ -77,7 +77,15 @@ impl LocalRegion {
             answers.insert(0, (self.me.address.clone(), Ok(self.status_with_chores())));
         }
         let said = answers.iter().flat_map(|(_, answer)| answer);
-        let failing = said.flat_map(diagnosis::failing_chores).collect();
+        let failing = said
+            .flat_map(|one| {
+                [
+                    diagnosis::contested_users(one),
+                    diagnosis::failing_chores(one),
+                ]
+                .concat()
+            })
+            .collect();
         let mut asked = Asked::sorted(region, answers);
         let Some(server) = asked.answering() else {
             return (asked.0, failing);

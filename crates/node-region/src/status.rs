@@ -31,7 +31,9 @@ impl LocalRegion {
 
     /// The same, as `/v1/status` has it.
     pub fn status_with_chores(&self) -> StatusWithChores {
-        StatusWithChores::new(self.status(), self.tasks.chores.status())
+        let mut status = StatusWithChores::new(self.status(), self.tasks.chores.status());
+        status.access = Some(*self.published.users.status.borrow());
+        status
     }
 
     /// Whether requests are welcome.

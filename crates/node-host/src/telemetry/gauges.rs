@@ -43,6 +43,8 @@ pub struct Gauges {
     pub couch_feeds: u64,
     /// WebSockets of editors.
     pub live_connections: u64,
+    /// Whether only what was granted may be done.
+    pub is_closed: bool,
     /// Texts that they have open.
     pub live_texts: u64,
     /// How far the node has compared its data.
@@ -430,6 +432,12 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "{feed}",
         "Clients that read or wait for the changes of a database.",
         |gauges, tell| tell(gauges.couch_feeds, &[]),
+    );
+    gauges.counts(
+        "atoll.access.closed",
+        "{state}",
+        "1 while only what was granted may be done.",
+        |gauges, tell| tell(gauges.is_closed.into(), &[]),
     );
     gauges.counts(
         "atoll.live.connections",

@@ -34,6 +34,7 @@ pub(super) struct Instruments {
     pub(super) tls_refused: Counter<u64>,
     pub(super) live_update: Histogram<f64>,
     pub(super) ephemeral: Counter<u64>,
+    pub(super) access: Counter<u64>,
     pub(super) request_duration: Series<(u16, &'static str, &'static str)>,
 }
 
@@ -140,6 +141,12 @@ impl Instruments {
                 "atoll.live.update.duration",
                 "From an editor's update to its commit.",
                 &SECONDS,
+            ),
+            access: counter(
+                meter,
+                "atoll.access.requests",
+                "{request}",
+                "Requests to a store that has users, by how they signed in.",
             ),
             ephemeral: counter(
                 meter,

@@ -321,6 +321,14 @@ impl Metrics {
         }
     }
 
+    /// A request was `allowed`, `unauthorized`, `forbidden` or `limited`.
+    pub fn access(&self, by: &'static str, outcome: &'static str) {
+        if let Some((instruments, _)) = self.shown() {
+            let attributes = [KeyValue::new("by", by), KeyValue::new("outcome", outcome)];
+            instruments.access.add(1, &attributes);
+        }
+    }
+
     /// A request was answered.
     pub fn http(&self, route: &'static str, method: &'static str, status: u16, took: Duration) {
         let Some((instruments, _)) = self.shown() else {

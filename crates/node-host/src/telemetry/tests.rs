@@ -60,6 +60,7 @@ fn gauges() -> Gauges {
         indexing: vec![("notes".into(), false)],
         couch_feeds: 3,
         live_connections: 4,
+        is_closed: true,
         live_texts: 2,
         links: vec![LinkGauge {
             from: "us".into(),

@@ -1,0 +1,202 @@
+//! One node's [`Book`], and what it remembers of those who ask.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+
+use atoll_api::access::{Administration, AnonymousUse};
+use atoll_core::CollectionName;
+use atoll_core::permission::{Rights, Verb};
+use atoll_node_host::clock::Clock;
+use atoll_node_host::surroundings::Work;
+
+use crate::actor::{Actor, Judged, NoAccess, Proof};
+use crate::audit::Audit;
+use crate::book::Book;
+use crate::counting::{AnonymousUses, Rates};
+use crate::known::Known;
+use crate::passwords::Passwords;
+use crate::standing::Standing;
+use crate::{lock, records};
+
+pub struct Access {
+    book: RwLock<Book>,
+    revision: AtomicU64,
+    is_closed: AtomicBool,
+    is_used: AtomicBool,
+    /// Without certificates, everybody administers an open store.
+    has_certificates: bool,
+    pub(crate) clock: Clock,
+    pub(crate) known: Known,
+    pub(crate) passwords: Passwords,
+    rates: Mutex<Rates>,
+    anonymous_uses: Mutex<AnonymousUses>,
+    pub audit: Audit,
+    pub anonymous: Actor,
+    /// The store itself.
+    pub node: Actor,
+}
+
+impl Access {
+    pub fn new(node: String, has_certificates: bool, clock: Clock, work: Work) -> Access {
+        Access {
+            book: RwLock::default(),
+            revision: AtomicU64::new(0),
+            is_closed: AtomicBool::new(false),
+            is_used: AtomicBool::new(false),
+            has_certificates,
+            known: Known::new(),
+            passwords: Passwords::new(work),
+            rates: Mutex::default(),
+            anonymous_uses: Mutex::default(),
+            audit: Audit::new(node, clock.clone()),
+            anonymous: Actor::new(Proof::Anonymous),
+            node: Actor::new(Proof::Node),
+            clock,
+        }
+    }
+
+    pub fn book(&self) -> RwLockReadGuard<'_, Book> {
+        self.book.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes the book. Everybody's standing is worked out anew.
+    pub fn revise(&self, change: impl FnOnce(&mut Book)) {
+        let mut book = self.book.write().unwrap_or_else(PoisonError::into_inner);
+        change(&mut book);
+        self.revision.fetch_add(1, Ordering::AcqRel);
+        self.is_used.store(!book.is_empty(), Ordering::Release);
+        self.is_closed.store(book.is_closed(), Ordering::Release);
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.is_closed.load(Ordering::Acquire)
+    }
+
+    /// Whether anybody was ever declared. Until then, nothing that is shown is looked at.
+    pub fn is_used(&self) -> bool {
+        self.is_used.load(Ordering::Acquire)
+    }
+
+    /// What was granted to somebody, whether the store is closed or not.
+    pub fn own_standing(&self, actor: &Actor) -> Judged {
+        let revision = self.revision.load(Ordering::Acquire);
+        let standing = actor.judged(revision, || {
+            self.book().standing(actor.proof()).map(Arc::new)
+        })?;
+        match standing
+            .until_ms
+            .is_some_and(|until| until <= self.clock.wall_ms())
+        {
+            true => Err(NoAccess::unauthorized(format!(
+                "the {} has expired; get a new one",
+                standing.by.replace("jwt", "JWT")
+            ))),
+            false => Ok(standing),
+        }
+    }
+
+    /// What somebody may do now. In an open store that is everything with data, and credentials that do not count are none.
+    pub fn standing(&self, actor: &Actor) -> Judged {
+        if !self.lets_do_all(actor) {
+            return self.own_standing(actor);
+        }
+        let anonymous = |_| {
+            Arc::new(Standing {
+                by: "anonymous",
+                ..Standing::default()
+            })
+        };
+        let own = self.own_standing(actor).unwrap_or_else(anonymous);
+        Ok(Arc::new(Standing {
+            rights: Rights::all(),
+            administration: own
+                .administration
+                .max((!self.has_certificates).then_some(Administration::Grant)),
+            ..Standing::clone(&own)
+        }))
+    }
+
+    /// Whether the store is open, and somebody was asked who they are.
+    pub fn lets_do_all(&self, actor: &Actor) -> bool {
+        !self.is_closed() && !matches!(actor.proof(), Proof::Nobody)
+    }
+
+    /// Refuses what may not be done with all keys that begin with `keys`.
+    pub fn check(
+        &self,
+        actor: &Actor,
+        verb: Verb,
+        collection: &CollectionName,
+        keys: &str,
+    ) -> Result<(), NoAccess> {
+        if !self.lets_do_all(actor) {
+            return self
+                .own_standing(actor)?
+                .check(verb, collection.as_str(), keys);
+        }
+        if self.is_used() && matches!(actor.proof(), Proof::Anonymous) {
+            lock(&self.anonymous_uses).count(collection, verb);
+        }
+        Ok(())
+    }
+
+    /// Refuses a write of a record. Who has signed in as a user by its own password or token may change those.
+    pub fn check_record(&self, actor: &Actor, key: &str) -> Result<(), NoAccess> {
+        let standing = self.standing(actor)?;
+        match records::owner(key).is_some_and(|owner| self.is_user(actor, owner)) {
+            true => Ok(()),
+            false => standing.check_administers(Administration::Grant),
+        }
+    }
+
+    /// Whether somebody is this user itself. Who has only an identity of it shares it with others.
+    pub fn is_user(&self, actor: &Actor, name: &str) -> bool {
+        matches!(actor.proof(), Proof::Token { user, .. } | Proof::Password { user, .. } if user == name)
+            && self.own_standing(actor).is_ok()
+    }
+
+    /// Counts a request against its user's limit.
+    pub fn admit(&self, standing: &Standing) -> Result<(), NoAccess> {
+        match standing.requests_per_second {
+            Some(limit)
+                if !lock(&self.rates).admit(standing.who(), limit, self.clock.elapsed()) =>
+            {
+                Err(NoAccess::too_many(
+                    1,
+                    format!(
+                        "{} may ask each node {limit} times a second; slow down",
+                        standing.who()
+                    ),
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// An idempotency key of somebody who has signed in, as the store keeps it: nobody else can choose the same.
+    pub fn own_key(&self, actor: &Actor, key: &str) -> Option<String> {
+        let standing = self.is_used().then(|| self.own_standing(actor).ok())??;
+        let owner = match actor.proof() {
+            Proof::Token { .. } | Proof::Password { .. } => "user",
+            Proof::Jwt(jwt) => &format!("issuer {}", jwt.issuer),
+            Proof::Certificate { .. } => "certificate",
+            Proof::Nobody | Proof::Anonymous | Proof::Node | Proof::Administrator { .. } => {
+                return None;
+            }
+        };
+        let mut digest = records::digest(&[owner, standing.name.as_ref()?, key].join("\0"));
+        digest.truncate(32);
+        Some(digest)
+    }
+
+    pub fn anonymous_uses(&self) -> Vec<AnonymousUse> {
+        lock(&self.anonymous_uses).shown()
+    }
+
+    /// Once a minute.
+    pub fn tidy(&self) {
+        self.audit.flush();
+        lock(&self.rates).forget_idle(self.clock.elapsed());
+        lock(&self.anonymous_uses).age(self.clock.elapsed());
+    }
+}

@@ -1,0 +1,116 @@
+//! The audit log: a line of JSON for each administrative change, and for refusals one a minute with their count. It alone names
+//! users; it never names keys or values.
+
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::sync::Mutex;
+
+use serde::Serialize;
+
+use atoll_api::manifest::Moment;
+use atoll_node_host::clock::Clock;
+
+use crate::lock;
+
+/// Names a file that gets the lines in place of the log.
+const FILE_VARIABLE: &str = "ATOLL_AUDIT_FILE";
+/// Different refusals in one minute; more are counted without who and where.
+const REFUSALS_MAX: usize = 1000;
+
+/// One request, as far as it may be told.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Deed {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub who: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub from: Option<IpAddr>,
+    pub method: &'static str,
+    /// The path of a change; the route of a refusal.
+    pub path: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub collection: Option<String>,
+    pub status: u16,
+}
+
+#[derive(Serialize)]
+struct Line<'a> {
+    time: Moment,
+    node: &'a str,
+    event: &'static str,
+    #[serde(flatten)]
+    deed: &'a Deed,
+    count: u64,
+}
+
+pub struct Audit {
+    node: String,
+    clock: Clock,
+    file: Option<PathBuf>,
+    refusals: Mutex<BTreeMap<Deed, u64>>,
+}
+
+impl Audit {
+    pub(crate) fn new(node: String, clock: Clock) -> Audit {
+        let file = std::env::var_os(FILE_VARIABLE)
+            .filter(|file| !file.is_empty())
+            .map(PathBuf::from);
+        Audit {
+            node,
+            clock,
+            file,
+            refusals: Mutex::default(),
+        }
+    }
+
+    pub fn changed(&self, deed: &Deed) {
+        self.write("change", deed, 1);
+    }
+
+    pub fn refused(&self, mut deed: Deed) {
+        let mut refusals = lock(&self.refusals);
+        if refusals.len() >= REFUSALS_MAX && !refusals.contains_key(&deed) {
+            (deed.who, deed.from, deed.collection) = (None, None, None);
+        }
+        *refusals.entry(deed).or_default() += 1;
+    }
+
+    /// Writes the refusals since the last time.
+    pub fn flush(&self) {
+        let refusals = std::mem::take(&mut *lock(&self.refusals));
+        for (deed, count) in refusals {
+            self.write("refusal", &deed, count);
+        }
+    }
+
+    fn write(&self, event: &'static str, deed: &Deed, count: u64) {
+        let time = Moment::from_millis(self.clock.wall_ms());
+        let line = serde_json::json!(Line {
+            time,
+            node: &self.node,
+            event,
+            deed,
+            count
+        });
+        // Opened anew each time, so that it can be rotated.
+        let append = |file| {
+            std::fs::File::options()
+                .create(true)
+                .append(true)
+                .open(file)?
+                .write_all(format!("{line}\n").as_bytes())
+        };
+        match self.file.as_ref().map(append) {
+            Some(Ok(())) => {}
+            Some(Err(error)) => tracing::error!(target: "atoll_audit", %error, "{line}"),
+            None => tracing::info!(target: "atoll_audit", "{line}"),
+        }
+    }
+}
+
+impl Drop for Audit {
+    fn drop(&mut self) {
+        self.flush();
+    }
+}

@@ -1,0 +1,331 @@
+//! All [records](crate::records) in memory, each with every version that stands. Pure.
+//!
+//! They are kept as they are stored, and read when somebody's standing is worked out, which is seldom.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+
+use atoll_api::access::{
+    AccessStatus, Identity, Issuer, IssuerStatus, Token, User, UserList, UserSpec,
+};
+use atoll_api::manifest::Moment;
+
+use crate::jwt::{self, Jwk};
+use crate::records::{
+    ISSUERS, IssuerRecord, KEYS, KeysRecord, PASSWORDS, PasswordRecord, SETTINGS, Settings, TOKENS,
+    TokenRecord, USERS, UserRecord, token_key,
+};
+
+/// The values of a key's versions; a delete has none.
+type Versions = Box<[Option<Box<[u8]>>]>;
+
+#[derive(Clone, Default)]
+pub struct Book {
+    records: BTreeMap<Box<str>, Versions>,
+    is_closed: bool,
+    /// Those that no version removes.
+    users: usize,
+    /// Users that have an identity, by [`handle`] and name.
+    identified: BTreeSet<Box<str>>,
+    /// The keys of users, passwords and issuers whose versions differ.
+    contested: BTreeSet<Box<str>>,
+}
+
+/// A user that no version removes.
+pub(crate) struct Account {
+    /// `None` while its versions are of several.
+    pub(crate) generation: Option<u64>,
+    /// At least one.
+    pub(crate) versions: Vec<UserSpec>,
+}
+
+/// An issuer whose versions agree.
+pub struct Trusted {
+    pub name: String,
+    pub issuer: Issuer,
+    pub(crate) keys: Vec<Jwk>,
+}
+
+impl Book {
+    /// One that is closed, and has nobody.
+    pub fn sealed() -> Book {
+        let mut book = Book::default();
+        book.set(SETTINGS, &[None]);
+        book
+    }
+
+    /// Takes a key as it stands now.
+    pub fn set(&mut self, key: &str, versions: &[Option<Bytes>]) {
+        self.index(key, false);
+        let kept = versions.iter().map(|value| value.as_deref().map(Box::from));
+        // Of a token that is deleted, nothing has to be known.
+        if versions.is_empty() || (key.starts_with(TOKENS) && versions.contains(&None)) {
+            self.records.remove(key);
+        } else {
+            self.records.insert(key.into(), kept.collect());
+        }
+        self.index(key, true);
+    }
+
+    /// Adds what follows from a key, or takes it away.
+    fn index(&mut self, key: &str, adds: bool) {
+        let change = |set: &mut BTreeSet<Box<str>>, item: &str| match adds {
+            true => set.insert(item.into()),
+            false => set.remove(item),
+        };
+        if key == SETTINGS {
+            let versions = self.versions::<Settings>(key);
+            self.is_closed = versions
+                .iter()
+                .any(|one| one.as_ref().is_none_or(|one| one.closed));
+        }
+        if self.differs(key) {
+            change(&mut self.contested, key);
+        }
+        if let Some(name) = key.strip_prefix(USERS)
+            && let Some(account) = self.account(name)
+        {
+            self.users = if adds { self.users + 1 } else { self.users - 1 };
+            for identity in &account.versions[0].identities {
+                change(
+                    &mut self.identified,
+                    &format!("{}\0{name}", handle(identity)),
+                );
+            }
+        }
+    }
+
+    fn differs(&self, key: &str) -> bool {
+        let Some(stored) = self.records.get(key).filter(|stored| stored.len() > 1) else {
+            return false;
+        };
+        if key.starts_with(USERS) {
+            let said =
+                |one: Option<UserRecord>| one.and_then(|one| Some((one.spec?, one.generation)));
+            let all = Vec::from_iter(self.versions(key).into_iter().map(said));
+            return all.windows(2).any(|pair| pair[0] != pair[1]);
+        }
+        (key.starts_with(PASSWORDS) || key.starts_with(ISSUERS))
+            && stored.windows(2).any(|pair| pair[0] != pair[1])
+    }
+
+    pub fn is_closed(&self) -> bool {
+        self.is_closed
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
+
+    pub fn user_count(&self) -> usize {
+        self.users
+    }
+
+    pub fn status(&self) -> AccessStatus {
+        let mut status = AccessStatus::default();
+        (status.closed, status.contested) = (self.is_closed, self.contested.len());
+        status
+    }
+
+    /// `None` for a version that is deleted, or cannot be read.
+    pub(crate) fn versions<T: DeserializeOwned>(&self, key: &str) -> Vec<Option<T>> {
+        let stored = self.records.get(key).into_iter().flatten();
+        stored
+            .map(|value| serde_json::from_slice(value.as_ref()?).ok())
+            .collect()
+    }
+
+    /// What all versions say.
+    pub(crate) fn agreed<T: DeserializeOwned + PartialEq>(&self, key: &str) -> Option<T> {
+        self.versions(key)
+            .into_iter()
+            .reduce(|one, other| one.filter(|one| other.as_ref() == Some(one)))?
+    }
+
+    /// The rest of the keys that begin with `prefix`, from `start` on.
+    pub(crate) fn names<'a>(
+        &'a self,
+        prefix: &'a str,
+        start: &str,
+    ) -> impl Iterator<Item = &'a str> + use<'a> {
+        let from = format!("{prefix}{start}");
+        let keys = self
+            .records
+            .range::<str, _>((Bound::Included(&*from), Bound::Unbounded));
+        keys.map_while(move |(key, _)| key.strip_prefix(prefix))
+    }
+
+    pub(crate) fn account(&self, name: &str) -> Option<Account> {
+        let records: Vec<UserRecord> = self
+            .versions(&format!("{USERS}{name}"))
+            .into_iter()
+            .collect::<Option<_>>()?;
+        let first = records.first()?.generation;
+        Some(Account {
+            generation: records
+                .iter()
+                .all(|one| one.generation == first)
+                .then_some(first),
+            versions: records
+                .into_iter()
+                .map(|one| one.spec)
+                .collect::<Option<_>>()?,
+        })
+    }
+
+    /// The users whose first version has an identity of this handle.
+    pub(crate) fn identified_by(&self, handle: &str) -> Vec<&str> {
+        let prefix = format!("{handle}\0");
+        let rows = self
+            .identified
+            .range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
+        rows.map_while(|row| row.strip_prefix(&prefix)).collect()
+    }
+
+    /// The hash of a user's password.
+    pub(crate) fn password(&self, user: &str) -> Option<String> {
+        let record: PasswordRecord = self.agreed(&format!("{PASSWORDS}{user}"))?;
+        (record.generation == self.account(user)?.generation?).then_some(record.hash)
+    }
+
+    /// With the earliest end of its versions, which may have passed.
+    pub(crate) fn token(&self, user: &str, id: &str) -> Option<TokenRecord> {
+        let versions: Vec<TokenRecord> = self
+            .versions(&token_key(user, id))
+            .into_iter()
+            .collect::<Option<_>>()?;
+        let record = versions
+            .into_iter()
+            .min_by_key(|one| one.until_ms.unwrap_or(u64::MAX))?;
+        (record.generation == self.account(user)?.generation?).then_some(record)
+    }
+
+    /// Those of a user that have not ended.
+    pub(crate) fn tokens(&self, user: &str, now_ms: u64) -> Vec<Token> {
+        let prefix = token_key(user, "");
+        let shown = |id: &str| {
+            let record = self
+                .token(user, id)
+                .filter(|one| one.until_ms.is_none_or(|until| until > now_ms))?;
+            Some(Token {
+                id: id.to_owned(),
+                note: record.note,
+                expires_at: record.until_ms.map(Moment::from_millis),
+                session: record.rests_on.is_some(),
+            })
+        };
+        self.names(&prefix, "").filter_map(shown).collect()
+    }
+
+    /// Also one that only some of its versions remove.
+    pub fn user(&self, name: &str, now_ms: u64) -> Option<User> {
+        let records = self.versions::<UserRecord>(&format!("{USERS}{name}"));
+        let (last, mut user) = (
+            records.iter().flatten().rfind(|one| one.spec.is_some())?,
+            User::default(),
+        );
+        name.clone_into(&mut user.name);
+        user.changed_by.clone_from(&last.changed_by);
+        user.managed_by.clone_from(&last.managed_by);
+        user.has_password = self.password(name).is_some();
+        user.tokens = self.tokens(name, now_ms);
+        if self.contested.contains(&*format!("{USERS}{name}")) {
+            user.versions = records.into_iter().map(|one| one?.spec).collect();
+        } else {
+            user.spec = last.spec.clone()?;
+        }
+        Some(user)
+    }
+
+    pub fn users(&self, start: &str, limit: usize, now_ms: u64) -> UserList {
+        let mut all = self
+            .names(USERS, start)
+            .filter_map(|name| self.user(name, now_ms));
+        UserList {
+            users: all.by_ref().take(limit).collect(),
+            next: all.next().map(|user| user.name),
+        }
+    }
+
+    pub(crate) fn trusted(&self, name: &str) -> Option<Trusted> {
+        let issuer = self
+            .agreed::<IssuerRecord>(&format!("{ISSUERS}{name}"))?
+            .issuer?;
+        let keys = match &issuer.jwks {
+            Some(given) => jwt::keys(given).unwrap_or_default(),
+            None => self.fetched_keys(name, &issuer),
+        };
+        Some(Trusted {
+            name: name.to_owned(),
+            issuer,
+            keys,
+        })
+    }
+
+    /// Those that all versions have.
+    fn fetched_keys(&self, name: &str, issuer: &Issuer) -> Vec<Jwk> {
+        let versions = self
+            .versions::<KeysRecord>(&format!("{KEYS}{name}"))
+            .into_iter();
+        let sets = versions.map(|one| {
+            one.filter(|one| one.source == source(issuer))
+                .map_or_else(Vec::new, |one| one.keys)
+        });
+        let common =
+            sets.reduce(|one, other| one.into_iter().filter(|key| other.contains(key)).collect());
+        common.unwrap_or_default()
+    }
+
+    pub fn all_trusted(&self) -> Vec<Trusted> {
+        self.names(ISSUERS, "")
+            .filter_map(|name| self.trusted(name))
+            .collect()
+    }
+
+    /// Also those that only some of their versions remove.
+    pub fn issuers(&self) -> Vec<IssuerStatus> {
+        let shown = |name: &str| {
+            let records = self.versions::<IssuerRecord>(&format!("{ISSUERS}{name}"));
+            let (last, trusted) = (
+                records
+                    .into_iter()
+                    .flatten()
+                    .rfind(|one| one.issuer.is_some())?,
+                self.trusted(name),
+            );
+            Some(IssuerStatus {
+                name: name.to_owned(),
+                keys: trusted.as_ref().map_or(0, |one| one.keys.len()),
+                issuer: trusted.map(|one| one.issuer),
+                managed_by: last.managed_by,
+                problem: None,
+            })
+        };
+        self.names(ISSUERS, "").filter_map(shown).collect()
+    }
+}
+
+/// Where an issuer's keys are asked for.
+pub(crate) fn source(issuer: &Issuer) -> &str {
+    issuer.jwks_url.as_deref().unwrap_or(&issuer.url)
+}
+
+/// One of the things that whoever has an identity shows.
+pub(crate) fn handle(identity: &Identity) -> String {
+    match (
+        &identity.service_account,
+        &identity.issuer,
+        identity.claims.first_key_value(),
+    ) {
+        (Some(account), ..) => format!("account\0{account}"),
+        (_, Some(issuer), Some((claim, value))) => format!("claim\0{issuer}\0{claim}\0{value}"),
+        (_, Some(issuer), None) => format!("issuer\0{issuer}"),
+        (None, None, _) => format!(
+            "certificate\0{}",
+            identity.certificate.as_deref().unwrap_or_default()
+        ),
+    }
+}

@@ -1,0 +1,376 @@
+//! What a change of users writes. Pure: the time and what is random are given.
+
+use atoll_api::access::{
+    self, ANONYMOUS, Administration, FieldFault, Issuer, NewToken, RECORD_BYTES_MAX, TOKEN_PREFIX,
+    TOKENS_MAX, TokenRequest, USERS_MAX, UserSpec,
+};
+use atoll_api::http::Reason;
+use atoll_api::manifest::Moment;
+
+use crate::actor::{NoAccess, Proof};
+use crate::book::{self, Book, Trusted};
+use crate::jwt::{self, Jwk};
+use crate::records::{
+    Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, PASSWORDS, PasswordRecord, SETTINGS, Settings,
+    TOKENS, TokenRecord, USERS, UserRecord, digest, hex, token_key,
+};
+
+const DAY_MS: u64 = 86_400_000;
+const LIFE_MS_MAX: u64 = 100 * 365 * DAY_MS;
+const ID_DIGITS: usize = 16;
+const NOTE_BYTES_MAX: usize = 256;
+const ISSUERS_MAX: usize = 128;
+
+type Edited = Result<Vec<Edit>, NoAccess>;
+
+/// Who makes a change.
+#[derive(Clone, Copy)]
+pub struct Author<'a> {
+    pub name: &'a str,
+    /// See `User::managed_by`.
+    pub manager: Option<&'a str>,
+    /// A random number, for a generation that the change may begin.
+    pub drawn: u64,
+}
+
+/// What a new token is made of.
+pub struct Minting {
+    pub request: TokenRequest,
+    pub secret: [u8; 32],
+    pub now_ms: u64,
+    /// It ends no later.
+    pub until_ms: Option<u64>,
+    /// Makes it a session.
+    pub rests_on: Option<Proof>,
+}
+
+fn invalid(detail: impl Into<String>) -> NoAccess {
+    NoAccess::new(Reason::InvalidValue, detail)
+}
+
+fn absent(what: &str, name: &str) -> NoAccess {
+    NoAccess::new(
+        Reason::NotFound,
+        format!("this region has no {what} {name:.130}"),
+    )
+}
+
+/// Who manages it from now on. What another has made is not taken over.
+fn manager(
+    name: &str,
+    was: Option<&Option<String>>,
+    author: Author<'_>,
+) -> Result<Option<String>, NoAccess> {
+    match (was, author.manager) {
+        (Some(was), Some(new)) if was.as_deref() != Some(new) => {
+            let detail = format!(
+                "{name} is there already, and was made by somebody else; remove it, or choose another name"
+            );
+            Err(NoAccess::new(Reason::WrongState, detail))
+        }
+        (was, new) => Ok(new.map(str::to_owned).or_else(|| was?.clone())),
+    }
+}
+
+fn bounded(edit: Edit) -> Edited {
+    match edit
+        .value
+        .as_ref()
+        .is_some_and(|value| value.len() > RECORD_BYTES_MAX)
+    {
+        true => Err(NoAccess::new(
+            Reason::TooLarge,
+            "a user or an issuer has 64 KiB at most",
+        )),
+        false => Ok(vec![edit]),
+    }
+}
+
+/// The id of the token with this secret.
+pub(crate) fn id_of(digest: &str) -> &str {
+    &digest[..ID_DIGITS]
+}
+
+impl Book {
+    pub fn close(closed: bool) -> Vec<Edit> {
+        vec![Edit::put(SETTINGS.to_owned(), &Settings { closed })]
+    }
+
+    pub fn put_user(&self, name: &str, spec: UserSpec, author: Author<'_>) -> Edited {
+        access::check_name(name)
+            .and_then(|()| FieldFault::none_of(&spec.faults(name)))
+            .map_err(invalid)?;
+        let was = self.user(name, 0).map(|user| user.managed_by);
+        if was.is_none() && self.user_count() >= USERS_MAX {
+            return Err(NoAccess::new(
+                Reason::TooLarge,
+                format!("a store has {USERS_MAX} users at most; let people share one by an issuer"),
+            ));
+        }
+        let record = UserRecord {
+            generation: self.generation(name).unwrap_or(author.drawn),
+            spec: Some(spec),
+            changed_by: author.name.to_owned(),
+            managed_by: manager(name, was.as_ref(), author)?,
+        };
+        bounded(Edit::put(format!("{USERS}{name}"), &record))
+    }
+
+    /// One that is removed already is removed again: that write is what its caller waits for in other regions.
+    pub fn remove_user(&self, name: &str, author: Author<'_>) -> Edited {
+        let key = format!("{USERS}{name}");
+        if self.versions::<UserRecord>(&key).is_empty() {
+            return Err(absent("user", name));
+        }
+        let record = UserRecord {
+            generation: author.drawn,
+            spec: None,
+            changed_by: author.name.to_owned(),
+            managed_by: None,
+        };
+        let (mut edits, password) = (vec![Edit::put(key, &record)], format!("{PASSWORDS}{name}"));
+        edits.extend(
+            self.names(&token_key(name, ""), "")
+                .map(|id| Edit::delete(token_key(name, id))),
+        );
+        if self
+            .versions::<PasswordRecord>(&password)
+            .iter()
+            .any(Option::is_some)
+        {
+            edits.push(Edit::delete(password));
+        }
+        Ok(edits)
+    }
+
+    /// That of all versions, also of removals. A new user's is 0.
+    fn generation(&self, name: &str) -> Option<u64> {
+        let versions = self
+            .versions::<UserRecord>(&format!("{USERS}{name}"))
+            .into_iter();
+        let all = versions.map(|one| Some(one?.generation));
+        all.reduce(|one, other| one.filter(|_| one == other))
+            .unwrap_or(Some(0))
+    }
+
+    /// That of a user who can be given credentials.
+    fn present_generation(&self, name: &str) -> Result<u64, NoAccess> {
+        let contested = || {
+            NoAccess::new(
+                Reason::WrongState,
+                format!(
+                    "{name} was removed in one region and changed in another; put it again first"
+                ),
+            )
+        };
+        match self.account(name) {
+            _ if name == ANONYMOUS => Err(invalid(
+                "anonymous stands for those without credentials, and has none",
+            )),
+            Some(account) => account.generation.ok_or_else(contested),
+            None => Err(absent("user", name)),
+        }
+    }
+
+    pub fn put_password(&self, name: &str, hash: String) -> Edited {
+        let generation = self.present_generation(name)?;
+        Ok(vec![Edit::put(
+            format!("{PASSWORDS}{name}"),
+            &PasswordRecord { generation, hash },
+        )])
+    }
+
+    pub fn add_token(
+        &self,
+        name: &str,
+        minting: Minting,
+    ) -> Result<(Vec<Edit>, NewToken), NoAccess> {
+        let Minting {
+            request,
+            secret,
+            now_ms,
+            until_ms,
+            rests_on,
+        } = minting;
+        let (generation, life_ms) = (
+            self.present_generation(name)?,
+            request
+                .expires_in
+                .map(atoll_api::manifest::TimeSpan::as_millis),
+        );
+        if life_ms.is_some_and(|life| !(1..=LIFE_MS_MAX).contains(&life)) {
+            return Err(invalid(
+                "expiresIn: write more than nothing and at most 100 years, or leave it out",
+            ));
+        }
+        if request.note.len() > NOTE_BYTES_MAX {
+            return Err(invalid("note: write 256 bytes at most"));
+        }
+        let mut edits = self.make_room(name, rests_on.is_some(), now_ms)?;
+        for id in std::collections::BTreeSet::from_iter(&request.replaces) {
+            let mut old = self.token(name, id).ok_or_else(|| absent("token", id))?;
+            old.until_ms = old.until_ms.into_iter().chain([now_ms + DAY_MS]).min();
+            edits.push(Edit::put(token_key(name, id), &old));
+        }
+        let secret = hex(&secret);
+        let record = TokenRecord {
+            generation,
+            digest: digest(&secret),
+            until_ms: life_ms
+                .map(|life| now_ms + life)
+                .into_iter()
+                .chain(until_ms)
+                .min(),
+            note: request.note,
+            rests_on,
+        };
+        let token = NewToken {
+            id: id_of(&record.digest).to_owned(),
+            token: format!("{TOKEN_PREFIX}{name}_{secret}"),
+            expires_at: record.until_ms.map(Moment::from_millis),
+        };
+        edits.push(Edit::put(token_key(name, &token.id), &record));
+        Ok((edits, token))
+    }
+
+    /// The sessions that end first make way for a new one. Tokens do not.
+    fn make_room(&self, name: &str, is_session: bool, now_ms: u64) -> Edited {
+        let mut alike = self.tokens(name, now_ms);
+        alike.retain(|one| one.session == is_session);
+        alike.sort_by_key(|one| std::cmp::Reverse(one.expires_at));
+        let surplus = alike.iter().skip(TOKENS_MAX - 1);
+        match is_session || surplus.len() == 0 {
+            true => Ok(surplus
+                .map(|one| Edit::delete(token_key(name, &one.id)))
+                .collect()),
+            false => Err(NoAccess::new(
+                Reason::WrongState,
+                format!("{name} has {TOKENS_MAX} tokens; revoke one first"),
+            )),
+        }
+    }
+
+    pub fn revoke_token(&self, name: &str, id: &str) -> Edited {
+        self.token(name, id).ok_or_else(|| absent("token", id))?;
+        Ok(vec![Edit::delete(token_key(name, id))])
+    }
+
+    /// Deletes some tokens that will never count again.
+    pub fn clear_tokens(&self, now_ms: u64, count_max: usize) -> Vec<Edit> {
+        let is_over = |rest: &&str| {
+            let (user, _) = rest.split_once('/').unwrap_or_default();
+            let versions = self.versions::<TokenRecord>(&format!("{TOKENS}{rest}"));
+            (versions.iter().flatten()).any(|one| {
+                one.until_ms.is_some_and(|until| until <= now_ms)
+                    || Some(one.generation) != self.generation(user)
+            })
+        };
+        let over = self.names(TOKENS, "").filter(is_over).take(count_max);
+        over.map(|rest| Edit::delete(format!("{TOKENS}{rest}")))
+            .collect()
+    }
+
+    pub fn put_issuer(&self, name: &str, issuer: Issuer, author: Author<'_>) -> Edited {
+        access::check_name(name)
+            .and_then(|()| FieldFault::none_of(&issuer.faults()))
+            .map_err(invalid)?;
+        if let Some(given) = &issuer.jwks {
+            jwt::keys(given).map_err(|why| invalid(format!("jwks: {why}")))?;
+        }
+        let all = self.issuers();
+        let was = all
+            .iter()
+            .find(|one| one.name == name)
+            .map(|one| &one.managed_by);
+        if was.is_none() && all.len() >= ISSUERS_MAX {
+            return Err(NoAccess::new(
+                Reason::TooLarge,
+                format!("a store has {ISSUERS_MAX} issuers at most"),
+            ));
+        }
+        let record = IssuerRecord {
+            issuer: Some(issuer),
+            managed_by: manager(name, was, author)?,
+        };
+        bounded(Edit::put(format!("{ISSUERS}{name}"), &record))
+    }
+
+    pub fn remove_issuer(&self, name: &str) -> Edited {
+        let key = format!("{ISSUERS}{name}");
+        if self.versions::<IssuerRecord>(&key).is_empty() {
+            return Err(absent("issuer", name));
+        }
+        Ok(vec![Edit::put(
+            key,
+            &IssuerRecord {
+                issuer: None,
+                managed_by: None,
+            },
+        )])
+    }
+
+    /// Nothing if they are the keys that the store has.
+    pub fn put_keys(&self, of: &Trusted, keys: Vec<Jwk>) -> Edited {
+        let (key, source) = (
+            format!("{KEYS}{}", of.name),
+            book::source(&of.issuer).to_owned(),
+        );
+        let record = KeysRecord { source, keys };
+        match self.agreed::<KeysRecord>(&key).as_ref() == Some(&record) {
+            true => Ok(Vec::new()),
+            false => bounded(Edit::put(key, &record)),
+        }
+    }
+
+    /// Refuses edits after which the store is closed and nobody who may grant can sign in. `editors` are the users of one who
+    /// may grant now.
+    pub fn check_not_locked_out(
+        &self,
+        edits: &[Edit],
+        editors: &std::collections::BTreeSet<String>,
+        now_ms: u64,
+    ) -> Result<(), NoAccess> {
+        let spares_editors = |edit: &Edit| match edit
+            .key
+            .strip_prefix(USERS)
+            .or_else(|| crate::records::owner(&edit.key))
+        {
+            Some(user) => {
+                !editors.contains(user) || (edit.value.is_some() && !edit.key.starts_with(USERS))
+            }
+            None => false,
+        };
+        if edits.iter().all(spares_editors) {
+            return Ok(());
+        }
+        let mut after = self.clone();
+        for edit in edits {
+            after.set(&edit.key, std::slice::from_ref(&edit.value));
+        }
+        if !after.is_closed()
+            || after
+                .names(USERS, "")
+                .any(|name| after.can_grant(name, now_ms))
+        {
+            return Ok(());
+        }
+        let detail = "nobody with `administration: Grant` could sign in any more; first give such a user a token or a password";
+        Err(NoAccess::new(Reason::WrongState, detail))
+    }
+
+    fn can_grant(&self, name: &str, now_ms: u64) -> bool {
+        let has_keys =
+            |issuer: &String| self.trusted(issuer).is_some_and(|one| !one.keys.is_empty());
+        let has_issuer = |spec: &UserSpec| {
+            spec.identities
+                .iter()
+                .any(|one| one.issuer.as_ref().is_some_and(has_keys))
+        };
+        self.of_users([name], Some(name), "").administration == Some(Administration::Grant)
+            && (self.password(name).is_some()
+                || self.tokens(name, now_ms).iter().any(|token| !token.session)
+                || self
+                    .account(name)
+                    .is_some_and(|account| account.versions.iter().all(has_issuer)))
+    }
+}

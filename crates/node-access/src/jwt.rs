@@ -1,0 +1,309 @@
+//! Verifies JWTs (RFC 7519) by the keys that the store has. Pure.
+//!
+//! The key says how it signs. A token's own word for that only chooses among what the key allows.
+
+use std::collections::BTreeMap;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD_INDIFFERENT as BASE64;
+use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+
+use atoll_api::access::Issuer;
+
+use crate::actor::JwtProof;
+use crate::book::Trusted;
+use crate::records::digest;
+
+const BYTES_MAX: usize = 8 << 10;
+const KEYS_MAX: usize = 64;
+/// By which an issuer's clock may be ahead.
+const LEEWAY_MS: u64 = 60_000;
+const ALGORITHMS: [&str; 9] = [
+    "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA",
+];
+
+/// The public part of a JSON Web Key (RFC 7517). What it lacks is empty.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Jwk {
+    kty: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    kid: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    alg: String,
+    #[serde(rename = "use", skip_serializing_if = "String::is_empty")]
+    usage: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    n: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    e: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    crv: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    x: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    y: String,
+}
+
+/// Why a JWT does not count.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Fault {
+    pub(crate) why: String,
+    /// The issuer that may have a new key.
+    pub(crate) lacks_key_of: Option<String>,
+}
+
+impl<T: Into<String>> From<T> for Fault {
+    fn from(why: T) -> Fault {
+        Fault {
+            why: why.into(),
+            lacks_key_of: None,
+        }
+    }
+}
+
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+    kid: Option<String>,
+    crit: Option<Value>,
+}
+
+/// A token in its parts.
+struct Parts<'a> {
+    header: Header,
+    claims: Map<String, Value>,
+    signed: &'a str,
+    signature: Vec<u8>,
+}
+
+/// The keys of a set that sign in a way which is known here, in order.
+pub(crate) fn keys(set: &Value) -> Result<Vec<Jwk>, String> {
+    if let Some(text) = set.as_str() {
+        let set: Map<String, Value> = serde_json::from_str(text)
+            .map_err(|error| format!("this is no JSON object: {error}"))?;
+        return keys(&set.into());
+    }
+    let all = set["keys"]
+        .as_array()
+        .ok_or(r#"a key set is {"keys": […]}"#)?;
+    if all
+        .iter()
+        .any(|key| key.get("d").or(key.get("k")).is_some())
+    {
+        return Err("it holds a secret key; give public keys only".into());
+    }
+    let signs = |key: &Jwk| {
+        ["", "sig"].contains(&&*key.usage) && ALGORITHMS.iter().any(|name| key.allows(name))
+    };
+    let mut keys = Vec::from_iter(
+        all.iter()
+            .filter_map(|key| Jwk::deserialize(key).ok())
+            .filter(signs),
+    );
+    keys.sort_unstable();
+    match keys.len() {
+        0 => Err(format!(
+            "it has no key for one of {}",
+            ALGORITHMS.join(", ")
+        )),
+        1..=KEYS_MAX => Ok(keys),
+        _ => Err(format!("it has more than {KEYS_MAX} keys")),
+    }
+}
+
+impl Jwk {
+    fn allows(&self, algorithm: &str) -> bool {
+        let fits = match (&*self.kty, &*self.crv) {
+            ("RSA", _) => algorithm.starts_with("RS") || algorithm.starts_with("PS"),
+            ("EC", "P-256") => algorithm == "ES256",
+            ("EC", "P-384") => algorithm == "ES384",
+            ("OKP", "Ed25519") => algorithm == "EdDSA",
+            _ => false,
+        };
+        fits && (self.alg.is_empty() || self.alg == algorithm)
+    }
+
+    fn has_signed(&self, parts: &Parts<'_>) -> bool {
+        let bytes = |text: &str| BASE64.decode(text).unwrap_or_default();
+        let by_rsa = |parameters| {
+            let [n, e] = [&self.n, &self.e].map(|number| {
+                Vec::from_iter(bytes(number).into_iter().skip_while(|byte| *byte == 0))
+            });
+            RsaPublicKeyComponents { n, e }.verify(
+                parameters,
+                parts.signed.as_bytes(),
+                &parts.signature,
+            )
+        };
+        let by_point = |algorithm: &'static dyn VerificationAlgorithm, form: &[u8]| {
+            let point = [form, &bytes(&self.x), &bytes(&self.y)].concat();
+            UnparsedPublicKey::new(algorithm, point)
+                .verify(parts.signed.as_bytes(), &parts.signature)
+        };
+        let verified = match &*parts.header.alg {
+            "RS256" => by_rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+            "RS384" => by_rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+            "RS512" => by_rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+            "PS256" => by_rsa(&signature::RSA_PSS_2048_8192_SHA256),
+            "PS384" => by_rsa(&signature::RSA_PSS_2048_8192_SHA384),
+            "PS512" => by_rsa(&signature::RSA_PSS_2048_8192_SHA512),
+            "ES256" => by_point(&signature::ECDSA_P256_SHA256_FIXED, &[4]),
+            "ES384" => by_point(&signature::ECDSA_P384_SHA384_FIXED, &[4]),
+            "EdDSA" => by_point(&signature::ED25519, &[]),
+            _ => return false,
+        };
+        verified.is_ok()
+    }
+
+    /// Another one once the key, or what its issuer has to say, is another.
+    pub(crate) fn stamp(&self, issuer: &Issuer) -> String {
+        digest(&serde_json::json!([self, issuer.url, issuer.audience]).to_string())
+    }
+}
+
+/// Whether a secret has the form of one.
+pub fn is_jwt(secret: &str) -> bool {
+    secret.starts_with("ey") && secret.bytes().filter(|byte| *byte == b'.').count() == 2
+}
+
+impl Parts<'_> {
+    fn of(token: &str) -> Option<Parts<'_>> {
+        let (signed, signature) = token.rsplit_once('.')?;
+        let (header, claims) = signed.split_once('.')?;
+        Some(Parts {
+            header: serde_json::from_slice(&BASE64.decode(header).ok()?).ok()?,
+            claims: serde_json::from_slice(&BASE64.decode(claims).ok()?).ok()?,
+            signed,
+            signature: BASE64.decode(signature).ok()?,
+        })
+    }
+
+    /// The texts that a claim is or holds.
+    fn texts(&self, claim: &str) -> Vec<String> {
+        let text = |value: &Value| match value {
+            Value::String(text) => Some(text.clone()),
+            Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+            Value::Null | Value::Array(_) | Value::Object(_) => None,
+        };
+        match self.claims.get(claim) {
+            Some(Value::Array(values)) => values.iter().filter_map(text).collect(),
+            value => value.and_then(text).into_iter().collect(),
+        }
+    }
+
+    fn time_ms(&self, claim: &str) -> Option<u64> {
+        let seconds =
+            std::time::Duration::try_from_secs_f64(self.claims.get(claim)?.as_f64()?.max(0.0));
+        seconds.ok()?.as_millis().try_into().ok()
+    }
+
+    fn verify(&self, by: &Trusted, now_ms: u64) -> Result<JwtProof, Fault> {
+        let Header { alg, kid, .. } = &self.header;
+        let named = Vec::from_iter(by.keys.iter().filter(|key| {
+            kid.as_ref()
+                .is_none_or(|kid| key.kid.is_empty() || key.kid == *kid)
+        }));
+        let Some(key) = named
+            .iter()
+            .find(|key| key.allows(alg) && key.has_signed(self))
+        else {
+            let why = if named.is_empty() {
+                format!(
+                    "is signed by a key that {} is not known to have; get a new one, or see whether its keys can be fetched",
+                    by.name
+                )
+            } else if named.iter().any(|key| key.allows(alg)) {
+                "has a wrong signature; get a new one".to_owned()
+            } else {
+                format!("names the algorithm {alg}, which is not that of its key")
+            };
+            return Err(Fault {
+                why,
+                lacks_key_of: Some(by.name.clone()),
+            });
+        };
+        if !self.texts("aud").contains(&by.issuer.audience) {
+            return Err(format!(
+                "is for another audience; ask for one with the audience {}",
+                by.issuer.audience
+            )
+            .into());
+        }
+        let until_ms = self
+            .time_ms("exp")
+            .ok_or("does not say when it expires; ask for one with exp")?;
+        if until_ms <= now_ms {
+            return Err("has expired; get a new one".into());
+        }
+        if self.claims.contains_key("nbf")
+            && self
+                .time_ms("nbf")
+                .is_none_or(|from| from > now_ms + LEEWAY_MS)
+        {
+            return Err("is not valid yet; check the clocks".into());
+        }
+        let subject = self
+            .claims
+            .get("sub")
+            .and_then(Value::as_str)
+            .filter(|subject| !subject.is_empty());
+        let claims = self
+            .claims
+            .keys()
+            .map(|claim| (claim.clone(), self.texts(claim)));
+        Ok(JwtProof {
+            issuer: by.name.clone(),
+            stamp: key.stamp(&by.issuer),
+            subject: subject
+                .ok_or("names no subject; ask for one with sub")?
+                .to_owned(),
+            claims: BTreeMap::from_iter(claims.filter(|(_, values)| !values.is_empty())),
+            until_ms,
+        })
+    }
+}
+
+/// Several issuers may have one address, as clusters do. The first that takes the token counts.
+pub(crate) fn verify(token: &str, issuers: &[Trusted], now_ms: u64) -> Result<JwtProof, Fault> {
+    if token.len() > BYTES_MAX {
+        return Err("is longer than 8 KiB; ask for one with fewer claims".into());
+    }
+    let parts = Parts::of(token)
+        .ok_or("cannot be read: it is not three parts of base64url, with JSON in the first two")?;
+    if !ALGORITHMS.contains(&&*parts.header.alg) {
+        return Err(format!(
+            "names the algorithm {:.16}; ask for one of {}",
+            parts.header.alg,
+            ALGORITHMS.join(", ")
+        )
+        .into());
+    }
+    if parts.header.crit.is_some() {
+        return Err("demands extensions (crit) that are not known here".into());
+    }
+    let url = parts
+        .claims
+        .get("iss")
+        .and_then(Value::as_str)
+        .ok_or("names no issuer; ask for one with iss")?;
+    let outcomes = issuers
+        .iter()
+        .filter(|one| one.issuer.url == url)
+        .map(|one| parts.verify(one, now_ms));
+    // The fault of the one whose key it is says most.
+    let best = outcomes.min_by_key(|outcome| {
+        outcome
+            .as_ref()
+            .err()
+            .map(|fault| fault.lacks_key_of.is_some())
+    });
+    best.unwrap_or_else(|| {
+        Err(
+            format!("is of the issuer {url:.200}, which is none of this store's; declare it")
+                .into(),
+        )
+    })
+}

@@ -1,0 +1,149 @@
+//! What the collection of users holds, as JSON.
+//!
+//! | key | holds |
+//! |---|---|
+//! | `settings` | [`Settings`] |
+//! | `user/NAME` | [`UserRecord`] |
+//! | `password/NAME` | [`PasswordRecord`] |
+//! | `token/NAME/ID` | [`TokenRecord`] |
+//! | `issuer/NAME` | [`IssuerRecord`] |
+//! | `keys/NAME` | [`KeysRecord`]: apart, so that fetching keys never meets a person's change |
+//!
+//! A user or an issuer is removed by a record that says so. A tombstone would be swept, and could not meet what a returning
+//! region brings.
+
+use std::fmt::Write as _;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use atoll_api::access::{Issuer, UserSpec};
+use atoll_api::http::Reason;
+use atoll_core::intent::{Action, Intent, Parsed};
+use atoll_core::permission::COLLECTION;
+use atoll_core::{Key, Value, VersionVector};
+
+use crate::actor::{NoAccess, Proof};
+use crate::jwt::Jwk;
+
+pub(crate) const SETTINGS: &str = "settings";
+pub(crate) const USERS: &str = "user/";
+pub(crate) const PASSWORDS: &str = "password/";
+pub(crate) const TOKENS: &str = "token/";
+pub(crate) const ISSUERS: &str = "issuer/";
+pub(crate) const KEYS: &str = "keys/";
+
+/// One key's new value, or its delete.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Edit {
+    pub key: String,
+    pub value: Option<Bytes>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Settings {
+    pub(crate) closed: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct UserRecord {
+    /// Drawn anew by each removal. Passwords and tokens count while all versions are of their generation: so they have seen every
+    /// removal.
+    pub(crate) generation: u64,
+    /// `None`: removed.
+    pub(crate) spec: Option<UserSpec>,
+    pub(crate) changed_by: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) managed_by: Option<String>,
+}
+
+#[derive(PartialEq, Serialize, Deserialize)]
+pub(crate) struct PasswordRecord {
+    pub(crate) generation: u64,
+    /// Argon2id, as a PHC string.
+    pub(crate) hash: String,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct TokenRecord {
+    pub(crate) generation: u64,
+    /// Of its secret. Its id is the beginning.
+    pub(crate) digest: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) until_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) note: String,
+    /// Of a session: the password or token that it was got with, and ends with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) rests_on: Option<Proof>,
+}
+
+#[derive(PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct IssuerRecord {
+    /// `None`: removed.
+    pub(crate) issuer: Option<Issuer>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) managed_by: Option<String>,
+}
+
+#[derive(PartialEq, Serialize, Deserialize)]
+pub(crate) struct KeysRecord {
+    /// Where they were asked for. They count only while the issuer says the same.
+    pub(crate) source: String,
+    pub(crate) keys: Vec<Jwk>,
+}
+
+impl Edit {
+    pub(crate) fn put(key: String, record: &impl Serialize) -> Edit {
+        let value = serde_json::to_vec(record).expect("a record is JSON");
+        Edit {
+            key,
+            value: Some(value.into()),
+        }
+    }
+
+    pub(crate) fn delete(key: String) -> Edit {
+        Edit { key, value: None }
+    }
+
+    /// `context` is the state that it was decided by.
+    pub fn intent(self, context: &VersionVector) -> Result<Intent, NoAccess> {
+        Ok(Intent {
+            collection: COLLECTION.name.clone(),
+            key: Key::new(self.key.into())
+                .map_err(|error| NoAccess::new(Reason::InvalidValue, error.to_string()))?,
+            action: self
+                .value
+                .map_or(Action::Delete, |json| Action::Put(Value::json(json))),
+            precondition: None,
+            context: Some(context.clone()),
+            expiry: None,
+            parsed: Parsed::default(),
+        })
+    }
+}
+
+pub(crate) fn token_key(user: &str, id: &str) -> String {
+    format!("{TOKENS}{user}/{id}")
+}
+
+/// The user whose password or token a key holds.
+pub(crate) fn owner(key: &str) -> Option<&str> {
+    let of_token = || Some(key.strip_prefix(TOKENS)?.split_once('/')?.0);
+    key.strip_prefix(PASSWORDS).or_else(of_token)
+}
+
+/// SHA-256, in hexadecimal.
+pub(crate) fn digest(text: &str) -> String {
+    hex(ring::digest::digest(&ring::digest::SHA256, text.as_bytes()).as_ref())
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::new(), |mut text, byte| {
+        let _ = write!(text, "{byte:02x}");
+        text
+    })
+}

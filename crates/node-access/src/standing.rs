@@ -1,0 +1,308 @@
+//! What a proof comes to by the records. Pure.
+//!
+//! A right holds when every version that stands gives it. A grant and a concurrent removal are two versions, so the answer is
+//! no in every region, in whatever order they arrive.
+
+use std::collections::BTreeSet;
+
+use atoll_api::access::{ANONYMOUS, Administration, Identity, Me, UserSpec, rights_of};
+use atoll_api::http::Reason;
+use atoll_core::permission::{Rights, Verb};
+
+use crate::actor::{JwtProof, NoAccess, Proof};
+use crate::book::{Account, Book, handle};
+use crate::records::digest;
+
+/// Grants that a refusal names.
+const NAMED_MAX: usize = 8;
+const SIGN_IN: &str =
+    "sign in: send a token as `Authorization: Bearer`, or a user and a password as Basic";
+
+/// What somebody may do.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Standing {
+    /// The subject; `None` without credentials.
+    pub name: Option<String>,
+    /// How they signed in, as metrics say it.
+    pub by: &'static str,
+    /// The users that they are, and the roles of these.
+    pub users: BTreeSet<String>,
+    pub rights: Rights,
+    pub administration: Option<Administration>,
+    pub until_ms: Option<u64>,
+    pub requests_per_second: Option<u32>,
+}
+
+impl Book {
+    /// As in a closed store, and whatever the time.
+    pub fn standing(&self, proof: &Proof) -> Result<Standing, NoAccess> {
+        let whole = |name: &str| Standing {
+            name: Some(name.to_owned()),
+            by: "certificate",
+            rights: Rights::all(),
+            administration: Some(Administration::Grant),
+            ..Standing::default()
+        };
+        match proof {
+            Proof::Nobody => Err(NoAccess::unauthorized(SIGN_IN)),
+            Proof::Node => Ok(whole("the store")),
+            Proof::Administrator { name } => Ok(whole(&format!("administrator {name}"))),
+            Proof::Anonymous if self.account(ANONYMOUS).is_none() => Err(NoAccess::unauthorized(
+                format!("this store is closed; {SIGN_IN}"),
+            )),
+            Proof::Anonymous => Ok(Standing {
+                administration: None,
+                ..self.of_users([ANONYMOUS], None, "anonymous")
+            }),
+            Proof::Token { user, id } => self.of_token(user, id),
+            Proof::Password { user, stamp } => match self.password(user) {
+                Some(hash) if digest(&hash) == *stamp => {
+                    Ok(self.of_users([&**user], Some(user), "password"))
+                }
+                _ => Err(NoAccess::unauthorized(
+                    "the password was changed, or its user removed; sign in again",
+                )),
+            },
+            Proof::Jwt(jwt) => self.of_jwt(jwt),
+            Proof::Certificate { names } => {
+                let of_name = |name: &String| {
+                    let shown = Identity {
+                        certificate: Some(name.clone()),
+                        ..Identity::default()
+                    };
+                    let users = self.known_by(std::slice::from_ref(&shown), |one| *one == shown);
+                    (!users.is_empty()).then(|| self.of_users(users, Some(name), "certificate"))
+                };
+                // A certificate may only be what lets a client connect.
+                let standing = names.iter().filter_map(of_name).reduce(Standing::or);
+                standing.map_or_else(|| self.standing(&Proof::Anonymous), Ok)
+            }
+        }
+    }
+
+    fn of_token(&self, user: &str, id: &str) -> Result<Standing, NoAccess> {
+        let record = self.token(user, id).ok_or_else(unknown_token)?;
+        let standing = match &record.rests_on {
+            Some(proof) => Standing {
+                by: "cookie",
+                ..self.standing(proof)?
+            },
+            None => self.of_users([user], Some(user), "token"),
+        };
+        let until_ms = standing.until_ms.into_iter().chain(record.until_ms).min();
+        Ok(Standing {
+            until_ms,
+            ..standing
+        })
+    }
+
+    fn of_jwt(&self, jwt: &JwtProof) -> Result<Standing, NoAccess> {
+        let trusted = self.trusted(&jwt.issuer).filter(|one| {
+            one.keys
+                .iter()
+                .any(|key| key.stamp(&one.issuer) == jwt.stamp)
+        });
+        let trusted = trusted.ok_or_else(|| {
+            NoAccess::unauthorized("the JWT's key or issuer counts no more; get a new one")
+        })?;
+        let account = jwt
+            .subject
+            .strip_prefix("system:serviceaccount:")
+            .filter(|_| trusted.issuer.service_accounts);
+        let account = account.map(|name| name.replacen(':', "/", 1));
+        let of_issuer = Identity {
+            issuer: Some(jwt.issuer.clone()),
+            ..Identity::default()
+        };
+        let mut shown = Vec::from_iter(account.iter().map(|name| Identity {
+            service_account: Some(name.clone()),
+            ..Identity::default()
+        }));
+        for (claim, values) in &jwt.claims {
+            shown.extend(values.iter().map(|value| Identity {
+                claims: [(claim.clone(), value.clone())].into(),
+                ..of_issuer.clone()
+            }));
+        }
+        shown.push(of_issuer);
+        let says = |(claim, value): (&String, &String)| {
+            jwt.claims
+                .get(claim)
+                .is_some_and(|values| values.contains(value))
+        };
+        let users = self.known_by(&shown, |one| match &one.service_account {
+            Some(_) => one.service_account == account,
+            None => one.issuer.as_ref() == Some(&jwt.issuer) && one.claims.iter().all(says),
+        });
+        if users.is_empty() {
+            let detail = format!(
+                "the JWT is good, and no user has {:?} of {} among its identities; have it added to one",
+                jwt.subject, jwt.issuer
+            );
+            return Err(NoAccess::new(Reason::Forbidden, detail));
+        }
+        Ok(Standing {
+            until_ms: Some(jwt.until_ms),
+            ..self.of_users(users, Some(&jwt.subject), "jwt")
+        })
+    }
+
+    /// The users of which every version has an identity that `fits`. `shown` finds them.
+    fn known_by(&self, shown: &[Identity], fits: impl Fn(&Identity) -> bool) -> BTreeSet<&str> {
+        let is_known = |account: Account| {
+            account
+                .versions
+                .iter()
+                .all(|spec| spec.identities.iter().any(&fits))
+        };
+        let found = BTreeSet::from_iter(
+            shown
+                .iter()
+                .flat_map(|one| self.identified_by(&handle(one))),
+        );
+        found
+            .into_iter()
+            .filter(|name| self.account(name).is_some_and(is_known))
+            .collect()
+    }
+
+    /// Who is several users has the rights of all.
+    pub fn of_users<'a>(
+        &self,
+        users: impl IntoIterator<Item = &'a str>,
+        subject: Option<&str>,
+        by: &'static str,
+    ) -> Standing {
+        let all = users
+            .into_iter()
+            .filter_map(|name| self.of_user(name, subject, true));
+        Standing {
+            name: subject.map(str::to_owned),
+            by,
+            ..all.reduce(Standing::or).unwrap_or_default()
+        }
+    }
+
+    fn of_user(&self, name: &str, subject: Option<&str>, with_roles: bool) -> Option<Standing> {
+        let of_version = |spec: &UserSpec| {
+            let own = Standing {
+                users: [name.to_owned()].into(),
+                rights: rights_of(&spec.permissions, subject),
+                administration: spec.administration,
+                requests_per_second: spec.limits.map(|limits| limits.requests_per_second),
+                ..Standing::default()
+            };
+            let roles = spec.roles.iter().filter(|_| with_roles);
+            roles
+                .filter_map(|role| self.of_user(role, subject, false))
+                .fold(own, Standing::or)
+        };
+        self.account(name)?
+            .versions
+            .iter()
+            .map(of_version)
+            .reduce(Standing::and)
+    }
+}
+
+pub(crate) fn unknown_token() -> NoAccess {
+    NoAccess::unauthorized(
+        "the token is wrong or revoked, or has not reached this region yet; ask for a new one",
+    )
+}
+
+impl Standing {
+    /// What either gives. Of limits, the lowest holds.
+    fn or(self, other: Standing) -> Standing {
+        Standing {
+            users: &self.users | &other.users,
+            administration: self.administration.max(other.administration),
+            requests_per_second: self
+                .requests_per_second
+                .into_iter()
+                .chain(other.requests_per_second)
+                .min(),
+            rights: self.rights.join(other.rights),
+            ..self
+        }
+    }
+
+    /// What both give.
+    fn and(self, other: Standing) -> Standing {
+        Standing {
+            users: &self.users & &other.users,
+            administration: self.administration.min(other.administration),
+            requests_per_second: self
+                .requests_per_second
+                .into_iter()
+                .chain(other.requests_per_second)
+                .min(),
+            rights: self.rights.meet(&other.rights),
+            ..self
+        }
+    }
+
+    /// Whether it gives all that another one did.
+    pub fn covers(&self, other: &Standing) -> bool {
+        self.administration >= other.administration && self.rights.lacks(&other.rights).is_none()
+    }
+
+    /// What people call them.
+    pub fn who(&self) -> &str {
+        self.name.as_deref().unwrap_or(ANONYMOUS)
+    }
+
+    /// Refuses what may not be done with all keys that begin with `keys`. It says the same whether the collection is there or not.
+    pub fn check(&self, verb: Verb, collection: &str, keys: &str) -> Result<(), NoAccess> {
+        if self.rights.allows(verb, collection, keys) {
+            return Ok(());
+        }
+        let mut grants = self.rights.grants().iter();
+        Err(self.refusal(
+            &match grants.any(|grant| grant.allows(verb, collection, &grant.keys)) {
+                true => format!("{verb} these keys of {collection}"),
+                false => format!("{verb} in {collection}"),
+            },
+        ))
+    }
+
+    pub fn check_administers(&self, needed: Administration) -> Result<(), NoAccess> {
+        match self.administration >= Some(needed) {
+            true => Ok(()),
+            false => Err(self.refusal(&format!(
+                "do this, which takes `administration: {needed:?}`"
+            ))),
+        }
+    }
+
+    /// Says what may be done instead; to those without credentials, that they are to sign in.
+    pub fn refusal(&self, what: &str) -> NoAccess {
+        let Some(name) = &self.name else {
+            return NoAccess::unauthorized(format!(
+                "nobody may {what} without credentials; {SIGN_IN}"
+            ));
+        };
+        let grants = self.rights.grants();
+        let mut named = Vec::from_iter(grants.iter().take(NAMED_MAX).map(ToString::to_string));
+        named
+            .extend((grants.len() > NAMED_MAX).then(|| "more that /v1/access/me lists".to_owned()));
+        let instead = match named.is_empty() {
+            true => "it has no right to any data".to_owned(),
+            false => format!("it may {}", named.join(", ")),
+        };
+        NoAccess::new(
+            Reason::Forbidden,
+            format!("{name} may not {what}; {instead}"),
+        )
+    }
+
+    pub fn shown(&self, is_closed: bool) -> Me {
+        let mut me = Me::default();
+        me.name.clone_from(&self.name);
+        self.by.clone_into(&mut me.by);
+        me.users = self.users.iter().cloned().collect();
+        me.permissions = self.rights.grants().iter().map(Into::into).collect();
+        (me.administration, me.closed) = (self.administration, is_closed);
+        me
+    }
+}
