@@ -8,6 +8,7 @@ use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio_util::sync::CancellationToken;
 
 use atoll_core::CollectionName;
+use atoll_core::permission::Verb;
 
 use super::feed::{Change, Chunk, Feed};
 use super::{Cursor, Data, DataError, lens};
@@ -58,7 +59,7 @@ impl Data {
             None => None,
         };
         // Before anything is answered, so that a follower is told why.
-        let mut feed = Feed::new(filter);
+        let mut feed = Feed::new(filter, self.bounds()?);
         if !self
             .snapshot(|read| feed.find_place(read, &self.node().catalog()))?
             .0
@@ -75,8 +76,9 @@ impl Data {
         })
     }
 
-    /// Refuses a collection that is not declared.
+    /// Refuses a collection that is not declared, or not for the caller.
     pub fn check_collection(&self, collection: &CollectionName) -> Result<(), DataError> {
+        self.check_concerned(Verb::Read, collection)?;
         lens(&self.node().catalog(), collection).map(|_| ())
     }
 

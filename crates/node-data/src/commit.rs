@@ -24,6 +24,17 @@ pub struct Write {
     pub within: Duration,
     /// Another region has sent it here, so it is sent to no third one.
     pub is_at_home: bool,
+    /// [`Data::write`] fills it in.
+    pub by: Writer,
+}
+
+/// Whose write it is, for the node that commits it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Writer {
+    /// See `Actor::carried`.
+    pub(crate) proof: bytes::Bytes,
+    /// What the first node had applied, if the store was closed there. A home that lacks the user waits for that.
+    pub(crate) decided_with: Option<std::sync::Arc<VersionVector>>,
 }
 
 impl Write {
@@ -43,6 +54,7 @@ impl Write {
             concern: WriteConcern::Region,
             within: Duration::from_secs(5),
             is_at_home: false,
+            by: Writer::default(),
         }
     }
 }
@@ -91,8 +103,13 @@ impl Data {
             return self.commit_here(write).await;
         }
         if !write.is_at_home {
+            self.check_write(&write.request)?;
             return Box::pin(self.commit_at_home(write)).await;
         }
+        if let (Err(_), Some(vector)) = (self.check_write(&write.request), &write.by.decided_with) {
+            let _ = self.reach(vector, write.within).await;
+        }
+        self.check_write(&write.request)?;
         if write.request.only_checks() {
             self.0.creating.check(&write.request)?;
         }
@@ -107,11 +124,13 @@ impl Data {
             concern,
             within,
             is_at_home: _,
+            by: _,
         } = write;
-        self.check(concern)?;
+        self.check_concern(concern)?;
         for seen in seen.iter().chain(contexts(&request.intents)) {
             self.reach(seen, within).await?;
         }
+        self.check_write(&request)?;
         if self.has_functions_for(&request) {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
         }
@@ -124,7 +143,7 @@ impl Data {
         })
     }
 
-    fn check(&self, concern: WriteConcern) -> Result<(), DataError> {
+    pub(super) fn check_concern(&self, concern: WriteConcern) -> Result<(), DataError> {
         if concern == WriteConcern::Region {
             return Ok(());
         }
@@ -137,7 +156,7 @@ impl Data {
 
     /// Waits until as many regions have a write as its concern demands; answers with who has it. The write
     /// stands in any case.
-    async fn confirm(
+    pub(super) async fn confirm(
         &self,
         written: &Written,
         concern: WriteConcern,

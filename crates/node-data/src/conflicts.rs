@@ -5,10 +5,12 @@ use std::collections::hash_map::Entry;
 
 use atoll_core::drops::Dropped;
 use atoll_core::merge::{self, Contest};
+use atoll_core::permission::Verb;
 use atoll_core::state::{ConflictId, LedgerRow};
 use atoll_core::{
     CollectionName, CollectionSpec, Content, Key, Path, Timestamp, VersionVector, view,
 };
+use atoll_node_access::Standing;
 use atoll_store::engine::Read;
 use atoll_store::query::{self, Conflict};
 use atoll_store::revisions::conflicts::{self as branches, Branches};
@@ -91,6 +93,25 @@ impl Row {
             Row::Broken(row) => (row.detected, row.id),
             Row::Branches(row) => (row.detected, row.id),
             Row::Dropped(_, row) => (row.time, row.row_id()),
+        }
+    }
+
+    /// Takes out the keys that may not be read, and answers whether anything is left.
+    fn narrow(&mut self, bounds: Option<&Standing>) -> bool {
+        let Some(Standing { rights, .. }) = bounds else {
+            return true;
+        };
+        let reads = |collection: &CollectionName, key: &Key| {
+            rights.allows(Verb::Read, collection.as_str(), key.as_str())
+        };
+        match self {
+            Row::Versions(row) => reads(&row.conflict.row.at.collection, &row.conflict.row.at.key),
+            Row::Branches(row) => reads(&row.collection, &row.key),
+            Row::Dropped(collection, _) => rights.concern(collection.as_str()),
+            Row::Broken(row) => {
+                row.holders.retain(|(key, _)| reads(&row.collection, key));
+                !row.holders.is_empty()
+            }
         }
     }
 
@@ -291,7 +312,8 @@ impl Data {
         wanted: ConflictFilter,
         show: fn(&Catalog, &Row) -> T,
     ) -> Result<(ConflictPage<T>, VersionVector), DataError> {
-        let catalog = self.node().catalog();
+        let (catalog, bounds) = (self.node().catalog(), self.bounds()?);
+        (wanted.collection.iter()).try_for_each(|name| self.check_concerned(Verb::Read, name))?;
         if let Some(collection) = &wanted.collection
             && !catalog.dropped.drops.0.contains_key(collection)
         {
@@ -301,6 +323,7 @@ impl Data {
         let (ConflictPage { mut rows, next }, vector) = self
             .run(move |data| data.snapshot(|read| listed.list(read, &declared)))
             .await?;
+        rows.retain_mut(|row| row.narrow(bounds.as_deref()));
         for row in &mut rows {
             self.ask_function(&catalog, row).await?;
         }
@@ -316,9 +339,10 @@ impl Data {
         &self,
         id: ConflictId,
     ) -> Result<(Option<Row>, VersionVector), DataError> {
-        let catalog = self.node().catalog();
+        let (catalog, bounds) = (self.node().catalog(), self.bounds()?);
+        let shown = |mut row: Row| row.narrow(bounds.as_deref()).then_some(row);
         if let Some(row) = drops(&catalog).find(|row| row.place().1 == id) {
-            return Ok((Some(row), (*self.node().vector()).clone()));
+            return Ok((shown(row), (*self.node().vector()).clone()));
         }
         let read = move |read: &dyn Read| match query::conflict(read, &catalog, id)? {
             Some(conflict) => {
@@ -337,7 +361,8 @@ impl Data {
                 }
             }
         };
-        let (mut row, vector) = self.read_items(1, read, Ok).await?;
+        let (row, vector) = self.read_items(1, read, Ok).await?;
+        let mut row = row.and_then(shown);
         if let Some(row) = &mut row {
             self.ask_function(&self.node().catalog(), row).await?;
         }

@@ -83,10 +83,11 @@ impl Data {
         };
         noted.creating.keys().extend_from_slice(&noted.keys);
         others.remove(&self.node().identity.region);
-        let question = Write {
+        let mut question = Write {
             within: write.within,
             ..Write::of(asked)
         };
+        question.by.proof = self.access().node.carried();
         let answers = others.iter().map(|home| self.commit_there(home, &question));
         let began = Instant::now();
         let answers = match try_join_all(answers).await {
@@ -118,6 +119,7 @@ impl Data {
 
     /// Refuses a client's write that moves a key on the condition of an `ETag`: the home that it leaves would go on taking that.
     pub async fn check_moves(&self, write: &Write) -> Result<(), DataError> {
+        self.check_write(&write.request)?;
         let catalog = self.node().catalog();
         for (place, intent) in write.request.intents.iter().enumerate() {
             let has_tag = matches!(intent.precondition, Some(Precondition::Matches(_)));

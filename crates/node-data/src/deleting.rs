@@ -1,6 +1,7 @@
 //! Deletes the keys of a prefix, a page at a time.
 
 use atoll_core::intent::{Action, Intent, Parsed, Refusal};
+use atoll_core::permission::Verb;
 use atoll_core::{CollectionName, Key, VersionVector};
 use atoll_store::query::PageBounds;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -27,6 +28,11 @@ impl Data {
         bounds: PageBounds,
         like: Write,
     ) -> Result<Deleted, DataError> {
+        self.check_right(
+            Verb::Write,
+            &collection,
+            &String::from_utf8_lossy(&bounds.prefix),
+        )?;
         let listed = self.list(collection.clone(), bounds, false, |_, keys, next| {
             (Vec::from_iter(keys.into_iter().map(|(key, _)| key)), next)
         });

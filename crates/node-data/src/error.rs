@@ -14,6 +14,13 @@ use atoll_node_raft::write_error::WriteError;
 pub enum DataError {
     #[error("there is no collection {:?}; declare it in the manifest", .0.as_str())]
     UnknownCollection(CollectionName),
+    /// The caller may not, or a change of users makes no sense.
+    #[error("{refusal}")]
+    NoAccess {
+        refusal: atoll_node_access::NoAccess,
+        /// The intent at fault, of several.
+        operation: Option<usize>,
+    },
     /// In CouchDB's words, which clients compare.
     #[error("Database does not exist.")]
     NoDatabase,
@@ -85,6 +92,15 @@ impl From<StoreError> for DataError {
     }
 }
 
+impl From<atoll_node_access::NoAccess> for DataError {
+    fn from(refusal: atoll_node_access::NoAccess) -> Self {
+        DataError::NoAccess {
+            refusal,
+            operation: None,
+        }
+    }
+}
+
 impl From<Rejection> for DataError {
     fn from(rejection: Rejection) -> Self {
         DataError::Write(rejection.into())
@@ -97,6 +113,7 @@ impl DataError {
         match self {
             DataError::Write(refusal) => refusal.reason(),
             DataError::UnknownCollection(_) => Reason::UnknownCollection,
+            DataError::NoAccess { refusal, .. } => refusal.reason,
             DataError::NoDatabase => Reason::NotFound,
             DataError::NotReached { .. } => Reason::SessionNotReached,
             DataError::ImpossibleConcern { .. } => Reason::InvalidHeader,

@@ -9,7 +9,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use atoll_core::permission::Verb;
 use atoll_core::{CollectionName, Dot, Entry, Operation, StoreId, Timestamp, wire};
+use atoll_node_access::Standing;
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::records::retained;
 use atoll_store::{Arrival, Catalog, StoreError, listing, log, query};
@@ -48,6 +50,8 @@ pub(super) struct Feed {
     cursor: Cursor,
     collection: Option<CollectionName>,
     prefix: Arc<str>,
+    /// What its reader may see, unless that is all.
+    bounds: Option<Arc<Standing>>,
     left: usize,
     /// Where to read on; `None` until the log was asked where the cursor is.
     next: Option<u64>,
@@ -60,7 +64,7 @@ pub(super) struct Chunk {
 }
 
 impl Feed {
-    pub(super) fn new(filter: ChangeFilter) -> Feed {
+    pub(super) fn new(filter: ChangeFilter, bounds: Option<Arc<Standing>>) -> Feed {
         let ChangeFilter {
             cursor,
             collection,
@@ -71,6 +75,7 @@ impl Feed {
             cursor,
             collection,
             prefix: prefix.into(),
+            bounds,
             left: limit,
             next: None,
         }
@@ -207,7 +212,7 @@ impl Feed {
         let catalog = node.catalog();
         let (mut keys, next) =
             listing::changed(state, &catalog, self.collection.as_ref(), &since, &from)?;
-        keys.retain(|listed| listed.key.as_str().starts_with(&*self.prefix));
+        keys.retain(|listed| self.shows(&listed.collection, listed.key.as_str()));
         let (mut changes, count) = (Vec::new(), keys.len());
         for (n, listed) in (1..).zip(keys).take(self.left) {
             let goes_on = n < count || next.is_some();
@@ -280,7 +285,7 @@ impl Feed {
     fn wanted<'a>(&self, entry: &'a Entry, catalog: &Catalog) -> Vec<&'a Operation> {
         let is_wanted = |operation: &&Operation| {
             (entry.changes_data() || operation.is_expiry())
-                && operation.key.as_str().starts_with(&*self.prefix)
+                && self.shows(&operation.collection, operation.key.as_str())
                 && catalog.kind(&operation.collection).is_change(operation)
                 && self.has(&operation.collection)
                 && !catalog.dropped.drops.voids(entry, operation)
@@ -290,6 +295,15 @@ impl Feed {
 
     fn has(&self, collection: &CollectionName) -> bool {
         (self.collection.as_ref()).is_none_or(|name| name == collection)
+            && !collection.is_access()
+            && (self.bounds.as_ref())
+                .is_none_or(|bounds| bounds.rights.concern(collection.as_str()))
+    }
+
+    fn shows(&self, collection: &CollectionName, key: &str) -> bool {
+        key.starts_with(&*self.prefix)
+            && (self.bounds.as_ref())
+                .is_none_or(|bounds| bounds.rights.allows(Verb::Read, collection.as_str(), key))
     }
 }
 

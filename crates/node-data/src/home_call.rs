@@ -106,7 +106,8 @@ impl Data {
             is_at_home: true,
             ..message::decode_write(write)?
         };
-        let outcome = Within::new(write.request.trace, Box::pin(self.write(write))).await;
+        let data = self.acting_for_writer(&write);
+        let outcome = Within::new(write.request.trace, Box::pin(data.write_signed(write))).await;
         // As a refusal, so that the caller tries the region's next node.
         if outcome.found_no_leader() {
             return Some(Err(DataError::NoLeader));

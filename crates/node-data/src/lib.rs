@@ -2,6 +2,7 @@
 //!
 //! | file | does |
 //! |---|---|
+//! | [`access`] | for whom it acts: every read and write is checked against their rights |
 //! | [`read`] | one key, or several, as they are at one instant |
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
@@ -25,6 +26,7 @@
     reason = "what is public here is for the other crates of a node"
 )]
 
+mod access;
 mod batch;
 mod changes;
 mod commit;
@@ -62,9 +64,10 @@ use atoll_core::{CollectionName, VersionVector};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::{Catalog, StoreError};
 
+pub use self::access::{SESSION_LASTS, UserChange};
 pub use self::batch::Batch;
 pub use self::changes::{ChangeFilter, Changes, More};
-pub use self::commit::{Receipt, Write};
+pub use self::commit::{Receipt, Write, Writer};
 pub use self::conflicts::{ConflictFilter, DROP, KINDS, Row, Versions};
 pub use self::cursor::Cursor;
 pub use self::deleting::Deleted;
@@ -76,6 +79,7 @@ pub use self::new_conflicts::NewConflicts;
 pub use self::read::{Found, Wanted};
 pub use self::revisions::Database;
 pub use self::texts::Text;
+use atoll_node_access::{Actor, Proof};
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::rounds::Rounds;
 pub use atoll_node_raft::write_error::{WriteError, reason_of_rejection};
@@ -91,9 +95,9 @@ const FOLLOWERS_MAX: usize = 1024;
 /// Each holds a whole document.
 const FOLDS_AT_ONCE: usize = 2;
 
-/// The data of a node.
+/// The data of a node, as far as one caller may have it. A new one acts for nobody: see [`Data::acting_for`].
 #[derive(Clone)]
-pub struct Data(Arc<Shared>);
+pub struct Data(Arc<Shared>, Actor);
 
 struct Shared {
     node: Arc<LocalRegion>,
@@ -107,11 +111,13 @@ struct Shared {
     folds: Semaphore,
     watchers: watchers::Watchers,
     creating: creating::Creating,
+    users: access::Users,
 }
 
 impl Data {
     pub fn new(node: Arc<LocalRegion>) -> Data {
-        Data(Arc::new(Shared {
+        let shared = Shared {
+            users: access::Users::new(&node),
             node,
             reads: Semaphore::new(READS_MAX),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
@@ -122,7 +128,8 @@ impl Data {
             creating: creating::Creating::default(),
             watchers: watchers::Watchers::default(),
             folds: Semaphore::new(FOLDS_AT_ONCE),
-        }))
+        };
+        Data(Arc::new(shared), Actor::new(Proof::Nobody))
     }
 
     pub(crate) fn node(&self) -> &Arc<LocalRegion> {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::permission::Verb;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, Path, VersionVector};
 use atoll_store::StoreError;
@@ -23,6 +24,11 @@ impl Data {
         with_values: bool,
         show: impl FnOnce(&Lens<'_>, Keys, Option<Key>) -> T + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
+        self.check_right(
+            Verb::Read,
+            &collection,
+            &String::from_utf8_lossy(&bounds.prefix),
+        )?;
         bounds.now_ms = self.node().expiry_time();
         self.page(
             collection,
@@ -42,6 +48,11 @@ impl Data {
         mut lookup: Lookup,
         show: impl FnOnce(&Lens<'_>, Keys, Option<Vec<u8>>) -> T + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
+        lookup.under = self
+            .bounds()?
+            .map(|standing| standing.rights.readable(collection.as_str()));
+        let some = lookup.under.iter().flatten().next();
+        self.check_right(Verb::Read, &collection, some.map_or("", String::as_str))?;
         let (catalog, path) = (self.node().catalog(), Path::from_pointer(field));
         let spec = lens(&catalog, &collection)?.spec;
         if catalog.has_revisions(&collection) {

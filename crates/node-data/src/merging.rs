@@ -2,6 +2,7 @@
 
 use atoll_core::intent::Action;
 use atoll_core::merge::Merged;
+use atoll_core::permission::Verb;
 use atoll_core::state::SlotName;
 use atoll_store::command::Request;
 use atoll_store::engine::Read;
@@ -96,6 +97,7 @@ impl Data {
         start: Bytes,
         show: fn(&Lens<'_>, &Key, &Slots) -> T,
     ) -> Result<(Vec<Difference<T>>, Option<Key>), DataError> {
+        self.check_right(Verb::Read, &new.name, "")?;
         let catalog = self.node().catalog();
         let old = lens(&catalog, &new.name)?;
         let new = Lens { spec: new, ..old };

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use prost::Message;
 
+use super::commit::Writer;
 use atoll_api::http::RequestTimeout;
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::member::RolledBack;
@@ -33,6 +34,11 @@ struct WritePb {
     within_ns: u64,
     #[prost(bool, tag = "5")]
     is_at_home: bool,
+    /// As in [`Writer`].
+    #[prost(bytes = "bytes", tag = "6")]
+    proof: Bytes,
+    #[prost(message, optional, tag = "7")]
+    decided_with: Option<pb::Vector>,
 }
 
 /// Has a receipt or an error.
@@ -120,6 +126,7 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         concern,
         within,
         is_at_home,
+        by,
     } = write;
     let command = Command::Write {
         now: Timestamp(0),
@@ -131,6 +138,8 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         concern: concern.to_string(),
         within_ns: nanoseconds(*within),
         is_at_home: *is_at_home,
+        proof: by.proof.clone(),
+        decided_with: by.decided_with.as_deref().map(Into::into),
     };
     message.encode_to_vec().into()
 }
@@ -148,6 +157,15 @@ pub(super) fn decode_write(bytes: Bytes) -> Option<Write> {
         concern: message.concern.parse().ok()?,
         within: Duration::from_nanos(message.within_ns).min(RequestTimeout::MAX.as_duration()),
         is_at_home: message.is_at_home,
+        by: Writer {
+            proof: message.proof,
+            decided_with: message
+                .decided_with
+                .map(VersionVector::try_from)
+                .transpose()
+                .ok()?
+                .map(Into::into),
+        },
     })
 }
 
@@ -281,6 +299,11 @@ fn encode_error(error: &DataError) -> ErrorPb {
             &Vec::from_iter(seen_by),
             &[dot.replica.0, dot.seq],
         ),
+        DataError::NoAccess { refusal, operation } => coded(
+            "no-access",
+            &[&refusal.reason.to_string(), &refusal.detail],
+            &Vec::from_iter(operation.map(|place| place as u64)),
+        ),
         DataError::Unanswered => coded("unanswered", &[], &[]),
         DataError::Recovering => encode_rejection(&Rejection::Joining),
         DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
@@ -315,6 +338,10 @@ fn decode_error(error: &ErrorPb, write: &Write) -> Option<DataError> {
             concern,
             within,
             seen_by: seen_by.to_vec(),
+        },
+        ("no-access", [reason, detail], operation) => DataError::NoAccess {
+            refusal: atoll_node_access::NoAccess::new(reason.parse().ok()?, detail),
+            operation: operation.first().and_then(|&place| place.try_into().ok()),
         },
         ("unanswered", ..) => DataError::Unanswered,
         _ => decode_write_error(error)?.into(),

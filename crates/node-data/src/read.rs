@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use atoll_core::permission::Verb;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, VersionVector, expiry};
 use atoll_store::engine::Read;
@@ -45,6 +46,7 @@ impl Data {
         wanted: Wanted,
         show: impl Fn(&Found<'_>) -> T + Send + 'static,
     ) -> Result<T, DataError> {
+        self.check_right(Verb::Read, &collection, key.as_str())?;
         let catalog = self.node().catalog();
         let view = lens(&catalog, &collection)?;
         if wanted.deleted
@@ -163,7 +165,8 @@ impl Data {
         show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
     ) -> Result<(Vec<T>, VersionVector), DataError> {
         let (catalog, mut merges) = (self.node().catalog(), false);
-        for (collection, _) in &keys {
+        for (collection, key) in &keys {
+            self.check_right(Verb::Read, collection, key.as_str())?;
             merges |= lens(&catalog, collection)?.spec.rules.merge.is_some();
         }
         if !merges {

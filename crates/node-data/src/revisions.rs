@@ -2,6 +2,7 @@
 
 use tokio::sync::watch;
 
+use atoll_core::permission::Verb;
 use atoll_core::revisions::keys::Name;
 use atoll_core::revisions::{Answer, Change};
 use atoll_core::{CollectionName, Key};
@@ -20,29 +21,57 @@ pub struct Database {
 }
 
 impl Data {
+    /// Those of a page that the caller may read. Moves `span` past it, and answers whether another may follow.
     pub async fn databases(
         &self,
         collection: CollectionName,
-        span: Span,
+        span: &mut Span,
         limit: usize,
-    ) -> Result<Vec<(Name, Totals)>, DataError> {
-        Ok(self
-            .read_items(
-                limit,
-                move |read| revisions::databases(read, &collection, &span, limit),
-                Ok,
-            )
-            .await?
-            .0)
+    ) -> Result<(Vec<(Name, Totals)>, bool), DataError> {
+        let (bounds, name, asked) = (self.bounds()?, collection.clone(), span.clone());
+        let read = self.read_items(
+            limit,
+            move |read| revisions::databases(read, &name, &asked, limit),
+            Ok,
+        );
+        let (mut page, _) = read.await?;
+        let goes_on = page
+            .get(limit - 1)
+            .map(|(last, _)| span.pass(last.key().as_bytes()))
+            .is_some();
+        if let Some(standing) = bounds {
+            page.retain(|(name, _)| {
+                standing
+                    .rights
+                    .allows(Verb::Read, collection.as_str(), name.key().as_str())
+            });
+        }
+        Ok((page, goes_on))
     }
 }
 
 impl Database {
+    /// Refuses what the caller may not do with all of it.
+    pub fn check(&self, verb: Verb) -> Result<(), DataError> {
+        self.data
+            .check_right(verb, &self.collection, self.name.key().as_str())
+    }
+
+    /// The same database for what the node derives from it for all its readers, and keeps beyond this one's rights.
+    pub fn for_all_readers(&self) -> Result<Database, DataError> {
+        self.check(Verb::Read)?;
+        Ok(Database {
+            data: self.data.as_node(),
+            ..self.clone()
+        })
+    }
+
     /// Reads one snapshot. If that takes long, it is begun again on another thread.
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl Fn(&Reader<'_>) -> Result<T, DataError> + Send + 'static,
     ) -> Result<T, DataError> {
+        self.check(Verb::Read)?;
         let (collection, name) = (self.collection.clone(), self.name.clone());
         let read = move |state: &dyn Read| {
             Ok::<_, StoreError>(

@@ -1,6 +1,7 @@
 //! The texts of a collection of type Text.
 
 use atoll_core::intent::Rejection;
+use atoll_core::permission::Verb;
 use atoll_core::text::{Change, Notice};
 use atoll_core::{CollectionName, DataType, Key, VersionVector};
 use atoll_store::texts::Reader;
@@ -19,6 +20,8 @@ pub struct Text {
 impl Data {
     /// Refuses a collection of another type, by what the region's leader knows.
     pub async fn check_has_texts(&self, collection: &CollectionName) -> Result<(), DataError> {
+        self.check_current(|data| data.check_concerned(Verb::Read, collection))
+            .await?;
         if !self.node().catalog().has_texts(collection) {
             self.catch_up().await?;
             self.check_whole()?;
@@ -35,6 +38,21 @@ impl Data {
 }
 
 impl Text {
+    /// Refuses what the caller may not do with it.
+    pub fn check(&self, verb: Verb) -> Result<(), DataError> {
+        self.data
+            .check_right(verb, &self.collection, self.key.as_str())
+    }
+
+    /// The same text for what the node does for all its readers, and goes on with beyond this one's rights.
+    pub fn for_all_readers(&self) -> Result<Text, DataError> {
+        self.check(Verb::Read)?;
+        Ok(Text {
+            data: self.data.as_node(),
+            ..self.clone()
+        })
+    }
+
     pub fn name(&self) -> (CollectionName, Key) {
         (self.collection.clone(), self.key.clone())
     }
@@ -44,6 +62,7 @@ impl Text {
         &self,
         read: impl FnOnce(&Reader<'_>) -> Result<T, DataError> + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
+        self.check(Verb::Read)?;
         let (collection, key) = self.name();
         Box::pin(self.data.run(move |data| {
             let (answer, vector) =

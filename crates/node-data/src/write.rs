@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use atoll_client::otlp::Within;
 use atoll_core::intent::{Action, Intent, Precondition};
+use atoll_core::permission::Verb;
 use atoll_core::{CollectionName, Level};
 use atoll_store::Catalog;
 
@@ -26,7 +27,21 @@ use atoll_node_raft::write_error::WriteError;
 
 impl Data {
     /// Writes, whichever node leads.
-    pub async fn write(&self, write: Write) -> WriteOutcome {
+    pub async fn write(&self, mut write: Write) -> WriteOutcome {
+        let signed = self.sign(&mut write);
+        let mut outcome = self.write_signed(write).await;
+        if let Some(signed) = signed {
+            self.shown_to_caller(&signed, &mut outcome.result);
+        }
+        outcome
+    }
+
+    /// For whoever another node says has made this write.
+    pub(super) fn acting_for_writer(&self, write: &Write) -> Data {
+        self.acting_for(self.access().vouched_for(&write.by.proof))
+    }
+
+    pub(super) async fn write_signed(&self, write: Write) -> WriteOutcome {
         if self.node().group.leads_alone() {
             return self.commit(write).await.into();
         }
@@ -73,12 +88,23 @@ impl Data {
     /// The leader's answer to a write that a follower sent; `None` when the message cannot be read.
     pub async fn serve_write(&self, message: Bytes) -> Option<Bytes> {
         let write = message::decode_write(message)?;
-        let result = Within::new(write.request.trace, Box::pin(self.write_here(write))).await;
+        let data = self.acting_for_writer(&write);
+        let result =
+            Within::new(write.request.trace, Box::pin(data.commit_if_leading(write))).await;
         Some(message::encode_outcome(&result, &self.node().vector()))
     }
 
-    /// Writes only if this node leads: for a write that another node sent here.
-    pub async fn write_here(&self, write: Write) -> Result<Receipt, DataError> {
+    /// Writes only if this node leads: for a request that another node handed on.
+    pub async fn write_here(&self, mut write: Write) -> Result<Receipt, DataError> {
+        let signed = self.sign(&mut write);
+        let mut result = self.commit_if_leading(write).await;
+        if let Some(signed) = signed {
+            self.shown_to_caller(&signed, &mut result);
+        }
+        result
+    }
+
+    async fn commit_if_leading(&self, write: Write) -> Result<Receipt, DataError> {
         let until = Instant::now() + LEADER_WITHIN;
         if !self.node().group.leads() || self.other_leader(until).await?.is_some() {
             return Err(DataError::NoLeader);
@@ -97,6 +123,13 @@ impl Data {
         let known = self.node().catalog();
         let make = |catalog: &Catalog| {
             let intents = make(catalog)?;
+            if self.access().is_closed()
+                && intents
+                    .iter()
+                    .any(|one| catalog.has_revisions(&one.collection))
+            {
+                self.check_is_above_validators("write a database's documents past /couch")?;
+            }
             // A node of an older version would drop the expiry.
             if catalog.level < Level::EXPIRY && intents.iter().any(|intent| intent.expiry.is_some())
             {
@@ -119,13 +152,18 @@ impl Data {
         }
         match self.newer_catalog(&known).await? {
             Some(current) => make(&current),
+            // It may have lacked a grant.
+            None if made.is_err() && self.access().is_closed() => make(&known),
             None => made,
         }
     }
 
     /// Refuses a collection that the leader does not know either, before a value for it is received.
     pub async fn check_writable(&self, collection: &CollectionName) -> Result<(), DataError> {
-        let checked = self.prepare(|catalog| lens(catalog, collection).map(|_| Vec::new()));
+        let checked = self.prepare(|catalog| {
+            self.check_concerned(Verb::Write, collection)?;
+            lens(catalog, collection).map(|_| Vec::new())
+        });
         checked.await.map(drop)
     }
 }

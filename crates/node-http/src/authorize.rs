@@ -1,31 +1,52 @@
-//! Refuses what the caller of a request may not have.
+//! Finds out who asks before any body is read, refuses what they may not have, and ends answers that outlive their rights.
 
-use axum::extract::{MatchedPath, Request, State};
-use axum::middleware::Next;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::{MatchedPath, Request};
 use axum::response::Response;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use futures_util::StreamExt as _;
+use http::request::Parts;
+use http::{HeaderValue, Method, StatusCode, header};
+use http_body::Body as _;
 
+use atoll_api::access::Administration;
+use atoll_api::http::header::FORWARDED;
 use atoll_api::openapi::Matter;
+use atoll_core::CollectionName;
+use atoll_node_access::{Actor, Arrival, Caller, Deed, Denied, NoAccess, Proof, Shown, Standing};
+use atoll_node_data::{Data, DataError};
 
 use super::problem::Refused;
-use super::{Answer, Protocol};
-use atoll_node_access::{Caller, Denied};
+use super::{Http, Protocol, cookie};
 
-/// The middleware.
-pub(super) async fn check<P: Protocol>(
-    State(protocol): State<P>,
-    request: Request,
-    next: Next,
-) -> Answer {
-    let matter = matter_of::<P>(&request);
-    // Whoever came past the door without a name is nobody.
-    let caller = request.extensions().get().unwrap_or(&Caller::Nobody);
-    if let (Some(matter), Some(tls)) = (matter, &protocol.http().0.tls) {
-        caller.may(matter, &tls.belonging()).map_err(|denied| {
-            denied.note(caller, tls);
-            Refused::from(denied)
-        })?;
-    }
-    Ok::<Response, Refused>(next.run(request).await)
+/// What an older node says when it hands a request on, which it has judged by its door alone.
+const UNNAMED: &[u8] = b"1";
+
+/// One request, from its head to its answer.
+pub(super) struct Visit {
+    /// Acts for its caller, once they are known.
+    data: Data,
+    arrival: Option<Arc<Arrival>>,
+    matter: Option<Matter>,
+    /// Its handler finds out itself who asks, if the headers do not tell.
+    takes_strangers: bool,
+    /// Another node has counted and audited it.
+    is_handed_on: bool,
+    /// What its caller could do when it began, in a closed store.
+    had: Option<Arc<Standing>>,
+    /// How somebody who was not let in has tried.
+    tried: Option<&'static str>,
+    was_closed: bool,
+}
+
+/// Whether a caller is known.
+pub(super) enum Admitted {
+    Yes,
+    /// [`Visit::sign_in`] has to wait.
+    NotYet,
 }
 
 /// What a request is about; `None` where there is nothing.
@@ -34,8 +55,330 @@ pub(super) fn matter_of<P: Protocol>(request: &Request) -> Option<Matter> {
     P::matter(matched.as_str(), request.method())
 }
 
+/// Refuses what may not come by this listener, or with this certificate.
+pub(super) fn check_door(
+    http: &Http,
+    request: &Request,
+    matter: Option<Matter>,
+) -> Result<(), Refused> {
+    let (Some(matter), Some(tls)) = (matter, &http.0.tls) else {
+        return Ok(());
+    };
+    // Whoever came past the door without a name is nobody.
+    let caller = request.extensions().get().unwrap_or(&Caller::Nobody);
+    caller.may(matter, &tls.belonging()).map_err(|denied| {
+        denied.note(caller, tls);
+        denied.into()
+    })
+}
+
+/// What `Atoll-Forwarded` says of a caller.
+pub fn vouching_for(data: &Data) -> HeaderValue {
+    HeaderValue::try_from(format!("for={}", STANDARD.encode(data.actor().carried())))
+        .expect("base64 is visible ASCII")
+}
+
+impl Visit {
+    pub(super) fn of<P: Protocol>(http: &Http, request: &Request) -> Visit {
+        let (data, matched) = (
+            http.data().anonymous(),
+            request.extensions().get::<MatchedPath>(),
+        );
+        Visit {
+            was_closed: data.access().is_closed(),
+            data,
+            arrival: request.extensions().get().cloned(),
+            matter: matter_of::<P>(request),
+            takes_strangers: matched
+                .is_some_and(|matched| P::takes_strangers(matched.as_str(), request.uri().path())),
+            is_handed_on: false,
+            had: None,
+            tried: None,
+        }
+    }
+
+    pub(super) fn matter(&self) -> Option<Matter> {
+        self.matter
+    }
+
+    /// Lets the caller in, unless that takes a hash, or a word of the leader's.
+    pub(super) fn admit(
+        &mut self,
+        http: &Http,
+        request: &mut Request,
+    ) -> Result<Admitted, Refused> {
+        let is_of_client = matches!(
+            request.extensions().get(),
+            Some(Caller::Client { is_known: true })
+        );
+        if !(is_of_client && self.matter == Some(Matter::Administration)) {
+            check_door(http, request, self.matter)?;
+        }
+        if !matches!(
+            self.matter,
+            Some(Matter::State | Matter::Data | Matter::Administration)
+        ) {
+            return Ok(Admitted::Yes);
+        }
+        let known = match (self.by_door(request), self.shown(http, request)) {
+            (Some(actor), _) => Some(self.data.acting_for(actor)),
+            (None, Some(shown)) => self.data.recognise(shown, self.address()),
+            (None, None) => self
+                .certified()
+                .map(|actor| self.data.acting_for(actor))
+                .or_else(|| Some(self.data.clone())),
+        };
+        match known {
+            Some(data) if self.check(&data).is_ok() => {
+                self.let_in(data, request).map(|()| Admitted::Yes)
+            }
+            _ => Ok(Admitted::NotYet),
+        }
+    }
+
+    pub(super) async fn sign_in(
+        &mut self,
+        http: &Http,
+        request: &mut Request,
+    ) -> Result<(), Refused> {
+        // A body cannot be shared between threads, so the head waits alone.
+        let (head, body) = std::mem::take(request).into_parts();
+        let head = http::Request::from_parts(head, ());
+        let signed_in = match (self.by_door(&head), self.shown(http, &head)) {
+            (Some(actor), _) => Ok(self.data.acting_for(actor)),
+            (None, Some(shown)) => {
+                self.tried = Some(shown.by());
+                self.data.sign_in(shown, self.address()).await
+            }
+            (None, None) => Ok(self
+                .certified()
+                .map_or_else(|| self.data.clone(), |actor| self.data.acting_for(actor))),
+        };
+        *request = head.map(|()| body);
+        let data = match signed_in {
+            Err(error) if self.takes_strangers => {
+                request.extensions_mut().insert(Refused::from(error));
+                self.data.clone()
+            }
+            signed_in => signed_in?,
+        };
+        self.data = data.clone();
+        if let Err(error) = data.check_current(|data| self.check(data)).await {
+            // An open store says what it has always said.
+            if !data.access().is_closed() && matches!(data.actor().proof(), Proof::Anonymous) {
+                check_door(http, request, self.matter)?;
+            }
+            return Err(error.into());
+        }
+        self.let_in(data, request)
+    }
+
+    /// Nodes and administrators, and those for whom a node vouches. Without certificates, nobody is believed who says so.
+    fn by_door<B>(&mut self, request: &http::Request<B>) -> Option<Actor> {
+        let (access, headers) = (self.data.access(), request.headers());
+        match (
+            request.extensions().get::<Caller>(),
+            headers.get(FORWARDED).map(HeaderValue::as_bytes),
+        ) {
+            (Some(Caller::Node { .. }), None | Some(UNNAMED)) => Some(access.node.clone()),
+            (Some(Caller::Node { .. }), Some(vouched)) => {
+                self.is_handed_on = true;
+                let carried = vouched
+                    .strip_prefix(b"for=")
+                    .and_then(|carried| STANDARD.decode(carried).ok());
+                Some(carried.map_or_else(
+                    || Actor::new(Proof::Nobody),
+                    |carried| access.vouched_for(&carried),
+                ))
+            }
+            (Some(Caller::Administrator { name }), _) => {
+                Some(Actor::new(Proof::Administrator { name: name.clone() }))
+            }
+            (None, _) if self.matter == Some(Matter::State) => {
+                let agent = headers.get(header::USER_AGENT)?.as_bytes();
+                agent
+                    .starts_with(b"atoll-node/")
+                    .then(|| access.node.clone())
+            }
+            _ => None,
+        }
+    }
+
+    fn shown<'a, B>(&self, http: &Http, request: &'a http::Request<B>) -> Option<Shown<'a>> {
+        let header = request
+            .headers()
+            .get(header::AUTHORIZATION)
+            .map(|header| Shown::Header(header.as_bytes()));
+        header.or_else(|| cookie::of(http, request).map(Shown::Secret))
+    }
+
+    fn certified(&self) -> Option<Actor> {
+        let (actor, not_after) = self.arrival.as_ref()?.certified.as_ref()?;
+        let is_over = atoll_node_host::tls::seconds_left(*not_after).is_some_and(|left| left < 0.0);
+        (!is_over && self.data.access().is_used()).then(|| actor.clone())
+    }
+
+    fn address(&self) -> Option<std::net::IpAddr> {
+        self.arrival.as_ref()?.from
+    }
+
+    fn check(&self, data: &Data) -> Result<(), DataError> {
+        match self.matter {
+            Some(matter) if !self.takes_strangers => check_matter(data, matter),
+            _ => Ok(()),
+        }
+    }
+
+    fn let_in(&mut self, data: Data, request: &mut Request) -> Result<(), Refused> {
+        let access = data.access();
+        let own = access
+            .is_used()
+            .then(|| access.own_standing(data.actor()).ok())
+            .flatten();
+        (self.data, self.tried) = (data.clone(), None);
+        if let Some(own) = own.as_ref().filter(|_| !self.is_handed_on) {
+            access.admit(own)?;
+        }
+        self.had = own.filter(|_| access.is_closed());
+        request.extensions_mut().insert(data);
+        Ok(())
+    }
+
+    /// Counts and audits it.
+    pub(super) fn note(
+        &self,
+        method: &'static str,
+        route: &'static str,
+        path: &str,
+        status: StatusCode,
+    ) {
+        let access = self.data.access();
+        let is_judged = matches!(
+            self.matter,
+            Some(Matter::State | Matter::Data | Matter::Administration)
+        );
+        if !is_judged
+            || !access.is_used()
+            || self.is_handed_on
+            || matches!(self.data.actor().proof(), Proof::Node)
+        {
+            return;
+        }
+        let own = self
+            .had
+            .clone()
+            .or_else(|| access.own_standing(self.data.actor()).ok());
+        let outcome = match status {
+            StatusCode::UNAUTHORIZED => "unauthorized",
+            StatusCode::FORBIDDEN => "forbidden",
+            StatusCode::TOO_MANY_REQUESTS => "limited",
+            _ => "allowed",
+        };
+        let by = self.tried.or(own.as_ref().map(|own| own.by));
+        self.data
+            .metrics()
+            .access(by.unwrap_or("anonymous"), outcome);
+        let is_change = !matches!(method, "GET" | "HEAD" | "OPTIONS")
+            && (self.matter == Some(Matter::Administration) || route.starts_with("/v1/access"));
+        if !(access.is_closed() || self.was_closed) || (outcome == "allowed" && !is_change) {
+            return;
+        }
+        let place = route
+            .split('/')
+            .position(|segment| segment == "{collection}");
+        let collection =
+            place.and_then(|place| path.split('/').nth(place)?.parse::<CollectionName>().ok());
+        let deed = Deed {
+            who: own.and_then(|own| own.name.clone()),
+            from: self.address(),
+            method,
+            path: if outcome == "allowed" { path } else { route }.to_owned(),
+            collection: collection.map(|name| name.to_string()),
+            status: status.as_u16(),
+        };
+        match outcome {
+            "allowed" => access.audit.changed(&deed),
+            _ => access.audit.refused(deed),
+        }
+    }
+
+    /// An answer that is made while it is sent breaks off when its caller loses a right.
+    pub(super) fn guard(self, response: Response) -> Response {
+        if self.matter != Some(Matter::Data)
+            || response.body().size_hint().exact().is_some()
+            || !response.status().is_success()
+        {
+            return response;
+        }
+        // In an open store, that is everything.
+        let had = self.had.unwrap_or_else(|| {
+            Arc::new(Standing {
+                rights: atoll_core::permission::Rights::all(),
+                ..Standing::default()
+            })
+        });
+        let mut lost = Box::pin(self.data.has_lost(had));
+        response.map(|body| {
+            let mut chunks = Some(body.into_data_stream());
+            Body::from_stream(futures_util::stream::poll_fn(move |context| {
+                let Some(open) = &mut chunks else {
+                    return std::task::Poll::Ready(None);
+                };
+                if let std::task::Poll::Ready(why) = lost.as_mut().poll(context) {
+                    chunks = None;
+                    return std::task::Poll::Ready(Some(Err(axum::Error::new(why))));
+                }
+                open.poll_next_unpin(context)
+            }))
+        })
+    }
+}
+
+/// Refuses who may ask for nothing of this kind. Rights to data are checked where it is read and written.
+pub fn check_matter(data: &Data, matter: Matter) -> Result<(), DataError> {
+    match (matter, data.bounds()?) {
+        (Matter::Administration, _) => data.check_administers(Administration::Operate),
+        (Matter::State, Some(standing)) if standing.name.is_none() => {
+            Err(standing.refusal("see the store's state").into())
+        }
+        _ => Ok(()),
+    }
+}
+
+impl Http {
+    /// The same for the caller of a request. Where none was asked for, it acts for nobody.
+    pub fn for_caller(&self, request: &mut Parts) -> Http {
+        Http(
+            Arc::clone(&self.0),
+            request
+                .extensions
+                .remove()
+                .unwrap_or_else(|| self.1.clone()),
+        )
+    }
+}
+
+/// What a request does with keys, as far as its method tells.
+pub fn verb_of(method: &Method) -> atoll_core::permission::Verb {
+    match method.is_safe() {
+        true => atoll_core::permission::Verb::Read,
+        false => atoll_core::permission::Verb::Write,
+    }
+}
+
 impl From<Denied> for Refused {
     fn from(denied: Denied) -> Refused {
         Refused::new(denied.reason, denied.detail)
+    }
+}
+
+impl From<NoAccess> for Refused {
+    fn from(refusal: NoAccess) -> Refused {
+        let mut refused = Refused::new(refusal.reason, refusal.detail);
+        refused.0.retry_after = refusal
+            .retry_after
+            .map(Into::into)
+            .or(refused.0.retry_after);
+        refused
     }
 }

@@ -11,9 +11,10 @@
 )]
 
 pub mod activity;
-mod authorize;
+pub mod authorize;
 pub mod body;
 pub mod bounds;
+pub mod cookie;
 mod cors;
 pub mod depth;
 pub mod json;
@@ -26,6 +27,7 @@ mod protocol;
 mod quotes;
 pub mod sending;
 mod server;
+pub mod session;
 mod unread;
 mod upgrade;
 
@@ -49,12 +51,11 @@ pub use self::upgrade::Upgrade;
 /// What a handler ends in.
 type Answer = Result<Response, Refused>;
 
-/// What all requests of a node share, by whichever listener they come.
+/// What all requests of a node share, by whichever listener they come; and the data, for one caller.
 #[derive(Clone)]
-pub struct Http(Arc<Shared>);
+pub struct Http(Arc<Shared>, Data);
 
 struct Shared {
-    data: Data,
     tls: Option<NodeTls>,
     bounds: Bounds,
     connections: Arc<Semaphore>,
@@ -70,19 +71,19 @@ impl Http {
     pub fn new(data: Data, tls: Option<NodeTls>, bounds: Bounds) -> Http {
         let bodies = Arc::new(Semaphore::new(bounds.body_memory_bytes / 1024));
         let answers = Arc::new(Semaphore::new(bounds.answer_memory_bytes / 1024));
-        Http(Arc::new(Shared {
-            data,
+        let shared = Shared {
             tls,
             connections: Arc::new(Semaphore::new(bounds.connections)),
             bounds,
             bodies,
             answers,
             stopping: CancellationToken::new(),
-        }))
+        };
+        Http(Arc::new(shared), data)
     }
 
     pub fn data(&self) -> &Data {
-        &self.0.data
+        &self.1
     }
 
     pub fn has_tls(&self) -> bool {

@@ -19,7 +19,7 @@ use atoll_api::openapi::Matter;
 use atoll_client::otlp::Within;
 
 use super::activity::UnderWay;
-use super::authorize::matter_of;
+use super::authorize::{self, Admitted, Visit, matter_of};
 use super::cors::Page;
 use super::problem::{Refused, write_problem};
 use super::server::Spare;
@@ -52,7 +52,7 @@ pub(super) const INTERNAL: &str = "/internal/";
 
 impl<S, P: Protocol> Service<Request> for Observed<S, P>
 where
-    S: Service<Request, Response = Response, Error = Infallible>,
+    S: Service<Request, Response = Response, Error = Infallible> + Clone + Send + 'static,
     S::Future: Send + 'static,
 {
     type Response = Response;
@@ -73,6 +73,8 @@ where
         let route = route.unwrap_or(NO_ROUTE);
         let refused = other_site::check::<P>(&request).err();
         if request.uri().path().starts_with(INTERNAL) {
+            let refused = refused
+                .or_else(|| authorize::check_door(http, &request, matter_of::<P>(&request)).err());
             let refused = refused.map(IntoResponse::into_response);
             let answer = among_nodes(self.answer(request, refused), under_way);
             return Within::new(None, Box::pin(answer));
@@ -82,24 +84,45 @@ where
         let active = http.data().metrics().active();
         let is_http1 = request.version() < Version::HTTP_2;
         let kept = P::keep(&request);
+        let mut visit = Visit::of::<P>(http, &request);
         let is_spare = request.extensions().get::<Spare>().is_some();
         let is_admitted = (active.count() <= http.bounds().requests || !P::is_bounded(uri.path()))
-            && !(is_spare && matter_of::<P>(&request) == Some(Matter::Data));
+            && !(is_spare && visit.matter() == Some(Matter::Data));
         let traces = http.data().metrics().traces();
         let (current, followed) = traces.request(request.headers(), method, route);
         let region = &http.data().identity().region;
         let span = tracing::debug_span!("request", %region, route, method);
         let refused = refused.or_else(|| (!is_admitted).then(too_many));
         // Without collections yet, it would say that they are not there.
-        let is_early =
-            http.data().awaits_restore() && matter_of::<P>(&request) == Some(Matter::Data);
+        let is_early = http.data().awaits_restore() && visit.matter() == Some(Matter::Data);
         let refused = refused.or_else(|| is_early.then(|| DataError::Recovering.into()));
         let page = Page::of(&protocol, &request);
         let preflight = page.as_ref().and_then(|page| page.preflight(&request));
         let known = preflight.or_else(|| refused.map(IntoResponse::into_response));
-        let answer = self.answer(request, known);
+        let answer = match known.map_or_else(
+            || {
+                visit
+                    .admit(http, &mut request)
+                    .map_err(IntoResponse::into_response)
+            },
+            Err,
+        ) {
+            Ok(Admitted::Yes) => Either::Left(self.answer(request, None)),
+            Err(known) => Either::Left(self.answer(request, Some(known))),
+            Ok(Admitted::NotYet) => {
+                let ready = self.inner.clone();
+                Either::Right(Box::new((
+                    std::mem::replace(&mut self.inner, ready),
+                    request,
+                )))
+            }
+        };
         let observed = async move {
-            let (http, mut response) = (protocol.http(), answer.await?);
+            let http = protocol.http();
+            let mut response = match answer {
+                Either::Left(answer) => answer.await?,
+                Either::Right(waiting) => Box::pin(signed_in(http, &mut visit, *waiting)).await?,
+            };
             let share = sending::share(http, &response).unwrap_or_else(|refused| {
                 response = refused.into_response();
                 None
@@ -116,6 +139,8 @@ where
                 let close = HeaderValue::from_static("close");
                 response.headers_mut().insert(CONNECTION, close);
             }
+            visit.note(method, route, uri.path(), response.status());
+            let response = visit.guard(response);
             let (status, took) = (response.status().as_u16(), started.elapsed());
             tracing::debug!(status, ?took, "answered");
             http.data().metrics().http(route, method, status, took);
@@ -143,6 +168,21 @@ where
             None => Either::Left(self.inner.call(request)),
             Some(response) => Either::Right(ready(Ok(response))),
         }
+    }
+}
+
+/// The router's answer, once the caller is known.
+async fn signed_in<S>(
+    http: &super::Http,
+    visit: &mut Visit,
+    (mut inner, mut request): (S, Request),
+) -> Result<Response, Infallible>
+where
+    S: Service<Request, Response = Response, Error = Infallible>,
+{
+    match visit.sign_in(http, &mut request).await {
+        Ok(()) => inner.call(request).await,
+        Err(refused) => Ok(refused.into_response()),
     }
 }
 

@@ -58,7 +58,7 @@ pub fn allowed_origin(http: &Http, headers: &HeaderMap) -> Option<HeaderValue> {
         .then(|| origin.clone())
 }
 
-pub fn is_of_other_site(request: &Request) -> bool {
+pub fn is_of_other_site<B>(request: &http::Request<B>) -> bool {
     let headers = request.headers();
     if let Some(site) = headers.get(SEC_FETCH_SITE) {
         return matches!(site.as_bytes(), b"cross-site" | b"same-site");

@@ -86,6 +86,13 @@ impl IntoResponse for Refused {
         if let Some(seconds) = self.0.retry_after {
             headers.insert(RETRY_AFTER, HeaderValue::from(seconds));
         }
+        if self.0.status == 401 {
+            // Basic would have a browser ask for a password over the page.
+            headers.insert(
+                http::header::WWW_AUTHENTICATE,
+                HeaderValue::from_static(r#"Bearer realm="atoll""#),
+            );
+        }
         response.extensions_mut().insert(self);
         response
     }
@@ -173,6 +180,11 @@ impl From<DataError> for Refused {
         }
         let refused = Refused::new(error.reason(), error.to_string());
         match error {
+            DataError::NoAccess { refusal, operation } => {
+                let mut refused = Refused::from(refusal);
+                refused.0.operation = operation;
+                refused
+            }
             DataError::NotReached { missing, .. } => refused.missing(missing),
             DataError::AnswerTooLarge { limit } => refused.limit(limit),
             DataError::ConcernNotMet { dot, seen_by, .. } => refused.stands(dot, seen_by),

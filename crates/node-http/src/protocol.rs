@@ -2,10 +2,10 @@
 
 use std::convert::Infallible;
 
+use axum::Router;
 use axum::extract::Request;
 use axum::response::Response;
 use axum::routing::Route;
-use axum::{Router, middleware};
 use http::{HeaderValue, Method};
 use tower::{Layer, Service};
 
@@ -14,8 +14,7 @@ use atoll_api::openapi::Matter;
 
 use super::observe::Observe;
 use super::problem::{Refused, write_problem};
-use super::{Answer, Http, authorize};
-use atoll_node_access::Door;
+use super::{Answer, Http};
 
 /// A protocol over HTTP, and the state of its handlers. `matched` is a route as it was given to the router.
 pub trait Protocol: Clone + Send + Sync + 'static {
@@ -26,6 +25,12 @@ pub trait Protocol: Clone + Send + Sync + 'static {
 
     /// What a request is about, by which its caller is checked; `None` where there is nothing.
     fn matter(matched: &str, method: &Method) -> Option<Matter>;
+
+    /// Whether a request is let in whoever makes it, because credentials may follow in its body or on its socket. If those in
+    /// its headers do not count, it has a [`Refused`] that says why.
+    fn takes_strangers(_matched: &str, _path: &str) -> bool {
+        false
+    }
 
     /// Whether a request is refused while too many are under way.
     fn is_bounded(path: &str) -> bool;
@@ -53,7 +58,7 @@ pub trait Protocol: Clone + Send + Sync + 'static {
 pub struct Mounted(pub(super) Router);
 
 /// `inner` is a layer of the protocol's own, or `()`.
-pub fn mount<P, L>(protocol: P, routes: Router<P>, door: &Door, inner: L) -> Mounted
+pub fn mount<P, L>(protocol: P, routes: Router<P>, inner: L) -> Mounted
 where
     P: Protocol,
     L: Layer<Route> + Clone + Send + Sync + 'static,
@@ -65,13 +70,7 @@ where
 {
     let routes = routes.method_not_allowed_fallback(method_not_allowed);
     // As one layer: axum boxes each, and copies all below it for every request.
-    let observe = Observe(protocol.clone());
-    let routes = if door.is_open() {
-        routes.layer((observe, inner))
-    } else {
-        let authorize = middleware::from_fn_with_state(protocol.clone(), authorize::check::<P>);
-        routes.layer((observe, authorize, inner))
-    };
+    let routes = routes.layer((Observe(protocol.clone()), inner));
     Mounted(routes.with_state(protocol))
 }
 

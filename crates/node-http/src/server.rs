@@ -213,6 +213,7 @@ impl Serving {
         let Guest {
             stream,
             caller,
+            arrival,
             pass,
             not_after: _,
         } = guest;
@@ -226,6 +227,7 @@ impl Serving {
             spare: self.spare,
             activity: Arc::clone(&activity),
             caller,
+            arrival: Arc::new(arrival),
             upgrade,
             body_timeout: self.bounds.body_timeout,
         };
@@ -297,6 +299,7 @@ struct Requests {
     router: Router,
     activity: Arc<Activity>,
     caller: Option<Caller>,
+    arrival: Arc<atoll_node_access::Arrival>,
     upgrade: Upgrade,
     body_timeout: Duration,
 }
@@ -321,6 +324,7 @@ impl hyper::service::Service<http::Request<Incoming>> for Requests {
         if let Some(spare) = self.spare {
             request.extensions_mut().insert(spare);
         }
+        request.extensions_mut().insert(Arc::clone(&self.arrival));
         if let Some(caller) = &self.caller {
             request.extensions_mut().insert(caller.clone());
         }

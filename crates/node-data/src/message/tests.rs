@@ -34,6 +34,7 @@ fn write() -> Write {
         seen: vec![vector(2)],
         concern: WriteConcern::Regions(2),
         within: Duration::from_millis(250),
+        by: crate::Writer::default(),
         is_at_home: false,
     }
 }

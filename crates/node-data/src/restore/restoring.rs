@@ -8,6 +8,7 @@ use bytes::Bytes;
 use atoll_api::http::{Job, JobOptions, Reason, RestoreMode, RestoreRequest, Restored};
 use atoll_api::manifest::{ArchiveUrl, Moment};
 use atoll_archive::{Archive, ArchiveError, KeysWritten, Wanted};
+use atoll_core::permission::Verb;
 use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, DataType, Key, expiry};
 use atoll_store::engine::Read;
@@ -48,6 +49,17 @@ type Page = (BTreeMap<Key, (Slots, Slots)>, Option<Key>);
 /// Refuses what needs no archive to be refused, and begins the job.
 pub fn begin(data: &Data, request: RestoreRequest, options: JobOptions) -> Result<Job, Failure> {
     let inner = data.node();
+    for (name, verb) in request
+        .collections
+        .iter()
+        .flat_map(|name| [(name, Verb::Read), (name, Verb::Write)])
+    {
+        data.check_right(
+            verb,
+            &name.clone().into(),
+            request.prefix.as_deref().unwrap_or_default(),
+        )?;
+    }
     inner.job(
         Kind::Restore,
         request.name.clone(),
@@ -71,7 +83,7 @@ pub fn begin(data: &Data, request: RestoreRequest, options: JobOptions) -> Resul
                 after_ms: request.keep_after.map_or(u64::MAX, Moment::as_millis),
             };
             Ok(Restore {
-                data: data.clone(),
+                data: data.as_node(),
                 request,
                 options,
                 collections,

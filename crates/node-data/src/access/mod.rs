@@ -1,0 +1,185 @@
+//! For whom [`Data`] acts, and what they may do.
+//!
+//! | file | does |
+//! |---|---|
+//! | this one | keeps the users in memory as they are applied |
+//! | [`checks`] | refuses reads and writes |
+//! | [`signing_in`] | verifies credentials, and makes sessions |
+//! | [`users`] | shows and changes users and issuers |
+//! | [`upkeep`] | fetches keys, and deletes tokens that have ended |
+
+mod checks;
+mod signing_in;
+mod upkeep;
+mod users;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+use atoll_node_access::{Access, Actor, Book, Standing};
+use atoll_node_region::node::LocalRegion;
+use atoll_store::StoreError;
+use atoll_store::access::{self as records, Record};
+
+pub use self::signing_in::SESSION_LASTS;
+pub use self::users::Change as UserChange;
+use super::{Data, DataError};
+
+/// A follower that may lack a user or a grant waits so long for its leader, and then goes by what it has.
+const CATCHES_UP_WITHIN: Duration = Duration::from_secs(1);
+
+/// What a node keeps about users.
+pub(super) struct Users {
+    access: Access,
+    /// How many changes are in the book.
+    read: AtomicU64,
+    reading: Mutex<()>,
+    /// Held from reading the book until what was decided by it is committed.
+    changing: tokio::sync::Mutex<()>,
+    fetches: Mutex<BTreeMap<String, upkeep::Fetch>>,
+    /// Held while keys are fetched for a JWT: others with the same new key wait for that.
+    fetching: tokio::sync::Mutex<()>,
+}
+
+impl Users {
+    pub(super) fn new(node: &LocalRegion) -> Users {
+        Users {
+            access: Access::new(
+                node.me.name.clone(),
+                node.tls.is_some(),
+                node.clock.clone(),
+                node.surroundings.work,
+            ),
+            read: AtomicU64::new(0),
+            reading: Mutex::default(),
+            changing: tokio::sync::Mutex::default(),
+            fetches: Mutex::default(),
+            fetching: tokio::sync::Mutex::default(),
+        }
+    }
+}
+
+impl Data {
+    /// The same data, for somebody else.
+    pub fn acting_for(&self, actor: Actor) -> Data {
+        Data(Arc::clone(&self.0), actor)
+    }
+
+    pub(crate) fn as_node(&self) -> Data {
+        self.acting_for(self.0.users.access.node.clone())
+    }
+
+    pub fn actor(&self) -> &Actor {
+        &self.1
+    }
+
+    /// With every change that this node has applied.
+    pub fn access(&self) -> &Access {
+        let users = &self.0.users;
+        if users.read.load(Ordering::Acquire) != self.node().published.users.count() {
+            self.read_changes();
+        }
+        &users.access
+    }
+
+    /// While the state is being replaced it is half of one, and the book stays as it was.
+    fn read_changes(&self) {
+        let (users, node) = (&self.0.users, self.node());
+        let (_one, changes) = (
+            users.reading.lock().unwrap_or_else(PoisonError::into_inner),
+            &node.published.users,
+        );
+        let is_half = || node.published.is_replacing() || node.published.incarnation().is_copying;
+        let read = users.read.load(Ordering::Acquire);
+        if read == changes.count() || (read > 0 && is_half()) {
+            return;
+        }
+        let (count, keys) = changes.take();
+        let outcome = node.engine.snapshot(|state| {
+            let Some(keys) = keys else {
+                let mut whole = Book::default();
+                records::all(state, &mut |one| whole.set(one.key.as_str(), &one.versions))?;
+                return Ok(Changed::All(whole));
+            };
+            let records = keys.into_iter().map(|key| records::one(state, key));
+            records
+                .collect::<Result<_, StoreError>>()
+                .map(Changed::Some)
+        });
+        match outcome {
+            // A replacement has begun meanwhile. All are read again when it ends.
+            _ if read > 0 && is_half() => {}
+            Ok(Changed::All(whole)) => users.access.revise(|book| *book = whole),
+            Ok(Changed::Some(records)) => users.access.revise(|book| {
+                records
+                    .iter()
+                    .for_each(|one| book.set(one.key.as_str(), &one.versions))
+            }),
+            Err(error) => {
+                tracing::error!(%error, "the users could not be read, so nobody is let in");
+                users.access.revise(|book| *book = Book::sealed());
+                changes.note_all();
+            }
+        }
+        changes.status.send_replace(users.access.book().status());
+        users.read.store(count, Ordering::Release);
+    }
+
+    /// What the caller may do now.
+    pub fn standing(&self) -> Result<Arc<Standing>, DataError> {
+        Ok(self.access().standing(self.actor())?)
+    }
+
+    /// Is told of every change of users.
+    pub fn user_changes(&self) -> watch::Receiver<()> {
+        self.node().published.users.subscribe()
+    }
+
+    /// Ends when the caller may no longer do all that they could with `had`, and says why.
+    pub async fn has_lost(self, had: Arc<Standing>) -> DataError {
+        let mut changes = self.user_changes();
+        loop {
+            let now = match self.standing() {
+                Ok(now) if now.covers(&had) => now,
+                Ok(now) => return now.refusal("go on with all that it began").into(),
+                Err(error) => return error,
+            };
+            let left_ms = now.until_ms.map_or(u64::from(u32::MAX), |until| {
+                until.saturating_sub(self.node().clock.wall_ms())
+            });
+            let _ = tokio::time::timeout(
+                Duration::from_millis(left_ms.min(u32::MAX.into())),
+                changes.changed(),
+            )
+            .await;
+        }
+    }
+
+    /// For a follower that is about to refuse somebody.
+    async fn catch_up_on_users(&self) {
+        if !self.node().group.has_taken_over() {
+            let _ = tokio::time::timeout(CATCHES_UP_WITHIN, Box::pin(self.catch_up())).await;
+        }
+    }
+
+    /// What `check` says, by all that the region has acknowledged.
+    pub async fn check_current(
+        &self,
+        check: impl Fn(&Data) -> Result<(), DataError>,
+    ) -> Result<(), DataError> {
+        if check(self).is_ok() {
+            return Ok(());
+        }
+        Box::pin(self.catch_up_on_users()).await;
+        check(self)
+    }
+}
+
+enum Changed {
+    All(Book),
+    Some(Vec<Record>),
+}

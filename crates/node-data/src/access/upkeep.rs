@@ -1,0 +1,152 @@
+//! The chore `keep-access`.
+
+use std::collections::BTreeMap;
+use std::sync::{MutexGuard, PoisonError};
+use std::time::Duration;
+
+use atoll_node_access::fetch_keys;
+use atoll_node_host::chores;
+
+use super::users::Change;
+use crate::Data;
+
+const ROUND: Duration = Duration::from_secs(5);
+/// So that a key which its issuer has withdrawn counts for less than a minute.
+const FETCHED_EVERY: Duration = Duration::from_secs(30);
+/// However many JWTs name a key that is not known.
+const FETCHED_AT_MOST_EVERY: Duration = Duration::from_secs(5);
+const TIDIED_EVERY: Duration = Duration::from_secs(60);
+const CLEARED_EVERY: Duration = Duration::from_secs(3600);
+const CLEARED_AT_ONCE: usize = 1000;
+
+/// The last attempt to fetch an issuer's keys.
+pub(super) struct Fetch {
+    at: Duration,
+    problem: Option<String>,
+}
+
+impl Data {
+    pub async fn keep_access(self) {
+        let (data, node) = (self.as_node(), self.node());
+        let (mut tidied, mut cleared, mut has_warned) = (Duration::ZERO, Duration::ZERO, false);
+        loop {
+            // For the status and the metrics, which ask nobody.
+            data.access();
+            chores::rest(ROUND).await;
+            let (access, now) = (data.access(), node.clock.elapsed());
+            if now >= tidied + TIDIED_EVERY {
+                access.tidy();
+                tidied = now;
+            }
+            if !node.group.has_taken_over() || data.check_whole().is_err() {
+                continue;
+            }
+            if !access.is_closed()
+                && node.tls.is_some()
+                && !std::mem::replace(&mut has_warned, true)
+            {
+                tracing::warn!(
+                    "this store is open: all who reach it may read and write everything; `spec.access.closed` or `atoll access close` ends that"
+                );
+            }
+            data.fetch_all().await;
+            if now >= cleared + CLEARED_EVERY && !data.clear_tokens().await {
+                cleared = now;
+            }
+        }
+    }
+
+    async fn fetch_all(&self) {
+        let issuers = self.access().book().all_trusted();
+        let due = issuers
+            .iter()
+            .filter(|one| !self.is_fresh(&one.name, FETCHED_EVERY));
+        futures_util::future::join_all(due.map(|one| self.fetch(&one.name))).await;
+        for one in &issuers {
+            if let Some(problem) = self.problem_of(&one.name) {
+                chores::failed(format!(
+                    "the keys of issuer {} are not fetched, and those from before count: {problem}",
+                    one.name
+                ));
+            }
+        }
+    }
+
+    /// Answers whether there may be more.
+    async fn clear_tokens(&self) -> bool {
+        let edits = self
+            .access()
+            .book()
+            .clear_tokens(self.node().clock.wall_ms(), CLEARED_AT_ONCE);
+        let is_full = edits.len() == CLEARED_AT_ONCE;
+        !edits.is_empty()
+            && self
+                .edit_users(Change::default(), |_| Ok(edits))
+                .await
+                .is_ok()
+            && is_full
+    }
+
+    pub(super) async fn fetch_unless_fresh(&self, name: &str) {
+        let _one = self.0.users.fetching.lock().await;
+        if !self.is_fresh(name, FETCHED_AT_MOST_EVERY) {
+            self.fetch(name).await;
+            self.catch_up_on_users().await;
+        }
+    }
+
+    /// Fetches an issuer's keys, and writes them if they have changed. What cannot be fetched changes nothing.
+    pub(super) async fn fetch(&self, name: &str) {
+        let all = self.access().book().all_trusted();
+        let Some(trusted) = all
+            .into_iter()
+            .find(|one| one.name == name && one.issuer.jwks.is_none())
+        else {
+            self.fetches().remove(name);
+            return;
+        };
+        let fetching = async {
+            let keys = Box::pin(fetch_keys(&trusted.issuer)).await?;
+            let edits = self
+                .access()
+                .book()
+                .put_keys(&trusted, keys)
+                .map_err(|error| error.to_string())?;
+            // A region that takes no writes gets them from the others.
+            if !edits.is_empty() && self.node().may_originate().is_ok() {
+                let writing = self
+                    .as_node()
+                    .edit_users(Change::default(), |_| Ok(edits))
+                    .await;
+                writing.map_err(|error| error.to_string())?;
+            }
+            Ok(())
+        };
+        let problem = fetching.await.err();
+        self.fetches().insert(
+            name.to_owned(),
+            Fetch {
+                at: self.node().clock.elapsed(),
+                problem,
+            },
+        );
+    }
+
+    fn is_fresh(&self, name: &str, within: Duration) -> bool {
+        self.fetches()
+            .get(name)
+            .is_some_and(|last| self.node().clock.elapsed() < last.at + within)
+    }
+
+    pub(super) fn problem_of(&self, name: &str) -> Option<String> {
+        self.fetches().get(name)?.problem.clone()
+    }
+
+    fn fetches(&self) -> MutexGuard<'_, BTreeMap<String, Fetch>> {
+        self.0
+            .users
+            .fetches
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+}

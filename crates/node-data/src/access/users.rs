@@ -1,0 +1,260 @@
+//! Shows and changes users and issuers.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use atoll_api::access::{
+    AccessState, Administration, Issuer, IssuerStatus, NewPassword, NewToken, TokenRequest, User,
+    UserList, UserSpec,
+};
+use atoll_api::http::{Reason, WriteConcern};
+use atoll_core::Level;
+use atoll_node_access::{Author, Book, Edit, Minting, NoAccess, Shown};
+
+use crate::commit::{Receipt, Write};
+use crate::{Data, DataError};
+
+/// How a change is made.
+#[derive(Clone, Default)]
+pub struct Change {
+    pub concern: WriteConcern,
+    /// For the concern.
+    pub within: Duration,
+    /// See `User::managed_by`.
+    pub manager: Option<String>,
+}
+
+type Changed = Result<Receipt, DataError>;
+
+fn author<'a>(name: &'a str, manager: Option<&'a str>) -> Author<'a> {
+    Author {
+        name,
+        manager,
+        drawn: rand::random(),
+    }
+}
+
+impl Data {
+    pub fn access_state(&self) -> Result<AccessState, DataError> {
+        let mut state = AccessState::default();
+        self.read_users(|book| {
+            (state.closed, state.users, state.issuers) =
+                (book.is_closed(), book.user_count(), book.issuers().len())
+        })?;
+        state.without_credentials = self.access().anonymous_uses();
+        Ok(state)
+    }
+
+    pub fn users(&self, start: &str, limit: usize) -> Result<UserList, DataError> {
+        self.read_users(|book| book.users(start, limit, self.node().clock.wall_ms()))
+    }
+
+    pub fn user(&self, name: &str) -> Result<Option<User>, DataError> {
+        self.check_is_or_grants(name)?;
+        self.check_whole()?;
+        Ok(self.access().book().user(name, self.node().clock.wall_ms()))
+    }
+
+    pub fn issuers(&self) -> Result<Vec<IssuerStatus>, DataError> {
+        let mut issuers = self.read_users(Book::issuers)?;
+        for one in &mut issuers {
+            one.problem = self.problem_of(&one.name);
+        }
+        Ok(issuers)
+    }
+
+    fn read_users<T>(&self, read: impl FnOnce(&Book) -> T) -> Result<T, DataError> {
+        self.check_administers(Administration::Grant)?;
+        self.check_whole()?;
+        Ok(read(&self.access().book()))
+    }
+
+    /// Refuses all but a user itself, and those who may grant.
+    pub fn check_is_or_grants(&self, name: &str) -> Result<(), DataError> {
+        match self.access().is_user(self.actor(), name) {
+            true => Ok(()),
+            false => self.check_administers(Administration::Grant),
+        }
+    }
+
+    pub async fn close(&self, closed: bool, how: Change) -> Changed {
+        self.check_administers(Administration::Grant)?;
+        let node = self.node();
+        let for_nodes = node.config.node.as_ref().and_then(|own| own.listen);
+        let is_local = [node.config.listen]
+            .into_iter()
+            .chain(for_nodes)
+            .all(|address| address.ip().is_loopback());
+        if closed && node.tls.is_none() && !is_local {
+            let detail = "closed: without certificates everybody who reaches a node can pass for another one; give the nodes certificates first";
+            return Err(NoAccess::new(Reason::InvalidValue, detail).into());
+        }
+        self.edit_users(how, |_| Ok(Book::close(closed))).await
+    }
+
+    pub async fn put_user(&self, name: &str, spec: UserSpec, how: Change) -> Changed {
+        self.check_administers(Administration::Grant)?;
+        let (by, manager) = (self.standing()?, how.manager.clone());
+        let author = author(by.who(), manager.as_deref());
+        self.edit_users(how, |book| book.put_user(name, spec, author))
+            .await
+    }
+
+    pub async fn remove_user(&self, name: &str, how: Change) -> Changed {
+        self.check_administers(Administration::Grant)?;
+        let by = self.standing()?;
+        self.edit_users(how, |book| book.remove_user(name, author(by.who(), None)))
+            .await
+    }
+
+    /// A token that a user makes for itself ends no later than the one that it has shown.
+    pub async fn add_token(
+        &self,
+        name: &str,
+        request: TokenRequest,
+        how: Change,
+    ) -> Result<(Receipt, NewToken), DataError> {
+        self.check_is_or_grants(name)?;
+        let own = self.standing()?;
+        let until_ms = own
+            .until_ms
+            .filter(|_| own.by == "token" && own.administration != Some(Administration::Grant));
+        let minting = Minting {
+            request,
+            until_ms,
+            ..self.minting()
+        };
+        self.change_users(how, |book| book.add_token(name, minting))
+            .await
+    }
+
+    pub(super) fn minting(&self) -> Minting {
+        Minting {
+            request: TokenRequest::default(),
+            secret: rand::random(),
+            now_ms: self.node().clock.wall_ms(),
+            until_ms: None,
+            rests_on: None,
+        }
+    }
+
+    pub async fn revoke_token(&self, name: &str, id: &str, how: Change) -> Changed {
+        self.check_is_or_grants(name)?;
+        self.edit_users(how, |book| book.revoke_token(name, id))
+            .await
+    }
+
+    /// `from` is where the request came from: a wrong old password counts as a failure to sign in.
+    pub async fn put_password(
+        &self,
+        name: &str,
+        new: NewPassword,
+        from: Option<IpAddr>,
+        how: Change,
+    ) -> Changed {
+        self.check_is_or_grants(name)?;
+        if let Some(password) = &new.old_password {
+            let shown = self
+                .sign_in_strictly(
+                    Shown::Password {
+                        user: name,
+                        password,
+                    },
+                    from,
+                )
+                .await?;
+            if !matches!(
+                shown.actor().proof(),
+                atoll_node_access::Proof::Password { .. }
+            ) {
+                return Err(NoAccess::unauthorized(
+                    "oldPassword is the password itself, not a token",
+                )
+                .into());
+            }
+        } else if self.check_administers(Administration::Grant).is_err() {
+            let detail = "send oldPassword too, or have an administrator set the password";
+            return Err(NoAccess::new(Reason::Forbidden, detail).into());
+        }
+        let hash = self.access().hash(new.password).await?;
+        self.edit_users(how, |book| book.put_password(name, hash))
+            .await
+    }
+
+    /// It stands also if its keys cannot be fetched now. [`Data::issuers`] says why.
+    pub async fn put_issuer(&self, name: &str, issuer: Issuer, how: Change) -> Changed {
+        self.check_administers(Administration::Grant)?;
+        let manager = how.manager.clone();
+        let author = author("", manager.as_deref());
+        let receipt = self
+            .edit_users(how, |book| book.put_issuer(name, issuer, author))
+            .await?;
+        self.fetch(name).await;
+        Ok(receipt)
+    }
+
+    pub async fn remove_issuer(&self, name: &str, how: Change) -> Changed {
+        self.check_administers(Administration::Grant)?;
+        self.edit_users(how, |book| book.remove_issuer(name)).await
+    }
+
+    /// A token of a user who may do everything, for whoever runs this node in their own process. It takes the place of its others.
+    pub async fn appoint(&self, name: &str, spec: UserSpec) -> Result<NewToken, DataError> {
+        let (data, author) = (self.as_node(), author(name, None));
+        data.edit_users(Change::default(), |book| book.put_user(name, spec, author))
+            .await?;
+        data.catch_up().await?;
+        let former = data.user(name)?.map(|user| user.tokens).unwrap_or_default();
+        let (_, token) = data
+            .add_token(name, TokenRequest::default(), Change::default())
+            .await?;
+        for one in former {
+            data.revoke_token(name, &one.id, Change::default()).await?;
+        }
+        Ok(token)
+    }
+
+    pub(super) async fn edit_users(
+        &self,
+        how: Change,
+        decide: impl FnOnce(&Book) -> Result<Vec<Edit>, NoAccess>,
+    ) -> Changed {
+        Ok(self
+            .change_users(how, |book| Ok((decide(book)?, ())))
+            .await?
+            .0)
+    }
+
+    /// Writes what is decided by the book, with the context of that book: a removal that arrives meanwhile stands beside it.
+    pub(super) async fn change_users<T>(
+        &self,
+        how: Change,
+        decide: impl FnOnce(&Book) -> Result<(Vec<Edit>, T), NoAccess>,
+    ) -> Result<(Receipt, T), DataError> {
+        let (node, editor) = (self.node(), self.standing()?);
+        node.check_level(Level::ACCESS, "users")?;
+        self.check_whole()?;
+        self.check_concern(how.concern)?;
+        let turn = self.0.users.changing.lock().await;
+        let context = node.vector();
+        let (edits, answer) = {
+            let book = self.access().book();
+            let (edits, answer) = decide(&book)?;
+            // With certificates there is always an administrator.
+            if node.tls.is_none() && editor.administration == Some(Administration::Grant) {
+                book.check_not_locked_out(&edits, &editor.users, node.clock.wall_ms())?;
+            }
+            (edits, answer)
+        };
+        let intents = edits
+            .into_iter()
+            .map(|edit| edit.intent(&context))
+            .collect::<Result<_, _>>()?;
+        let mut receipt = Box::pin(self.write(Write::of(intents))).await.result?;
+        drop(turn);
+        receipt.seen_by = self
+            .confirm(&receipt.written, how.concern, how.within)
+            .await?;
+        Ok((receipt, answer))
+    }
+}
