@@ -77,16 +77,7 @@ impl Call {
         // Depth is checked for each document: nothing before that recurses without a bound.
         let parse =
             move || parse(str::from_utf8(&v1::json::text(bytes, usize::MAX)?).unwrap_or_default());
-        if is_short {
-            parse()
-        } else {
-            self.http
-                .data()
-                .work()
-                .run(parse)
-                .await
-                .map_err(|_| DataError::EndedEarly)?
-        }
+        parsed(&self.http, is_short, parse).await
     }
 
     pub(super) async fn members(&self, body: Body) -> Result<Params> {
@@ -157,9 +148,29 @@ impl Call {
 /// Of a body that is empty or an object.
 pub(super) async fn members(http: &Http, body: Body) -> Result<Params> {
     let held = v1::body::read(http, body, QUERY_BYTES_MAX).await?;
-    let text = v1::json::text(Bytes::clone(&held), json::DEPTH_MAX)?;
-    match str::from_utf8(&text).unwrap_or_default() {
+    let bytes = Bytes::clone(&held);
+    let is_short = bytes.len() <= PARSED_AT_ONCE_BYTES;
+    let parse = move || match str::from_utf8(&v1::json::text(bytes, json::DEPTH_MAX)?)
+        .unwrap_or_default()
+    {
         "" => Ok(Params::default()),
         text => Params::of_members(text),
+    };
+    parsed(http, is_short, parse).await
+}
+
+async fn parsed<T: Send + 'static>(
+    http: &Http,
+    is_short: bool,
+    parse: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    match is_short {
+        true => parse(),
+        false => http
+            .data()
+            .work()
+            .run(parse)
+            .await
+            .map_err(|_| DataError::EndedEarly)?,
     }
 }

@@ -90,18 +90,17 @@ impl Databases {
     async fn all<T>(&self, choose: impl Fn(&str, &Totals) -> Option<T>) -> Result<Vec<T>> {
         let (mut span, mut chosen) = (Span::default(), Vec::new());
         loop {
-            let page = self
+            let (page, goes_on) = self
                 .http
                 .data()
-                .databases(self.collection.clone(), span.clone(), PAGE)
+                .databases(self.collection.clone(), &mut span, PAGE)
                 .await?;
             chosen.extend(
                 page.iter()
                     .filter_map(|(name, totals)| choose(name.as_str(), totals)),
             );
-            match page.get(PAGE - 1) {
-                Some((last, _)) => span.pass(last.key().as_bytes()),
-                None => return Ok(chosen),
+            if !goes_on {
+                return Ok(chosen);
             }
         }
     }
@@ -120,7 +119,10 @@ impl Databases {
             None => Err(DataError::NoDatabase.into()),
         };
         match described {
-            Err(error) if error.name == "not_found" => Ok(json!({"key": key, "error": error.name})),
+            // One that is not the caller's is like one that is not there.
+            Err(error) if matches!(error.status, 401 | 403 | 404) => {
+                Ok(json!({"key": key, "error": "not_found"}))
+            }
             info => Ok(json!({"key": key, "info": info?})),
         }
     }

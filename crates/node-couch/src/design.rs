@@ -198,7 +198,8 @@ impl Design {
 
 /// Who asks. There are no users.
 pub(super) fn user(database: &Database) -> Json {
-    json!({"db": database.name.as_str(), "name": null, "roles": ["_admin"]})
+    let user = super::session::user(&database.data);
+    json!({"db": database.name.as_str(), "name": user["name"], "roles": user["roles"]})
 }
 
 pub(super) fn source(role: Role, text: &str, design: &Json, last: &[Json]) -> Arc<Source> {

@@ -91,6 +91,7 @@ impl From<Refused> for Error {
             (_, 404) => (404, "not_found"),
             (_, 408) => (408, "timeout"),
             (_, 413) => (413, "too_large"),
+            (_, 429) => (429, "too_many_requests"),
             (_, 503) => (503, "service_unavailable"),
             (_, 507) => (507, "insufficient_storage"),
             (_, ..500) => (400, "bad_request"),
@@ -134,7 +135,7 @@ impl IntoResponse for Error {
             self.status,
             &json!({"error": self.name, "reason": self.reason}),
         );
-        if self.status == 503 {
+        if matches!(self.status, 429 | 503) {
             response
                 .headers_mut()
                 .insert(RETRY_AFTER, HeaderValue::from(1));

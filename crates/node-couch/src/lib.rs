@@ -3,7 +3,7 @@
 //! | files | do |
 //! |---|---|
 //! | [`route`], [`call`], [`params`], [`gzip`], [`error`], [`out`], [`json`] | requests and answers |
-//! | [`server`], [`databases`] | the server and its databases |
+//! | [`server`], [`databases`], [`session`] | the server, its databases, and signing in |
 //! | [`incoming`], [`mod@validate`], [`mod@write`] | check and store documents |
 //! | [`shown`], [`read`], [`walk`], [`all_docs`] | read them |
 //! | [`attachments`], [`multipart`] | stream files |
@@ -38,6 +38,7 @@ mod read;
 mod reduce;
 mod route;
 mod server;
+mod session;
 mod shown;
 mod validate;
 mod view;
@@ -53,7 +54,6 @@ use http::Method;
 
 use atoll_api::openapi::Matter;
 
-use atoll_node_access::Door;
 use atoll_node_http::{Http, Mounted, Protocol, Refused, mount};
 
 type Result<T, E = error::Error> = std::result::Result<T, E>;
@@ -73,14 +73,24 @@ impl Couch {
         }
     }
 
-    pub fn mount(&self, door: &Door) -> Mounted {
+    pub fn mount(&self) -> Mounted {
         let routes = Router::new().route("/couch/{*rest}", routing::any(serve));
-        mount(self.clone(), routes, door, ())
+        mount(self.clone(), routes, ())
     }
 }
 
 async fn serve(State(couch): State<Couch>, request: Request) -> Response {
-    route::answer(couch, request).await.into_response()
+    let (mut parts, body) = request.into_parts();
+    let http = couch.http.for_caller(&mut parts);
+    let request = Request::from_parts(parts, body);
+    match session::is_at(request.uri().path()) {
+        true => Box::pin(session::answer(&http, request))
+            .await
+            .into_response(),
+        false => route::answer(Couch { http, ..couch }, request)
+            .await
+            .into_response(),
+    }
 }
 
 impl Protocol for Couch {
@@ -96,6 +106,10 @@ impl Protocol for Couch {
         Some(Matter::Data)
     }
 
+    fn takes_strangers(_: &str, path: &str) -> bool {
+        session::is_at(path)
+    }
+
     fn is_bounded(_: &str) -> bool {
         true
     }
@@ -105,6 +119,11 @@ impl Protocol for Couch {
     }
 
     fn word(response: &mut Response, refused: Refused, _: &str) {
-        *response = error::Error::from(refused).into_response();
+        let said = std::mem::replace(response, error::Error::from(refused).into_response());
+        for name in [http::header::RETRY_AFTER, http::header::WWW_AUTHENTICATE] {
+            response
+                .headers_mut()
+                .extend(said.headers().get(&name).map(|value| (name, value.clone())));
+        }
     }
 }

@@ -11,6 +11,7 @@ use http::header::CONTENT_ENCODING;
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 
+use atoll_core::permission::Verb;
 use atoll_core::revisions::keys::{self, Name};
 use atoll_core::revisions::{ANCESTORS_MAX, Order};
 use atoll_core::{CollectionName, DataType};
@@ -115,6 +116,11 @@ pub(super) async fn answer(Couch { http, indexes }: Couch, request: Request) -> 
         collection,
         name,
     };
+    // Before any body is read. What is written is checked once more when it is committed.
+    database.check(Verb::Read)?;
+    if writes(method, below) {
+        database.check(Verb::Write)?;
+    }
     of_database(
         Call {
             http,
@@ -134,12 +140,33 @@ fn collection(http: &Http, name: &str) -> Result<CollectionName> {
     let name = name.parse().map_err(|_| {
         Error::not_found("write /couch/COLLECTION/DATABASE, with a collection of type Revisions")
     })?;
+    http.data().check_concerned(Verb::Read, &name)?;
     match lens(&http.data().catalog(), &name)?.spec.data_type {
         DataType::Revisions => Ok(name),
         other => Err(Error::not_found(format!(
             "collection {name} is a {}; use /v1/collections/{name}, or declare one of type Revisions",
             other.name()
         ))),
+    }
+}
+
+/// Many questions are asked by POST.
+fn writes(method: &str, place: &[&str]) -> bool {
+    const QUESTIONS: [&str; 9] = [
+        "_all_docs",
+        "_bulk_get",
+        "_changes",
+        "_design_docs",
+        "_explain",
+        "_find",
+        "_local_docs",
+        "_missing_revs",
+        "_revs_diff",
+    ];
+    match (method, place) {
+        ("GET", _) | ("POST", ["_design", _, "_view", ..]) => false,
+        ("POST", [name, ..]) => !QUESTIONS.contains(name),
+        _ => true,
     }
 }
 
@@ -212,7 +239,9 @@ fn of_database(call: Call, body: Body, method: &str, place: &[&str]) -> Result<H
 /// Of an address that is no document's, if nothing has answered.
 fn refusal(place: &[&str]) -> Option<Error> {
     Some(match place {
-        ["_security"] => absent("there are no users; let a proxy decide who may use a database"),
+        ["_security"] => absent(
+            "give users the keys that begin with the database's name and a colon, at /v1/access/users",
+        ),
         ["_revs_limit"] => absent("it is always 1000"),
         ["_purge" | "_purged_infos_limit" | "_purged_infos"] => {
             absent("delete the document, and compact its database")

@@ -75,13 +75,9 @@ pub(super) async fn answer(
                     )));
                 }
             },
-            // There are no users: nobody has a name, and everybody may do everything.
-            ("GET", ["_session"]) => {
-                json!({"ok": true, "userCtx": {"name": null, "roles": ["_admin"]}, "info": {}})
-            }
-            (_, ["_session" | "_users", ..]) => {
+            (_, ["_users", ..]) => {
                 return Err(Error::not_found(
-                    "there are no users; go on without logging in",
+                    "users are the store's, at /v1/access/users",
                 ));
             }
             (_, ["_replicate" | "_replicator" | "_scheduler", ..]) => {
@@ -156,6 +152,14 @@ pub(super) async fn order(call: Call, order: Order) -> Result<Response> {
         return Err(Error::bad_request(
             "this would delete the whole database, which has no `rev`; a document's id is missing in the address",
         ));
+    }
+    if order == Order::Delete
+        && database.data.bounds()?.is_some()
+        && !super::validate::validators(database).await?.is_empty()
+    {
+        database
+            .data
+            .check_is_above_validators("delete a database that has a validate_doc_update")?;
     }
     for answer in database
         .write(vec![(

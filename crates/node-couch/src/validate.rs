@@ -48,7 +48,12 @@ pub(super) async fn validate(
             *outcome = Box::pin(design.check(database)).await.err().map(Err);
         }
     }
-    let designs = Design::all_with(database, FUNCTION).await?;
+    // Local documents are put to no function.
+    if documents.iter().all(|one| one.id.starts_with(keys::LOCAL)) {
+        return Ok(());
+    }
+    let designs = validators(database).await?;
+    guard(database, &designs, documents, outcomes);
     let function = |design: &Design| {
         design.function(
             Role::Validate,
@@ -61,14 +66,47 @@ pub(super) async fn validate(
         (0..documents.len())
             .filter(|&n| outcomes[n].is_none() && !documents[n].id.starts_with('_')),
     );
-    let with_function = designs
-        .iter()
-        .filter(|design| design.json[FUNCTION].is_string() && !open.is_empty());
+    let with_function = designs.iter().filter(|_| !open.is_empty());
     let sources: Vec<_> = with_function.map(function).collect::<Result<_>>()?;
     if sources.is_empty() {
         return Ok(());
     }
     Box::pin(judge(database, &sources, documents, &open, outcomes)).await
+}
+
+/// The design documents that have the function.
+pub(super) async fn validators(database: &Database) -> Result<Vec<Design>> {
+    let mut designs = Design::all_with(database, FUNCTION).await?;
+    designs.retain(|design| design.json[FUNCTION].is_string());
+    Ok(designs)
+}
+
+/// Whoever is judged by a function does not add, change or delete one.
+fn guard(
+    database: &Database,
+    validators: &[Design],
+    documents: &[Incoming],
+    outcomes: &mut [Outcome],
+) {
+    for (Incoming { id, edit, .. }, outcome) in documents
+        .iter()
+        .zip(outcomes)
+        .filter(|(one, _)| one.id.starts_with(keys::DESIGN))
+    {
+        let has_one = || {
+            lenient::parse(&edit.body.json)
+                .unwrap_or_default()
+                .get(FUNCTION)
+                .is_some()
+        };
+        if let Err(refusal) = database
+            .data
+            .check_is_above_validators("change a validate_doc_update")
+            && (validators.iter().any(|design| design.id == *id) || has_one())
+        {
+            *outcome = Some(Err(Error::from(refusal).for_replicators()));
+        }
+    }
 }
 
 async fn judge(

@@ -23,6 +23,7 @@ pub(super) enum Code {
     Restart = 1012,
     Busy = 1013,
     Malformed = 4400,
+    Unauthorized = 4401,
     Forbidden = 4403,
     NotFound = 4404,
     IdTaken = 4409,
@@ -33,6 +34,8 @@ pub(super) enum Code {
 pub(super) struct Close {
     pub(super) code: Code,
     pub(super) reason: String,
+    /// Whether it is for want of a right.
+    is_of_rights: bool,
 }
 
 impl Code {
@@ -40,6 +43,7 @@ impl Code {
         Close {
             code: self,
             reason: reason.into(),
+            is_of_rights: false,
         }
     }
 }
@@ -47,7 +51,7 @@ impl Code {
 impl Close {
     /// Whether other texts on the same connection can go on.
     pub(super) fn is_of_one_text(&self) -> bool {
-        matches!(self.code, Code::TooLarge | Code::IdTaken | Code::Deleted)
+        matches!(self.code, Code::TooLarge | Code::IdTaken | Code::Deleted) || self.is_of_rights
     }
 
     pub(super) fn frame(&self) -> CloseFrame {
@@ -84,14 +88,18 @@ impl From<Refused> for Close {
         let code = match problem.reason() {
             Some(Reason::UnknownCollection | Reason::TypeMismatch) => Code::NotFound,
             Some(Reason::InvalidKey | Reason::InvalidValue) => Code::Malformed,
-            Some(Reason::WrongState) => Code::Forbidden,
+            Some(Reason::Unauthorized) => Code::Unauthorized,
+            Some(Reason::WrongState | Reason::Forbidden) => Code::Forbidden,
             Some(Reason::TooLarge) => Code::TooLarge,
-            Some(Reason::Overloaded) => Code::Busy,
+            Some(Reason::Overloaded | Reason::TooManyRequests) => Code::Busy,
             Some(Reason::NoLeader | Reason::Joining | Reason::Draining | Reason::RolledBack) => {
                 Code::Restart
             }
             _ => Code::Failed,
         };
-        code.because(problem.detail)
+        Close {
+            is_of_rights: matches!(problem.status, 401 | 403),
+            ..code.because(problem.detail)
+        }
     }
 }

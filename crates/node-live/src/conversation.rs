@@ -7,10 +7,12 @@ use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
+use atoll_core::permission::Verb;
 use atoll_core::text;
 use atoll_core::{CollectionName, Key};
 
 use super::close::{Close, Code};
+use super::credentials::Credentials;
 use super::cursors;
 use super::message::{Heard, Said};
 use super::outbox::{Told, Waiting};
@@ -29,7 +31,9 @@ const BYTES_A_PERMIT: usize = 16 << 10;
 const NAME_BYTES_MAX: usize = 1100;
 
 pub(super) struct Conversation {
-    data: Data,
+    credentials: Credentials,
+    /// Says when rights may have changed.
+    pub(super) user_changes: tokio::sync::watch::Receiver<()>,
     rooms: Arc<Rooms>,
     collection: CollectionName,
     /// Whether messages name their text.
@@ -48,11 +52,26 @@ pub(super) struct Conversation {
 
 struct Session {
     name: Option<Arc<str>>,
+    /// For whoever has opened it.
     text: Text,
+    /// What its client was told, or may assume.
+    may_write: bool,
     seat: Seat,
     /// Acknowledgements that wait until the client's difference is durable. Hocuspocus counts all that it typed offline as
     /// one change, and would take the first acknowledgement for that.
     held: Option<usize>,
+}
+
+impl Session {
+    fn check(&self) -> Result<(), Close> {
+        if self.text.data.bounds()?.is_some() {
+            self.text.check(Verb::Read)?;
+            self.may_write
+                .then(|| self.text.check(Verb::Write))
+                .transpose()?;
+        }
+        Ok(())
+    }
 }
 
 /// A text's key by its name.
@@ -66,14 +85,18 @@ pub(super) fn key(name: &str) -> Result<Key, Close> {
 impl Conversation {
     /// With a key it is one of y-websocket, where the node speaks first.
     pub(super) async fn begin(
-        data: Data,
+        credentials: Credentials,
         rooms: Arc<Rooms>,
         collection: CollectionName,
         key: Option<Key>,
     ) -> Result<Conversation, Close> {
-        data.check_has_texts(&collection).await?;
+        // Hocuspocus says later who it is.
+        if !credentials.data().access().is_closed() {
+            credentials.data().check_has_texts(&collection).await?;
+        }
         let mut conversation = Conversation {
-            data,
+            user_changes: credentials.data().user_changes(),
+            credentials,
             rooms,
             collection,
             is_hocuspocus: key.is_none(),
@@ -86,13 +109,28 @@ impl Conversation {
             has_spoken: false,
         };
         if let Some(key) = key {
-            conversation.join(None, key).await?;
+            let data = conversation.credentials.sign_in("").await?;
+            conversation.join(None, key, data).await?;
         }
         Ok(conversation)
     }
 
     pub(super) fn has_texts(&self) -> bool {
         !self.sessions.is_empty()
+    }
+
+    /// Whether long messages are taken of it.
+    pub(super) fn is_known(&self) -> bool {
+        self.has_texts() || !self.credentials.data().access().is_closed()
+    }
+
+    /// Ends the texts for which a right is gone.
+    pub(super) fn check_rights(&mut self) -> Result<(), Close> {
+        let lost = |(id, session): (&u64, &Session)| Some((*id, session.check().err()?));
+        for (id, why) in Vec::from_iter(self.sessions.iter().filter_map(lost)) {
+            self.tell(id, Told::Removed(Box::new(why)))?;
+        }
+        Ok(())
     }
 
     /// Clients give a connection up on which they hear nothing.
@@ -128,7 +166,7 @@ impl Conversation {
                 Ok(())
             }
             (Some(Some(id)), heard) => self.answer(id, message, heard).await,
-            (None, heard) | (Some(None), heard @ Heard::Token) => {
+            (None, heard) | (Some(None), heard @ Heard::Token(_)) => {
                 Box::pin(self.open(name, message, heard)).await
             }
             (Some(None), _) => Ok(()),
@@ -138,9 +176,13 @@ impl Conversation {
 
     /// Takes what a room says.
     pub(super) fn tell(&mut self, id: u64, told: Told) -> Result<(), Close> {
-        let Some(Session { name, held, .. }) = self.sessions.get_mut(&id) else {
+        let Some(session) = self.sessions.get_mut(&id) else {
             return Ok(());
         };
+        let told = session
+            .check()
+            .map_or_else(|why| Told::Removed(Box::new(why)), |()| told);
+        let Session { name, held, .. } = session;
         match (told, name.clone()) {
             (Told::Update(update), name) => self
                 .replies
@@ -191,21 +233,28 @@ impl Conversation {
             .split_once('\0')
             .filter(|_| name.len() <= NAME_BYTES_MAX)
             .map_or(name, |(key, _)| key))?;
-        let id = self.join(Some(name.into()), key).await?;
+        let token = if let Heard::Token(token) = heard {
+            token
+        } else {
+            ""
+        };
+        let data = self.credentials.sign_in(token).await?;
+        let id = self.join(Some(name.into()), key, data).await?;
         self.answer(id, message, heard).await
     }
 
     /// Joins before it reads, so that no update falls between the two.
-    async fn join(&mut self, name: Option<Arc<str>>, key: Key) -> Result<u64, Close> {
+    async fn join(&mut self, name: Option<Arc<str>>, key: Key, data: Data) -> Result<u64, Close> {
+        data.catch_up().await?;
+        data.check_has_texts(&self.collection).await?;
         let text = Text {
-            data: self.data.clone(),
+            data,
             collection: self.collection.clone(),
             key,
         };
-        self.data.catch_up().await?;
         let outbox = self.waiting.outbox();
         let id = outbox.session;
-        let seat = self.rooms.join(&text, outbox).await?;
+        let seat = self.rooms.join(&text.for_all_readers()?, outbox).await?;
         let speaks_first = name.is_none();
         let read = text.read(move |reader| {
             let vector = if speaks_first {
@@ -230,6 +279,7 @@ impl Conversation {
             id,
             Session {
                 name,
+                may_write: text.check(Verb::Write).is_ok(),
                 text,
                 seat,
                 held: None,
@@ -244,6 +294,7 @@ impl Conversation {
         let Some(Session {
             name,
             text,
+            may_write,
             seat,
             held,
         }) = self.sessions.get_mut(&id)
@@ -265,13 +316,22 @@ impl Conversation {
                 held.get_or_insert(0);
             }
             Heard::Difference(update) | Heard::Update(update) => {
-                let mut update = Checked::of(message.slice_ref(update), &self.data).await?;
+                let mut update = Checked::of(message.slice_ref(update), &text.data).await?;
+                if !*may_write {
+                    let said = match Box::pin(unless_known(text, update)).await?.is_empty() {
+                        true => name.map(|_| Said::Durable),
+                        false => Some(Said::NotTaken("this text may only be read")),
+                    };
+                    self.replies.extend(said.map(|said| said.write(name)));
+                    return Ok(());
+                }
                 if is_difference && !update.inserts && !update.is_empty() {
                     update = Box::pin(unless_known(text, update)).await?;
                 }
                 let is_acknowledged = name.is_some();
                 seat.send(Event::Update(Box::new(Pending {
                     from: seat.id,
+                    by: text.data.clone(),
                     update,
                     is_difference,
                     is_acknowledged,
@@ -283,8 +343,19 @@ impl Conversation {
                 seat.send(Event::Cursors(seat.id, cursors::read(states)?, permit));
             }
             Heard::AskCursors => seat.send(Event::AskCursors(seat.id, permit)),
-            Heard::Token if name.is_some() => self.replies.push(Said::Admitted.write(name)),
-            Heard::Token | Heard::Leave | Heard::Stateless => {}
+            Heard::Token(token) if name.is_some() => {
+                // A newer one takes the place of one that is about to expire.
+                text.data = self.credentials.sign_in(token).await?;
+                text.check(Verb::Read)?;
+                *may_write = text.check(Verb::Write).is_ok();
+                self.replies.push(
+                    Said::Admitted {
+                        may_write: *may_write,
+                    }
+                    .write(name),
+                );
+            }
+            Heard::Token(_) | Heard::Leave | Heard::Stateless => {}
         }
         Ok(())
     }

@@ -18,6 +18,7 @@ use atoll_core::{CollectionName, Key};
 use super::Live;
 use super::close::{Close, Code};
 use super::conversation::{self, Conversation};
+use super::credentials::Credentials;
 use super::socket::Socket;
 use atoll_node_data::DataError;
 use atoll_node_data::WriteError;
@@ -49,13 +50,15 @@ pub(crate) async fn serve(
     if live.http.data().is_leaving() {
         return Err(DataError::from(WriteError::Draining).into());
     }
-    // A client that names subprotocols gives up unless one is chosen. Applications pass tokens to their proxies so.
+    // A client that names subprotocols gives up unless one is chosen.
     let named = request.headers().get(SEC_WEBSOCKET_PROTOCOL);
     let first: Option<http::HeaderValue> =
         named.and_then(|named| named.to_str().ok()?.split(',').next()?.trim().parse().ok());
     (response.headers_mut()).extend(first.map(|first| (SEC_WEBSOCKET_PROTOCOL, first)));
     let address = address(&live.http, &request);
-    upgrade.go_on(|ending| Box::pin(run(live, hyper::upgrade::on(request), address, ending)));
+    let upgrading = hyper::upgrade::on(&mut request);
+    let credentials = Credentials::of(&live.http, &mut request.into_parts().0);
+    upgrade.go_on(|ending| Box::pin(run(live, upgrading, credentials, address, ending)));
     Ok(response)
 }
 
@@ -80,6 +83,7 @@ fn address(http: &Http, request: &Request) -> Result<Address, Close> {
 async fn run(
     Live { http, rooms }: Live,
     upgrading: OnUpgrade,
+    credentials: Credentials,
     address: Result<Address, Close>,
     ending: CancellationToken,
 ) {
@@ -92,7 +96,7 @@ async fn run(
     let conversing = async {
         let (collection, key) = address?;
         let conversation = Box::pin(Conversation::begin(
-            http.data().clone(),
+            credentials,
             rooms.clone(),
             collection,
             key,

@@ -2,7 +2,7 @@
 //!
 //! | files | do |
 //! |---|---|
-//! | [`handshake`], [`socket`], [`close`] | one connection: frames, bounds, why it ends |
+//! | [`handshake`], [`credentials`], [`socket`], [`close`] | one connection: frames, bounds, why it ends |
 //! | [`conversation`], [`message`] | what y-websocket and Hocuspocus say on it |
 //! | [`rooms`], [`room`], [`outbox`], [`cursors`] | one open text: its writes, and who hears what |
 #![allow(
@@ -12,6 +12,7 @@
 
 mod close;
 mod conversation;
+mod credentials;
 mod cursors;
 mod handshake;
 mod message;
@@ -28,7 +29,6 @@ use http::Method;
 use atoll_api::openapi::Matter;
 
 use self::rooms::Rooms;
-use atoll_node_access::Door;
 use atoll_node_http::{Http, Mounted, Protocol, mount};
 
 #[derive(Clone)]
@@ -49,9 +49,9 @@ impl Live {
         Live { http, rooms }
     }
 
-    pub fn mount(&self, door: &Door) -> Mounted {
+    pub fn mount(&self) -> Mounted {
         let routes = Router::new().route("/live/{*rest}", routing::get(handshake::serve));
-        mount(self.clone(), routes, door, ())
+        mount(self.clone(), routes, ())
     }
 }
 
@@ -66,6 +66,10 @@ impl Protocol for Live {
 
     fn matter(_: &str, _: &Method) -> Option<Matter> {
         Some(Matter::Data)
+    }
+
+    fn takes_strangers(_: &str, _: &str) -> bool {
+        true
     }
 
     fn is_bounded(_: &str) -> bool {

@@ -27,7 +27,8 @@ pub(super) enum Heard<'a> {
     Update(&'a [u8]),
     Cursors(&'a [u8]),
     AskCursors,
-    Token,
+    /// Empty if it has none.
+    Token(&'a str),
     Leave,
     /// For an application's own server.
     Stateless,
@@ -39,7 +40,11 @@ pub(super) enum Said<'a> {
     Difference(&'a [u8]),
     Update(&'a [u8]),
     Cursors(&'a [u8]),
-    Admitted,
+    Admitted {
+        may_write: bool,
+    },
+    /// An update is not taken. To y-websocket, with why.
+    NotTaken(&'a str),
     Denied(&'a str),
     Left(&'a str),
     Durable,
@@ -57,9 +62,9 @@ impl<'a> Heard<'a> {
             CURSORS => Heard::Cursors(reader.bytes()?),
             ASK_CURSORS => Heard::AskCursors,
             kind @ (AUTH | STATELESS | LEAVE) => {
-                reader.0 = &[];
+                let mut rest = Reader(std::mem::take(&mut reader.0));
                 match kind {
-                    AUTH => Heard::Token,
+                    AUTH => Heard::Token(rest.byte().and_then(|_| rest.text()).unwrap_or_default()),
                     STATELESS => Heard::Stateless,
                     _ => Heard::Leave,
                 }
@@ -77,7 +82,10 @@ impl Said<'_> {
             Said::Update(update) => (&[SYNC, UPDATE], Some(update)),
             Said::Cursors(states) => (&[CURSORS], Some(states)),
             Said::Denied(why) => (&[AUTH, 1], Some(why.as_bytes())),
-            Said::Admitted => (&[AUTH, 2], Some(&b"read-write"[..])),
+            Said::Admitted { may_write: true } => (&[AUTH, 2], Some(&b"read-write"[..])),
+            Said::Admitted { may_write: false } => (&[AUTH, 2], Some(&b"readonly"[..])),
+            Said::NotTaken(_) if name.is_some() => (&[SYNC_STATUS, 0], None),
+            Said::NotTaken(why) => (&[AUTH, 0], Some(why.as_bytes())),
             Said::Left(why) => (&[LEAVE], Some(why.as_bytes())),
             Said::Durable => (&[SYNC_STATUS, 1], None),
         };

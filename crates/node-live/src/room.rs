@@ -21,7 +21,7 @@ use super::rooms::{Rooms, Seat};
 use atoll_node_data::yjs::shape::Typed;
 use atoll_node_data::yjs::updates::{self, Checked, SMALL_BYTES};
 use atoll_node_data::yjs::{check_size, folding};
-use atoll_node_data::{DataError, Text};
+use atoll_node_data::{Data, DataError, Text};
 
 /// An empty room waits so long for a client that only reconnects.
 const LINGERS: Duration = Duration::from_secs(2);
@@ -47,6 +47,8 @@ pub(super) enum Event {
 /// An update that is not durable yet.
 pub(super) struct Pending {
     pub(super) from: MemberId,
+    /// For its author.
+    pub(super) by: Data,
     pub(super) update: Checked,
     /// Whether it answers the node's state vector.
     pub(super) is_difference: bool,
@@ -233,7 +235,8 @@ impl Room {
         let mut bytes = 0;
         let fitting = self.queue.iter().take(FOLDED_AT).take_while(|pending| {
             bytes += pending.update.bytes.len();
-            bytes <= SMALL_BYTES
+            // A write has one author, whose rights the leader checks.
+            bytes <= SMALL_BYTES && pending.by.actor().proof() == first.by.actor().proof()
         });
         let count = fitting.count().max(1);
         let taken = self
@@ -242,7 +245,10 @@ impl Room {
             .filter(|pending| !pending.update.is_empty());
         let (taken, text) = (
             Vec::from_iter(taken.map(|pending| pending.update.bytes.clone())),
-            self.text.clone(),
+            Text {
+                data: first.by.clone(),
+                ..self.text.clone()
+            },
         );
         self.last_written = (count == 1).then(|| (first.from, first.update.bytes.clone()));
         if !taken.is_empty() {

@@ -56,6 +56,7 @@ impl Socket {
         let counted = Counted {
             io: TokioIo::new(upgraded),
             http,
+            is_known: false,
             unfinished: 0,
             shares: Vec::new(),
             heard_at: Instant::now(),
@@ -74,7 +75,9 @@ impl Socket {
                 self.send(&mut conversation).await?;
                 spoke_at = Instant::now();
             }
+            self.stream.get_mut().is_known = conversation.is_known();
             tokio::select! {
+                Ok(()) = conversation.user_changes.changed() => conversation.check_rights()?,
                 Some((session, told)) = conversation.waiting.next() => conversation.tell(session, told)?,
                 // A client that does not read is not read either.
                 message = self.stream.next(), if conversation.waiting.is_empty() => {
@@ -88,6 +91,8 @@ impl Socket {
                     conversation.hear(&message).await?;
                 }
                 now = ticks.tick() => {
+                    // Tokens expire.
+                    conversation.check_rights()?;
                     if conversation.has_texts() && conversation.has_spoken {
                         used_at = now;
                     } else if let Some(refusal) = conversation.refusal.take() {
@@ -163,6 +168,9 @@ fn binary(message: Option<Result<Message, Error>>) -> Result<Option<Bytes>, End>
         Some(Err(Error::Io(error))) if error.kind() == io::ErrorKind::OutOfMemory => Some(
             Code::Busy.because("the node holds as many long messages as it can; connect again"),
         ),
+        Some(Err(Error::Io(error))) if error.kind() == io::ErrorKind::PermissionDenied => {
+            Some(Code::Unauthorized.because("send a token before any long message"))
+        }
         Some(Ok(Message::Close(_)) | Err(_)) | None => None,
     })
 }
@@ -178,6 +186,8 @@ async fn in_time(sending: impl Future<Output = Result<(), Error>>) -> Result<(),
 struct Counted {
     io: TokioIo<Upgraded>,
     http: Http,
+    /// Whether its client has signed in, or need not.
+    is_known: bool,
     unfinished: usize,
     shares: Vec<OwnedSemaphorePermit>,
     /// When a message or a pong last came, or [`UNCOUNTED_BYTES`] of a long message.
@@ -209,6 +219,9 @@ impl AsyncRead for Counted {
         ready!(Pin::new(&mut self.io).poll_read(cx, buf))?;
         self.unfinished += buf.filled().len() - before;
         if self.unfinished > UNCOUNTED_BYTES {
+            if !self.is_known {
+                return Poll::Ready(Err(io::ErrorKind::PermissionDenied.into()));
+            }
             let share = self
                 .http
                 .body_share(self.unfinished)

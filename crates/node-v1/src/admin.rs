@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use http::StatusCode;
 use serde::de::DeserializeOwned;
 
@@ -20,11 +20,11 @@ use atoll_node_http::bounds::JSON_DEPTH_MAX;
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json, path};
 
-pub(crate) async fn pause_link(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn pause_link(http: V1, request: Request) -> Answer {
     set_paused(&http, &request, true)
 }
 
-pub(crate) async fn resume_link(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn resume_link(http: V1, request: Request) -> Answer {
     set_paused(&http, &request, false)
 }
 
@@ -38,7 +38,7 @@ fn set_paused(http: &V1, request: &Request, paused: bool) -> Answer {
     reply::json(StatusCode::OK, &link)
 }
 
-pub(crate) async fn put_collections(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn put_collections(http: V1, request: Request) -> Answer {
     let DefinitionList { collections } = body_of(&http, request).await?;
     let declared = declare_collections(&collections, &regions(&http)).map_err(|errors| {
         let problems: Vec<String> = errors.iter().map(ToString::to_string).collect();
@@ -64,7 +64,7 @@ struct DropQuery {
     keep_declared: bool,
 }
 
-pub(crate) async fn drop_collection(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn drop_collection(http: V1, request: Request) -> Answer {
     let DropQuery { keep_declared } = query::read(request.uri())?;
     let name = request.uri().path().rsplit('/').next().unwrap_or_default();
     let dropping = Dropping {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -14,6 +14,7 @@ use atoll_api::http::{
 use atoll_core::Value;
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent};
+use atoll_core::permission::Verb;
 use atoll_core::token::{self, TokenKind};
 use atoll_core::{Key, Level};
 use atoll_store::Catalog;
@@ -29,7 +30,7 @@ use atoll_node_http::{body, json, path};
 /// A value lies in an object, in a list, in an object.
 const DEPTH_OF_VALUES: usize = 3;
 
-pub(crate) async fn batch(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn batch(http: V1, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let mut head = Head::read(http.node().identity().store, &parts.headers)?;
     super::query::none(&parts.uri)?;
@@ -150,6 +151,7 @@ fn intent(
     request_bytes: usize,
 ) -> Result<Intent, Refused> {
     let collection = path::collection_name(&operation.collection)?;
+    http.data().check_concerned(Verb::Write, &collection)?;
     let spec = data::lens(catalog, &collection)?.spec;
     let action = action_of(operation)?;
     let parsed = action.check(spec.data_type)?.if_short(request_bytes);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream;
@@ -49,7 +49,7 @@ struct Sending {
     are_events: bool,
 }
 
-pub(crate) async fn changes(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn changes(http: V1, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     let mut query: Query = super::query::read(&parts.uri)?;

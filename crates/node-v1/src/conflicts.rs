@@ -1,7 +1,7 @@
 //! The ledger: `GET /v1/conflicts` and `/v1/conflicts/{id}`.
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream;
@@ -35,7 +35,7 @@ struct ConflictQuery {
     follow: bool,
 }
 
-pub(crate) async fn list_conflicts(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn list_conflicts(http: V1, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     let query: ConflictQuery = super::query::read(&parts.uri)?;
@@ -57,7 +57,7 @@ pub(crate) async fn list_conflicts(State(http): State<V1>, request: Request) -> 
     Ok(response)
 }
 
-pub(crate) async fn get_conflict(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn get_conflict(http: V1, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     super::query::none(&parts.uri)?;

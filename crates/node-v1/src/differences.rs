@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::StatusCode;
@@ -11,6 +11,7 @@ use atoll_api::http::{
     Comparison, ComparisonRequest, Difference, DifferenceList, DifferingCopy, Reason,
 };
 use atoll_api::manifest::Moment;
+use atoll_core::permission::Verb;
 use atoll_core::{Level, view};
 use atoll_store::Catalog;
 use atoll_store::records::difference::{self, KEPT_MAX, SlotCopy};
@@ -25,7 +26,7 @@ use atoll_node_region::comparing::message::Range;
 /// One request compares for about so long.
 const COMPARED_FOR: Duration = Duration::from_secs(2);
 
-pub(super) async fn list(State(http): State<V1>, request: Request) -> Answer {
+pub(super) async fn list(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     let (repaired, open) = http
         .node()
@@ -40,14 +41,22 @@ pub(super) async fn list(State(http): State<V1>, request: Request) -> Answer {
     reply::json(
         StatusCode::OK,
         &DifferenceList {
-            differences: differences.collect(),
+            differences: narrowed(&http, differences.collect())?,
         },
     )
 }
 
-pub(super) async fn compare(State(http): State<V1>, request: Request) -> Answer {
+pub(super) async fn compare(http: V1, request: Request) -> Answer {
     let ComparisonRequest { collection, start } = admin::body_of(&http, request).await?;
     let (node, catalog) = (http.node(), http.node().catalog());
+    // Where a page ends is a key.
+    let collections = catalog
+        .collections
+        .keys()
+        .filter(|name| collection.as_ref().is_none_or(|one| one == name.as_str()));
+    for name in collections {
+        http.data().check_right(Verb::Read, name, "")?;
+    }
     node.check_level(Level::COMPARING, "comparisons")?;
     let collection = collection
         .map(|name| path::collection_name(&name))
@@ -101,10 +110,32 @@ pub(super) async fn compare(State(http): State<V1>, request: Request) -> Answer 
         );
         range.from = judged.to;
     }
+    all.differences = narrowed(&http, all.differences)?;
     all.silent.sort_unstable();
     all.silent.dedup();
     all.next = (range.from < range.to).then(|| URL_SAFE_NO_PAD.encode(range.from));
     reply::json(StatusCode::OK, &all)
+}
+
+/// Without the keys and values that the caller may not read. Nobody reads those of the users.
+fn narrowed(http: &V1, mut differences: Vec<Difference>) -> Result<Vec<Difference>, Refused> {
+    let (bounds, of_users) = (
+        http.data().bounds()?,
+        atoll_core::permission::COLLECTION.name.as_str(),
+    );
+    let is_hidden = |one: &&mut Difference| {
+        one.collection == of_users
+            || bounds
+                .as_ref()
+                .is_some_and(|it| !it.rights.allows(Verb::Read, &one.collection, &one.key))
+    };
+    for one in differences.iter_mut().filter(is_hidden) {
+        (one.key, one.field) = (String::new(), None);
+        for copy in &mut one.copies {
+            (copy.versions, copy.sum) = (Vec::new(), None);
+        }
+    }
+    Ok(differences)
 }
 
 fn show(catalog: &Catalog, difference: &difference::Difference, repaired: bool) -> Difference {

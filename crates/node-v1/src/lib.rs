@@ -10,9 +10,11 @@
     reason = "what is public here is for the other crates of a node"
 )]
 
+mod access;
 mod admin;
 mod backups;
 mod batch;
+mod caller;
 mod change_values;
 mod changes;
 mod condition;
@@ -36,6 +38,7 @@ mod router;
 mod session;
 mod settings;
 mod shown;
+mod signing_in;
 mod state;
 mod status;
 mod text;
@@ -54,10 +57,9 @@ type Answer = Result<Response, Refused>;
 
 /// What its handlers share. It alone of the protocols has the region, which it administers.
 #[derive(Clone)]
-pub struct V1(Arc<Shared>);
+pub struct V1(Arc<Shared>, Http);
 
 struct Shared {
-    http: Http,
     node: Arc<LocalRegion>,
     last_read: session::LastRead,
 }
@@ -65,11 +67,7 @@ struct Shared {
 impl V1 {
     pub fn new(http: Http, node: Arc<LocalRegion>) -> V1 {
         let last_read = session::LastRead::default();
-        V1(Arc::new(Shared {
-            http,
-            node,
-            last_read,
-        }))
+        V1(Arc::new(Shared { node, last_read }), http)
     }
 
     fn node(&self) -> &Arc<LocalRegion> {
@@ -81,6 +79,6 @@ impl Deref for V1 {
     type Target = Http;
 
     fn deref(&self) -> &Http {
-        &self.0.http
+        &self.1
     }
 }

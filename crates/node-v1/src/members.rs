@@ -1,6 +1,6 @@
 //! `/v1/regions` and `/v1/topology`: who the members are and how they are linked.
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use http::StatusCode;
 
 use atoll_api::http::{REQUEST_BYTES_MAX, Reason, RemoveQuery, TopologyDeclaration};
@@ -14,12 +14,12 @@ use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json, path};
 use atoll_node_region::members::{MembersRefused, topology};
 
-pub(crate) async fn list_regions(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn list_regions(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     reply::json(StatusCode::OK, &http.node().member_list())
 }
 
-pub(crate) async fn drain_region(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn drain_region(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     let name = path::region(request.uri().path())?;
     reply::json(
@@ -28,7 +28,7 @@ pub(crate) async fn drain_region(State(http): State<V1>, request: Request) -> An
     )
 }
 
-pub(crate) async fn cancel_drain(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn cancel_drain(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     let name = path::region(request.uri().path())?;
     reply::json(
@@ -37,7 +37,7 @@ pub(crate) async fn cancel_drain(State(http): State<V1>, request: Request) -> An
     )
 }
 
-pub(crate) async fn remove_region(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn remove_region(http: V1, request: Request) -> Answer {
     let RemoveQuery { force, lost } = query::read(request.uri())?;
     let name = path::region(request.uri().path())?;
     let removed = http
@@ -48,12 +48,12 @@ pub(crate) async fn remove_region(State(http): State<V1>, request: Request) -> A
     reply::json(StatusCode::OK, &removed)
 }
 
-pub(crate) async fn get_topology(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn get_topology(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     reply::json(StatusCode::OK, &http.node().topology())
 }
 
-pub(crate) async fn plan_topology(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn plan_topology(http: V1, request: Request) -> Answer {
     let declaration = declaration(&http, request).await?;
     reply::json(
         StatusCode::OK,
@@ -61,7 +61,7 @@ pub(crate) async fn plan_topology(State(http): State<V1>, request: Request) -> A
     )
 }
 
-pub(crate) async fn put_topology(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn put_topology(http: V1, request: Request) -> Answer {
     let declaration = declaration(&http, request).await?;
     reply::json(
         StatusCode::OK,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use http::StatusCode;
 
 use atoll_api::http::{DeletedKeys, KeyItem, ListPage, ListQuery, Reason};
@@ -23,7 +23,7 @@ use atoll_node_http::problem::Refused;
 
 const DELETED_AT_ONCE: usize = 1000;
 
-pub(crate) async fn list_keys(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn list_keys(http: V1, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     if find::is_asked_for(&parts.uri) {
@@ -57,7 +57,7 @@ struct DeleteQuery {
 }
 
 /// `DELETE …/keys?prefix=`.
-pub(crate) async fn delete_keys(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn delete_keys(http: V1, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     let query: DeleteQuery = super::query::read(&parts.uri)?;

@@ -1,6 +1,6 @@
 //! `POST /v1/collections/{collection}/preview`: the keys that another conflict policy would show differently.
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use http::StatusCode;
 
 use atoll_api::http::{KeyItem, PreviewItem, PreviewPage, PreviewRequest, VALUE_BYTES_MAX};
@@ -16,7 +16,7 @@ use atoll_node_http::bounds::JSON_DEPTH_MAX;
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json, path};
 
-pub(crate) async fn preview(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn preview(http: V1, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;

@@ -2,7 +2,6 @@
 
 use std::sync::LazyLock;
 
-use axum::extract::State;
 use axum::response::Response;
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
@@ -17,7 +16,7 @@ pub(crate) async fn health() -> Answer {
     reply::json(StatusCode::OK, &Health { alive: true })
 }
 
-pub(crate) async fn ready(State(http): State<V1>) -> Answer {
+pub(crate) async fn ready(http: V1) -> Answer {
     let readiness = http.node().readiness();
     let status = if readiness.ready {
         StatusCode::OK
@@ -27,7 +26,7 @@ pub(crate) async fn ready(State(http): State<V1>) -> Answer {
     reply::json(status, &readiness)
 }
 
-pub(crate) async fn metrics(State(http): State<V1>) -> Answer {
+pub(crate) async fn metrics(http: V1) -> Answer {
     let media = HeaderValue::from_static(media_type::METRICS);
     let text = http.node().metrics().render().ok_or_else(|| {
         let detail = "this node counts nothing: it was started with OTEL_SDK_DISABLED=true; start it without";

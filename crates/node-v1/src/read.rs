@@ -1,7 +1,7 @@
 //! `GET …/keys/{key}`: one key as the collection's policy shows it.
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 
@@ -17,7 +17,7 @@ use atoll_node_data::{Found, Text, Wanted};
 use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
 
-pub(crate) async fn get_key(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn get_key(http: V1, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     let (collection, key) = path::key(parts.uri.path())?;

@@ -1,6 +1,6 @@
 //! `POST /v1/read`: several keys, of any collections, from one snapshot.
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use http::StatusCode;
 
 use atoll_api::http::{
@@ -17,7 +17,7 @@ use atoll_node_http::bounds::{ANSWER_BYTES_MAX, JSON_DEPTH_MAX};
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json, path};
 
-pub(crate) async fn read_keys(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn read_keys(http: V1, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     super::query::none(&parts.uri)?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::{Path, Request, State};
+use axum::extract::{Path, Request};
 use axum::response::Response;
 use axum::routing::{self, MethodRouter};
 use axum::{Json, Router};
@@ -42,11 +42,11 @@ fn message() -> MethodRouter<V1> {
     routing::post(raft)
 }
 
-async fn introduce(State(http): State<V1>) -> Json<Introduction> {
+async fn introduce(http: V1) -> Json<Introduction> {
     Json(http.node().introduction())
 }
 
-async fn raft(State(http): State<V1>, Path(what): Path<String>, request: Request) -> Answer {
+async fn raft(http: V1, Path(what): Path<String>, request: Request) -> Answer {
     let inner = Arc::clone(http.node());
     let (parts, body) = request.into_parts();
     check_envelope(&http, &parts.headers)?;
@@ -67,7 +67,7 @@ async fn raft(State(http): State<V1>, Path(what): Path<String>, request: Request
     Ok(Response::new(Body::from(bytes)))
 }
 
-async fn appends(State(http): State<V1>, request: Request) -> Answer {
+async fn appends(http: V1, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let (node, stopping) = (http.node().clone(), http.stopping().child_token());
     Ok(Response::new(append_stream::answer(
@@ -79,7 +79,7 @@ async fn appends(State(http): State<V1>, request: Request) -> Answer {
 }
 
 /// A follower's write. A problem means that it was not attempted: the outcome of an attempt comes with status 200.
-async fn write(State(http): State<V1>, request: Request) -> Answer {
+async fn write(http: V1, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let message = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
     let outcome = http.data().serve_write(message.clone()).await;
@@ -87,12 +87,12 @@ async fn write(State(http): State<V1>, request: Request) -> Answer {
     Ok(Response::new(outcome.ok_or_else(unreadable)?.into()))
 }
 
-async fn read_index(State(http): State<V1>, request: Request) -> Answer {
+async fn read_index(http: V1, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     Ok(Response::new(http.data().serve_read_index().await?.into()))
 }
 
-async fn exchange(State(http): State<V1>, request: Request) -> Answer {
+async fn exchange(http: V1, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let answer = http
         .node()
@@ -125,7 +125,7 @@ async fn whole(body: Body) -> Result<Bytes, Refused> {
     Ok(collected.map_err(unreadable)?.to_bytes())
 }
 
-async fn join(State(http): State<V1>, request: Request) -> Answer {
+async fn join(http: V1, request: Request) -> Answer {
     let body = whole(request.into_body()).await?;
     let applicant: Applicant = serde_json::from_slice(&body)
         .map_err(|error| Refused::new(Reason::InvalidValue, error.to_string()))?;
@@ -133,12 +133,12 @@ async fn join(State(http): State<V1>, request: Request) -> Answer {
     Ok(Response::new(Body::empty()))
 }
 
-pub(crate) async fn list_nodes(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn list_nodes(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     list(&http)
 }
 
-pub(crate) async fn add_node(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn add_node(http: V1, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;
@@ -149,11 +149,7 @@ pub(crate) async fn add_node(State(http): State<V1>, request: Request) -> Answer
     list(&http)
 }
 
-pub(crate) async fn remove_node(
-    State(http): State<V1>,
-    Path(name): Path<String>,
-    request: Request,
-) -> Answer {
+pub(crate) async fn remove_node(http: V1, Path(name): Path<String>, request: Request) -> Answer {
     query::none(request.uri())?;
     http.node().remove_node(&name).await.map_err(refusal)?;
     list(&http)

@@ -42,7 +42,12 @@ pub(super) async fn replay(
 ) -> Result<Response, Lost> {
     let mut headers = parts.headers.clone();
     drop_hop_headers(&mut headers);
-    headers.insert(FORWARDED, HeaderValue::from_static("1"));
+    // Among nodes nobody has signed in, and what is handed on is the node's own.
+    let caller = parts
+        .extensions
+        .get()
+        .map(atoll_node_http::authorize::vouching_for);
+    headers.insert(FORWARDED, caller.unwrap_or(HeaderValue::from_static("1")));
     // Its span there is below the one here.
     if let Some(here) = otlp::current()
         && let Ok(here) = HeaderValue::from_bytes(&here.traceparent())

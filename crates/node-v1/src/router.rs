@@ -6,11 +6,12 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 use axum::routing::{self, MethodRouter};
 use http::{HeaderValue, Method};
 
+use super::{access, signing_in};
 use atoll_api::http::Reason;
 use atoll_api::openapi::{self, Matter, ROUTES, Route};
 
@@ -51,7 +52,6 @@ impl V1 {
         mount(
             self.clone(),
             routes.fallback(nothing_there),
-            door,
             Forward(self.clone()),
         )
     }
@@ -77,6 +77,10 @@ impl Protocol for V1 {
             return Some(Matter::Region);
         }
         openapi::route(method.as_str(), matched).map(|route| route.matter)
+    }
+
+    fn takes_strangers(matched: &str, _: &str) -> bool {
+        [signing_in::SESSION_PATH, "/metrics", "/v1/openapi.json"].contains(&matched)
     }
 
     fn is_bounded(path: &str) -> bool {
@@ -139,6 +143,22 @@ fn handler(route: &Route) -> Option<MethodRouter<V1>> {
         "restore" => routing::post(backups::restore),
         "listDifferences" => routing::get(differences::list),
         "compare" => routing::post(differences::compare),
+        "getAccess" => routing::get(access::get),
+        "putAccess" => routing::put(access::put),
+        "listUsers" => routing::get(access::list_users),
+        "getUser" => routing::get(access::get_user),
+        "putUser" => routing::put(access::put_user),
+        "removeUser" => routing::delete(access::remove_user),
+        "createToken" => routing::post(access::create_token),
+        "revokeToken" => routing::delete(access::revoke_token),
+        "putPassword" => routing::put(access::put_password),
+        "me" => routing::get(signing_in::me),
+        "signIn" => routing::post(signing_in::sign_in),
+        "signOut" => routing::delete(signing_in::sign_out),
+        "listIssuers" => routing::get(access::list_issuers),
+        "getIssuer" => routing::get(access::get_issuer),
+        "putIssuer" => routing::put(access::put_issuer),
+        "removeIssuer" => routing::delete(access::remove_issuer),
         "openapi" => routing::get(probes::openapi),
         "health" => routing::get(probes::health),
         "ready" => routing::get(probes::ready),
@@ -150,7 +170,7 @@ fn handler(route: &Route) -> Option<MethodRouter<V1>> {
 /// Only the leader serves links: what targets acknowledge and say is known where it is needed, for write
 /// concerns, the stable vector and healing. A target tries the region's nodes in turn, and the leader as soon as
 /// one names it: it may be a node that the target's endpoints do not name yet.
-async fn link(State(http): State<V1>, request: Request) -> Answer {
+async fn link(http: V1, request: Request) -> Answer {
     let group = &http.node().group;
     if !group.leads() {
         let detail =

@@ -1,11 +1,12 @@
 //! `/v1/admin/settings`.
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use bytes::Bytes;
 use http::StatusCode;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
+use atoll_api::access::Administration;
 use atoll_api::http::{REQUEST_BYTES_MAX, RegionSettings};
 
 use super::head::Head;
@@ -16,18 +17,18 @@ use atoll_node_http::{body, json};
 use atoll_node_raft::levels::Dropping;
 use atoll_node_raft::write_error::WriteError;
 
-pub(super) async fn get(State(http): State<V1>, request: Request) -> Answer {
+pub(super) async fn get(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     reply::json(StatusCode::OK, &http.node().group.levels().settings())
 }
 
-pub(super) async fn put(State(http): State<V1>, request: Request) -> Answer {
+pub(super) async fn put(http: V1, request: Request) -> Answer {
     let given: Box<RawValue> = admin::body_of(&http, request).await?;
     let text = Bytes::copy_from_slice(given.get().as_bytes());
     set(&http, &json::shape(&text)?, &text).await
 }
 
-pub(super) async fn patch(State(http): State<V1>, request: Request) -> Answer {
+pub(super) async fn patch(http: V1, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     query::none(&parts.uri)?;
@@ -50,6 +51,11 @@ async fn set(http: &V1, given: &Map<String, Value>, settings: &Bytes) -> Answer 
         false => Dropping::Unsaid,
     };
     let levels = http.node().group.levels();
+    // An archive holds all data, and the users.
+    let before = levels.settings();
+    if settings.backup != before.backup || settings.backup_policy != before.backup_policy {
+        http.data().check_administers(Administration::Grant)?;
+    }
     (levels.set(&settings, dropping)).map_err(WriteError::Failed)?;
     http.node().forget_overview().await;
     reply::json(StatusCode::OK, &settings)

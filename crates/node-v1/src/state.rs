@@ -1,6 +1,6 @@
 //! `POST /internal/v1/state`, by which regions copy each other's state; no part of what is promised to people.
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::Response;
 
 use atoll_api::http::{REQUEST_BYTES_MAX, Reason};
@@ -12,7 +12,7 @@ use atoll_node_http::problem::Refused;
 use atoll_node_region::members::visitors::TurnedAway;
 use atoll_node_region::recovery::give::NotGiven;
 
-pub(super) async fn give(State(http): State<V1>, request: Request) -> Answer {
+pub(super) async fn give(http: V1, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
     let request = body::read(&http, request.into_body(), REQUEST_BYTES_MAX).await?;
     let node = http.node();

@@ -1,24 +1,62 @@
 //! `GET /v1/status` and `/v1/links`: what the node knows; `/v1/overview`: what all say.
 
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use http::StatusCode;
 
+use atoll_api::diagnosis;
 use atoll_api::http::LinkList;
+use atoll_api::http::{Overview, Status};
+use atoll_core::permission::Rights;
+use atoll_node_http::Refused;
 
 use super::{Answer, V1, query, reply};
 
-pub(crate) async fn status(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn status(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    reply::json(StatusCode::OK, &http.node().status_with_chores())
+    let mut answer = http.node().status_with_chores();
+    if let Some(rights) = bounds(&http)? {
+        narrow(&mut answer.status, &rights);
+    }
+    reply::json(StatusCode::OK, &answer)
 }
 
-pub(crate) async fn overview(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn overview(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    reply::json(StatusCode::OK, &*http.node().overview().await)
+    let whole = http.node().overview().await;
+    let Some(rights) = bounds(&http)? else {
+        return reply::json(StatusCode::OK, &*whole);
+    };
+    let mut answer = Overview::clone(&whole);
+    for region in &mut answer.regions {
+        region
+            .status
+            .iter_mut()
+            .chain(&mut region.others)
+            .for_each(|status| narrow(status, &rights));
+    }
+    // Of what is left, so that none names another collection.
+    answer.findings = diagnosis::diagnose(&answer);
+    reply::json(StatusCode::OK, &answer)
 }
 
-pub(crate) async fn list_links(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn list_links(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     let links = http.node().links();
     reply::json(StatusCode::OK, &LinkList { links })
+}
+
+/// The rights of a caller who is to see only some collections.
+fn bounds(http: &V1) -> Result<Option<Rights>, Refused> {
+    let standing = http
+        .data()
+        .bounds()?
+        .filter(|standing| standing.administration.is_none());
+    Ok(standing.map(|standing| standing.rights.clone()))
+}
+
+fn narrow(status: &mut Status, rights: &Rights) {
+    status.collections.retain(|one| rights.concern(&one.name));
+    if let Some(recent) = &mut status.recent {
+        recent.conflicts.retain(|name, _| rights.concern(name));
+    }
 }

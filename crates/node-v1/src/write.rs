@@ -4,13 +4,14 @@
 //! Nothing is proposed before everything that can be checked has been.
 
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 
 use atoll_api::http::{Reason, VALUE_BYTES_MAX, media_type};
 use atoll_core::intent::{Action, Intent, Parsed, Precondition};
+use atoll_core::permission::Verb;
 use atoll_core::token::TokenKind;
 use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value, expiry};
 use atoll_store::Catalog;
@@ -25,7 +26,7 @@ use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json, path};
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
-pub(crate) async fn put_key(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn put_key(http: V1, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
     put(&http, target, body).await
 }
@@ -36,7 +37,7 @@ pub(crate) fn new_uuid(http: &V1) -> String {
     uuid.into_uuid().to_string()
 }
 
-pub(crate) async fn create_key(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn create_key(http: V1, request: Request) -> Answer {
     let uuid = new_uuid(&http);
     let name = |address: &str| Ok((path::collection(address)?, path::key_in_body(uuid)?));
     let (mut target, body) = Target::of(&http, request, name).await?;
@@ -47,7 +48,7 @@ pub(crate) async fn create_key(State(http): State<V1>, request: Request) -> Answ
 }
 
 /// `POST /internal/v1/writes`; no part of what is promised to people.
-pub(super) async fn at_home(State(http): State<V1>, request: Request) -> Answer {
+pub(super) async fn at_home(http: V1, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
     let call = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
     // One that cannot be read is for no store.
@@ -77,7 +78,7 @@ async fn put(http: &V1, target: Target, body: Body) -> Answer {
     commit(http, target, put).await
 }
 
-pub(crate) async fn patch_key(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn patch_key(http: V1, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
     target.head.media.patch_only()?;
     let body = body::read_json(
@@ -91,7 +92,7 @@ pub(crate) async fn patch_key(State(http): State<V1>, request: Request) -> Answe
     commit(&http, target, |_, _| Ok(Action::Patch(body.clone()))).await
 }
 
-pub(crate) async fn operate_on_key(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn operate_on_key(http: V1, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key_of_operations).await?;
     if http.node().catalog().has_texts(&target.collection) {
         return Box::pin(operate_on_text(&http, target, body)).await;
@@ -128,6 +129,7 @@ async fn operate_on_text(http: &V1, target: Target, body: Body) -> Answer {
         collection: target.collection.clone(),
         key: target.key.clone(),
     };
+    text.check(Verb::Write)?;
     let intents = match text::asked(http, &target.head, body, &text).await? {
         text::Asked::Purge => Box::pin(data::yjs::folding::purge(&text)).await?,
         text::Asked::Change(change) => {
@@ -144,7 +146,7 @@ async fn operate_on_text(http: &V1, target: Target, body: Body) -> Answer {
     .await)
 }
 
-pub(crate) async fn delete_key(State(http): State<V1>, request: Request) -> Answer {
+pub(crate) async fn delete_key(http: V1, request: Request) -> Answer {
     let (target, _) = Target::of(&http, request, path::key).await?;
     commit(&http, target, |_, _| Ok(Action::Delete)).await
 }

@@ -113,7 +113,8 @@ impl<'a> Probe<'a> {
         listener: TcpListener,
         stop: CancellationToken,
     ) -> BoxFuture<'static, ()> {
-        let protocols = Protocols::new(&self.0.0, bounds);
+        let data = atoll_node_data::Data::new(Arc::clone(&self.0.0));
+        let protocols = Protocols::new(&self.0.0, data, bounds);
         let door = Door::Open {
             takes_region_nodes: true,
         };

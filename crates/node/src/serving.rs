@@ -20,8 +20,8 @@ pub(crate) struct Protocols {
 }
 
 impl Protocols {
-    pub(crate) fn new(region: &Arc<LocalRegion>, bounds: Bounds) -> Protocols {
-        let http = Http::new(Data::new(Arc::clone(region)), region.tls.clone(), bounds);
+    pub(crate) fn new(region: &Arc<LocalRegion>, data: Data, bounds: Bounds) -> Protocols {
+        let http = Http::new(data, region.tls.clone(), bounds);
         Protocols {
             v1: V1::new(http.clone(), Arc::clone(region)),
             couch: Couch::new(http.clone()),
@@ -32,11 +32,7 @@ impl Protocols {
 
     pub(crate) fn at(&self, listener: Listener, door: Door, is_for_nodes: bool) -> Entrance {
         Entrance {
-            protocols: vec![
-                self.couch.mount(&door),
-                self.live.mount(&door),
-                self.v1.mount(&door),
-            ],
+            protocols: vec![self.couch.mount(), self.live.mount(), self.v1.mount(&door)],
             listener,
             door,
             is_for_nodes,

@@ -12,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use atoll_api::manifest::RegionName;
 use atoll_client::NodeClient;
+use atoll_node_data::Data;
 use atoll_store::damage::{self, SetAside, Spare};
 use atoll_store::engine::{Engine, Memory, OpenError, RocksEngine, Settings};
 use atoll_store::log::LogReader;
@@ -88,6 +89,7 @@ pub enum StartError {
 /// A node that was started, and how to stop it.
 pub struct Running {
     node: Node,
+    data: Data,
     address: SocketAddr,
     serving: tokio::task::JoinHandle<()>,
 }
@@ -103,6 +105,27 @@ impl Running {
     #[must_use]
     pub fn node(&self) -> &Node {
         &self.node
+    }
+
+    /// Whether only what was granted may be done.
+    #[must_use]
+    pub fn is_closed(&self) -> bool {
+        self.data.access().is_closed()
+    }
+
+    /// Makes or replaces a user whoever else may, and answers with its one token.
+    ///
+    /// # Errors
+    /// When the region takes no writes, or the store knows no users yet.
+    pub async fn appoint(
+        &self,
+        name: &str,
+        spec: atoll_api::access::UserSpec,
+    ) -> Result<String, String> {
+        let token = Box::pin(self.data.appoint(name, spec)).await;
+        token
+            .map(|new| new.token)
+            .map_err(|error| error.to_string())
     }
 
     /// Waits until the node has failed: its storage cannot be written any more. Never returns otherwise.
@@ -333,9 +356,12 @@ impl Node {
             others: formed.ask,
             set_aside,
         });
-        let serving = serve(&node, doors, listener, for_nodes);
+        let data = Data::new(Arc::clone(&inner));
+        inner.chore("keep-access", data.clone().keep_access());
+        let serving = serve(&node, data.clone(), doors, listener, for_nodes);
         Ok(Running {
             node,
+            data,
             address,
             serving,
         })
@@ -346,6 +372,7 @@ impl Node {
         self.0.metrics.add_observer(Arc::new(move |gauges| {
             if let Some(inner) = weak.upgrade() {
                 *gauges = inner.gauges();
+                gauges.is_closed = inner.published.users.status.borrow().closed;
             }
         }));
     }
@@ -387,11 +414,12 @@ fn doors(config: &NodeConfig, tls: Option<&NodeTls>, is_shared: bool) -> Doors {
 /// Serves clients, and nodes, on one listener or on two, until the node closes.
 fn serve(
     node: &Node,
+    data: Data,
     doors: Doors,
     listener: Listener,
     for_nodes: Option<Listener>,
 ) -> tokio::task::JoinHandle<()> {
-    let protocols = Protocols::new(&node.0, Bounds::of(node.config()));
+    let protocols = Protocols::new(&node.0, data, Bounds::of(node.config()));
     let serve = |entrance| http::serve(protocols.http.clone(), entrance, node.0.closing.clone());
     let clients = serve(protocols.at(listener, doors.clients, false));
     let region_nodes = for_nodes.map(|listener| serve(protocols.at(listener, doors.nodes, true)));

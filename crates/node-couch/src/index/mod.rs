@@ -97,7 +97,7 @@ impl Indexes {
             return Ok(Arc::clone(&known.index));
         }
         let index = Arc::new(Index::new(
-            database.clone(),
+            database.for_all_readers()?,
             definition.clone(),
             Arc::clone(scratch),
         ));

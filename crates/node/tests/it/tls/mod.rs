@@ -7,6 +7,7 @@ mod refusals;
 mod rotation;
 mod site;
 mod sockets;
+mod users;
 
 use atoll_api::http::LinkState;
 use atoll_client::{Content, ReadOptions, WriteOptions};

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use super::site::{Site, json};
 use crate::support::until;
 
-fn administrator() -> Leaf {
+pub(super) fn administrator() -> Leaf {
     Leaf::of(&CertificateName::administrator(STORE, "ada"))
 }
 

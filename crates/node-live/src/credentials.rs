@@ -1,0 +1,74 @@
+//! Who is on a connection. A page cannot give a WebSocket headers, so a token may also come in its address, as a subprotocol,
+//! or in a message of Hocuspocus.
+
+use std::net::IpAddr;
+
+use http::header::SEC_WEBSOCKET_PROTOCOL;
+use http::request::Parts;
+
+use atoll_node_access::{Shown, is_jwt};
+use atoll_node_data::Data;
+use atoll_node_http::{Http, Refused, cookie, path};
+
+use super::close::Close;
+
+/// What a handshake has said.
+pub(super) struct Credentials {
+    /// For whoever its headers or its certificate name.
+    data: Data,
+    /// Why its headers do not count.
+    refused: Option<Refused>,
+    token: Option<String>,
+    from: Option<IpAddr>,
+}
+
+impl Credentials {
+    pub(super) fn of(http: &Http, request: &mut Parts) -> Credentials {
+        let pairs = request
+            .uri
+            .query()
+            .unwrap_or_default()
+            .split('&')
+            .filter_map(|pair| pair.split_once('='));
+        let params =
+            pairs.filter_map(|(name, value)| Some((name, path::decode(value)?.into_owned())));
+        let offered = request
+            .headers
+            .get_all(SEC_WEBSOCKET_PROTOCOL)
+            .iter()
+            .filter_map(|line| line.to_str().ok());
+        let protocols = offered
+            .flat_map(|line| line.split(','))
+            .map(|name| ("", name.trim().to_owned()));
+        let is_token = |(name, value): &(&str, String)| {
+            *name == "token" || Shown::Secret(value).is_token() || is_jwt(value)
+        };
+        Credentials {
+            token: params
+                .chain(protocols)
+                .find(is_token)
+                .map(|(_, value)| value),
+            refused: request.extensions.remove(),
+            from: cookie::arrival(request).from,
+            data: http.for_caller(request).data().clone(),
+        }
+    }
+
+    /// The data for whoever says `token` in a message, or else for whom the handshake has named.
+    pub(super) async fn sign_in(&self, token: &str) -> Result<Data, Close> {
+        let token = Some(token)
+            .filter(|token| !token.is_empty())
+            .or(self.token.as_deref());
+        match (token, &self.refused) {
+            (Some(token), _) => {
+                Ok(Box::pin(self.data.sign_in(Shown::Secret(token), self.from)).await?)
+            }
+            (None, Some(refused)) => Err(refused.clone().into()),
+            (None, None) => Ok(self.data.clone()),
+        }
+    }
+
+    pub(super) fn data(&self) -> &Data {
+        &self.data
+    }
+}

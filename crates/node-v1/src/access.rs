@@ -1,0 +1,220 @@
+//! `/v1/access`: whether the store is closed, its users, their tokens and passwords, and issuers.
+
+use axum::extract::{Path, Request};
+use bytes::Bytes;
+use http::StatusCode;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+use atoll_api::access::{AccessChange, IssuerList, RECORD_BYTES_MAX, UserSpec};
+use atoll_api::http::Reason;
+use atoll_node_data::{Receipt, UserChange};
+use atoll_node_http::bounds::JSON_DEPTH_MAX;
+use atoll_node_http::{Refused, body, cookie, json};
+
+use super::head::Head;
+use super::query::{self, invalid};
+use super::{Answer, V1, reply, write};
+
+/// A page of them stays within what an answer may have.
+const USERS_AT_ONCE: usize = 200;
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "camelCase")]
+struct ChangeQuery {
+    managed_by: Option<String>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ListQuery {
+    start: String,
+    limit: Option<usize>,
+}
+
+/// A request that changes something.
+struct Asked {
+    how: UserChange,
+    body: Bytes,
+    from: Option<std::net::IpAddr>,
+}
+
+impl Asked {
+    async fn of(http: &V1, request: Request) -> Result<Asked, Refused> {
+        let (parts, body) = request.into_parts();
+        let head = Head::read(http.node().identity().store, &parts.headers)?;
+        if head.if_match.is_some()
+            || head.if_none_match.is_some()
+            || head.context.is_some()
+            || head.expiry.is_some()
+        {
+            return Err(Refused::new(
+                Reason::InvalidHeader,
+                "users take no conditions, contexts or expiry; remove the header",
+            ));
+        }
+        let ChangeQuery { managed_by } = query::read(&parts.uri)?;
+        let body = Bytes::clone(&*body::read(http, body, RECORD_BYTES_MAX).await?);
+        let body = match body.is_empty() {
+            true => Bytes::from_static(b"{}"),
+            false => head
+                .media
+                .json_only()
+                .and_then(|()| body::as_json(&head.media, body, JSON_DEPTH_MAX))?,
+        };
+        super::session::reach(http, &head).await?;
+        let write = head.write(Vec::new());
+        let how = UserChange {
+            concern: write.concern,
+            within: write.within,
+            manager: managed_by,
+        };
+        Ok(Asked {
+            how,
+            body,
+            from: cookie::arrival(&parts).from,
+        })
+    }
+
+    fn shape<T: DeserializeOwned>(&self) -> Result<T, Refused> {
+        json::shape(&self.body)
+    }
+}
+
+fn done(http: &V1, receipt: &Receipt) -> Answer {
+    Ok(write::receipt(http, receipt, ""))
+}
+
+fn found(what: &str, shape: Option<impl serde::Serialize>) -> Answer {
+    let shape = shape
+        .ok_or_else(|| Refused::new(Reason::NotFound, format!("this region has no such {what}")))?;
+    reply::json(StatusCode::OK, &shape)
+}
+
+pub(super) async fn get(http: V1, request: Request) -> Answer {
+    query::none(request.uri())?;
+    reply::json(StatusCode::OK, &http.data().access_state()?)
+}
+
+pub(super) async fn put(http: V1, request: Request) -> Answer {
+    let asked = Asked::of(&http, request).await?;
+    let AccessChange { closed } = asked.shape()?;
+    done(&http, &http.data().close(closed, asked.how).await?)
+}
+
+pub(super) async fn list_users(http: V1, request: Request) -> Answer {
+    let ListQuery { start, limit } = query::read(request.uri())?;
+    reply::json(
+        StatusCode::OK,
+        &http
+            .data()
+            .users(&start, query::limit(limit)?.min(USERS_AT_ONCE))?,
+    )
+}
+
+pub(super) async fn get_user(http: V1, Path(name): Path<String>, request: Request) -> Answer {
+    query::none(request.uri())?;
+    found("user", http.data().user(&name)?)
+}
+
+pub(super) async fn put_user(http: V1, Path(name): Path<String>, request: Request) -> Answer {
+    let asked = Asked::of(&http, request).await?;
+    // A StoreUser's spec is taken whole. These two are about its object and its Secret.
+    let mut fields: Map<String, Value> = asked.shape()?;
+    let store = &http.node().config().store.name;
+    if fields
+        .remove("storeRef")
+        .is_some_and(|named| named["name"] != **store)
+    {
+        return Err(invalid(format!("storeRef.name: this store is {store}")));
+    }
+    fields.remove("tokenRevision");
+    let spec = UserSpec::read(fields.into()).map_err(invalid)?;
+    done(&http, &http.data().put_user(&name, spec, asked.how).await?)
+}
+
+pub(super) async fn remove_user(http: V1, Path(name): Path<String>, request: Request) -> Answer {
+    let asked = Asked::of(&http, request).await?;
+    done(&http, &http.data().remove_user(&name, asked.how).await?)
+}
+
+pub(super) async fn create_token(http: V1, Path(name): Path<String>, request: Request) -> Answer {
+    http.data().check_is_or_grants(&name)?;
+    let asked = Asked::of(&http, request).await?;
+    let (receipt, token) = http
+        .data()
+        .add_token(&name, asked.shape()?, asked.how)
+        .await?;
+    let fields = serde_json::json!(token).to_string();
+    Ok(write::receipt(
+        &http,
+        &receipt,
+        &format!(",{}", &fields[1..fields.len() - 1]),
+    ))
+}
+
+pub(super) async fn revoke_token(
+    http: V1,
+    Path((name, id)): Path<(String, String)>,
+    request: Request,
+) -> Answer {
+    let asked = Asked::of(&http, request).await?;
+    done(
+        &http,
+        &http.data().revoke_token(&name, &id, asked.how).await?,
+    )
+}
+
+pub(super) async fn put_password(http: V1, Path(name): Path<String>, request: Request) -> Answer {
+    http.data().check_is_or_grants(&name)?;
+    let asked = Asked::of(&http, request).await?;
+    done(
+        &http,
+        &Box::pin(
+            http.data()
+                .put_password(&name, asked.shape()?, asked.from, asked.how),
+        )
+        .await?,
+    )
+}
+
+pub(super) async fn list_issuers(http: V1, request: Request) -> Answer {
+    query::none(request.uri())?;
+    reply::json(
+        StatusCode::OK,
+        &IssuerList {
+            issuers: http.data().issuers()?,
+        },
+    )
+}
+
+pub(super) async fn get_issuer(http: V1, Path(name): Path<String>, request: Request) -> Answer {
+    query::none(request.uri())?;
+    found(
+        "issuer",
+        http.data()
+            .issuers()?
+            .into_iter()
+            .find(|one| one.name == name),
+    )
+}
+
+pub(super) async fn put_issuer(http: V1, Path(name): Path<String>, request: Request) -> Answer {
+    let asked = Asked::of(&http, request).await?;
+    // As in a manifest, it may say its name.
+    let mut fields: Map<String, Value> = asked.shape()?;
+    if fields.remove("name").is_some_and(|said| said != *name) {
+        return Err(invalid("name: the address names another issuer"));
+    }
+    let issuer = json::shape(&Value::from(fields).to_string().into())?;
+    done(
+        &http,
+        &Box::pin(http.data().put_issuer(&name, issuer, asked.how)).await?,
+    )
+}
+
+pub(super) async fn remove_issuer(http: V1, Path(name): Path<String>, request: Request) -> Answer {
+    let asked = Asked::of(&http, request).await?;
+    done(&http, &http.data().remove_issuer(&name, asked.how).await?)
+}

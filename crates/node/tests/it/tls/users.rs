@@ -1,0 +1,85 @@
+//! Users in a store with certificates: nodes vouch for callers, and nobody else can.
+
+use serde_json::json;
+
+use atoll_api::access::{TokenRequest, UserSpec};
+use atoll_api::http::Reason;
+use atoll_client::{Client, ClientError, Settings, WriteOptions};
+use atoll_testkit::authority::{Authority, Leaf};
+
+use super::refusals::administrator;
+use super::site::{self, Site};
+use crate::support::until;
+
+const CART: &str = "spiffe://example.org/cart";
+
+fn reason<T>(outcome: Result<T, ClientError>) -> Option<Reason> {
+    outcome.err().map(|error| error.reason().unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn every_node_of_a_region_knows_a_caller_by_certificate_or_token() {
+    let (site, people) = (Site::new(&[("eu", 3)]), Authority::new("people"));
+    let file = site.places[0].directory.join("people.crt");
+    std::fs::write(&file, people.pem()).unwrap();
+    let store = site
+        .start_with(&format!(", clientCa: {}", file.display()))
+        .await;
+    let (root, plainly) = (
+        site.holder(&site.places[0], &administrator()),
+        WriteOptions::default(),
+    );
+    let cart = json!({"permissions": [{"collections": ["pages"], "keys": "cart/", "verbs": ["Write"]}], "identities": [{"certificate": CART}]});
+    for (name, spec) in [
+        ("cart", cart),
+        ("ops", json!({"administration": "Operate"})),
+    ] {
+        let spec = UserSpec::read(spec).unwrap();
+        until("it is put", async || {
+            root.put_user(name, &spec, &plainly).await.is_ok()
+        })
+        .await;
+    }
+    let token = root
+        .create_token("ops", &TokenRequest::default())
+        .await
+        .unwrap()
+        .token;
+    root.set_closed(true, &plainly).await.unwrap();
+
+    for place in &site.places {
+        let client = |uri: &str, token: Option<String>| {
+            let leaf = Leaf {
+                uris: vec![uri.to_owned()],
+                ..administrator()
+            };
+            let settings = Settings {
+                token,
+                ..Site::showing(&site.authority.pem(), &people.issue(&leaf))
+            };
+            Client::with_settings(&place.clients_url(), settings).unwrap()
+        };
+        let (cart, stranger) = (
+            client(CART, None),
+            client("spiffe://example.org/other", None),
+        );
+        let ops = client(CART, Some(token.clone()));
+        let write = async |who: &Client, key: &str| {
+            reason(who.put_json("pages", key, &site::json(1), &plainly).await)
+        };
+        until("it is closed", async || stranger.status().await.is_err()).await;
+        assert_eq!(write(&cart, "cart/a").await, None);
+        assert_eq!(write(&cart, "other/a").await, Some(Reason::Forbidden));
+        assert_eq!(write(&stranger, "cart/a").await, Some(Reason::Unauthorized));
+        assert_eq!(write(&ops, "cart/a").await, Some(Reason::Forbidden));
+        // These are handed on to the leader, by a node that may do everything.
+        assert_eq!(reason(cart.access().await), Some(Reason::Forbidden));
+        assert_eq!(
+            reason(ops.remove_user("cart", &plainly).await),
+            Some(Reason::Forbidden)
+        );
+        assert_eq!(reason(cart.settings().await), Some(Reason::Forbidden));
+        assert_eq!(reason(ops.settings().await), None);
+    }
+    store.stop().await;
+}
