@@ -5,7 +5,7 @@ import { merged } from "./session.js";
 /** Nothing was done, and another server may do it. */
 const ELSEWHERE = ["Unreachable", "NoLeader", "Overloaded", "Draining", "Joining", "ClockSkew", "SessionNotReached", "RolledBack", "DiskFull", "WrongState"];
 /** Nothing was done, and no other server would do better. */
-const LATER = ["HomeAway", "NotInForce", "IndexBuilding"];
+const LATER = ["HomeAway", "NotInForce", "IndexBuilding", "TooManyRequests"];
 /** It may have been done. */
 const UNKNOWN = ["OutcomeUnknown", "Internal", "StorageFailed"];
 /** What Node.js says when no connection was made. Browsers do not tell. */
@@ -25,6 +25,9 @@ export interface Options {
   returnAfterMs?: number;
   /** In place of the global one, such as with certificates. */
   fetch?: typeof fetch;
+  /** A token or a JWT, or a function that gives the present one; with `user`, that user's password. */
+  token?: string | (() => string | Promise<string>);
+  user?: string;
 }
 
 export interface Server {
@@ -57,12 +60,13 @@ export const sleep = (ms: number) => new Promise<void>((wake) => setTimeout(wake
 export class Regions {
   session: string | undefined;
   readonly #servers: Server[];
-  readonly #options: Required<Omit<Options, "session">>;
+  readonly #options: Required<Omit<Options, "session" | "token" | "user">> & Pick<Options, "token" | "user">;
   readonly #sessionByRegion: (string | undefined)[];
 
   constructor(regions: readonly (string | readonly string[])[], options: Options) {
-    const { session, onMove = "wait", timeoutMs = 30_000, returnAfterMs = 30_000, fetch: send = fetch, ...unknown } = options;
+    const { session, onMove = "wait", timeoutMs = 30_000, returnAfterMs = 30_000, fetch: send = fetch, token, user, ...unknown } = options;
     refuse(Object.keys(unknown));
+    if (user !== undefined && token === undefined) throw new TypeError("give the user's password as token");
     if (onMove !== "wait" && onMove !== "continue") throw new TypeError(`onMove is "wait" or "continue", not ${JSON.stringify(onMove)}`);
     this.#servers = (typeof regions === "string" ? [regions] : regions).flatMap((nodes, region) =>
       [nodes].flat().map((address) => ({ address: address.replace(/\/$/, ""), region, failedAt: -Infinity })),
@@ -70,7 +74,7 @@ export class Regions {
     if (this.#servers.length === 0 || !this.#servers.every(({ address }) => /^https?:\/\//.test(address))) {
       throw new TypeError("name at least one region, by addresses that begin with http:// or https://");
     }
-    this.#options = { onMove, timeoutMs, returnAfterMs, fetch: send };
+    this.#options = { onMove, timeoutMs, returnAfterMs, fetch: send, token, user };
     this.session = session;
     this.#sessionByRegion = [session];
   }
@@ -117,10 +121,11 @@ export class Regions {
   }
 
   async #attempt(call: Call, server: Server, ms: number): Promise<Answer> {
-    const { onMove, fetch: send } = this.#options;
+    const { onMove, fetch: send, token, user } = this.#options;
     const headers = new Headers({ "atoll-timeout": `${Math.floor(Math.min(WAIT_MS, ms / 2))}ms`, ...call.headers });
     const session = onMove === "wait" ? this.session : this.#sessionByRegion[server.region];
     if (session) headers.set("atoll-session", session);
+    if (token !== undefined) headers.set("authorization", authorization(user, typeof token === "string" ? token : await token()));
     const query = call.query ? `?${new URLSearchParams(call.query)}` : "";
     const abort = new AbortController();
     const timer = setTimeout(() => abort.abort(), Math.min(ANSWER_MS, ms + 1000));
@@ -150,6 +155,11 @@ export class Regions {
 /** A misspelt promise must not pass for one. */
 export function refuse(unknownOptions: string[]): void {
   if (unknownOptions.length > 0) throw new TypeError(`there is no option ${unknownOptions.join(" or ")}`);
+}
+
+function authorization(user: string | undefined, secret: string): string {
+  if (user === undefined) return `Bearer ${secret.trim()}`;
+  return `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${secret}`)))}`;
 }
 
 function isPassing({ reason }: AtollError): boolean {

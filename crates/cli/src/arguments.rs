@@ -97,6 +97,10 @@ pub(crate) enum StoreCommand {
     Differences,
     /// Show or change the settings of each region: retention, origins, archive
     Settings(commands::settings::SettingsCommand),
+    /// Show whether the store is closed; close or open it; ask what a user may do
+    Access(commands::access::AccessCommand),
+    /// List, show, put and remove users; make their tokens and set their passwords
+    User(commands::user::UserCommand),
     /// Make, list and verify backups
     Backup(commands::backup::BackupCommand),
     /// Write keys as they were at a moment into the running store

@@ -135,6 +135,9 @@ fn advice(error: &ClientError) -> Option<&'static str> {
         return Some("give --ca FILE; --cert and --key as well to administer the store");
     }
     match error.reason()? {
+        Reason::Unauthorized => {
+            Some("sign in with --token or ATOLL_TOKEN, with --user, or with --binding")
+        }
         Reason::UnknownCollection => Some("`atoll status` lists the collections"),
         Reason::TypeMismatch => Some(
             "`atoll status` shows each collection's type: put for Register and Document, patch for Document, op for Counter, Set and Map",

@@ -17,6 +17,11 @@ use tracing_subscriber::{EnvFilter, fmt as written};
 pub(crate) fn init(default: &str) -> Outlet {
     let outlet = Outlet::default();
     let filter = EnvFilter::try_from_env("ATOLL_LOG").unwrap_or_else(|_| EnvFilter::new(default));
+    // The audit log is on whatever else is.
+    let filter = "atoll_audit=info"
+        .parse()
+        .into_iter()
+        .fold(filter, EnvFilter::add_directive);
     let lines = written::layer()
         .with_writer(std::io::stderr)
         .with_ansi(is_coloured());

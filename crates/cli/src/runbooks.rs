@@ -46,6 +46,7 @@ const PAGES: &[(&str, &str)] = pages![
     "TelemetryDropped",
     "TwoStores",
     "UnknownCa",
+    "UsersDiffer",
     "VolumePending",
     "WritesStopped",
     "WrongEndpoint",

@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use atoll_api::access::SignIn;
 use atoll_api::http::{PendingPod, RegionOverview};
-use atoll_client::{Client, ClientError, Dialer, Settings};
+use atoll_client::{Client, Dialer, Settings};
 use clap::Args;
 use futures_util::future;
 
@@ -33,16 +34,30 @@ pub(crate) struct TargetArguments {
     servers: Vec<String>,
     #[command(flatten)]
     shown: Shown,
-    /// Bearer token for the server
+    /// Token or JWT to sign in with
     #[arg(
         long,
         value_name = "TOKEN",
         env = "ATOLL_TOKEN",
         hide_env_values = true,
-        hide = true,
         global = true
     )]
     token: Option<String>,
+
+    /// User to sign in as; its password follows a colon, or is in ATOLL_PASSWORD
+    #[arg(
+        id = "sign-in-user",
+        long = "user",
+        value_name = "NAME",
+        env = "ATOLL_USER",
+        hide_env_values = true,
+        global = true
+    )]
+    user: Option<String>,
+
+    /// Take the server, its CA and a token from this binding in $SERVICE_BINDING_ROOT
+    #[arg(long, value_name = "NAME", env = "ATOLL_BINDING", global = true)]
+    binding: Option<String>,
     #[command(flatten)]
     certificates: CertificateArguments,
     /// Servers that were found in another way than by these flags.
@@ -215,6 +230,19 @@ impl TargetArguments {
         if let Some(found) = &self.found {
             return Ok(found.clone());
         }
+        if let Some(name) = &self.binding {
+            if !self.servers.is_empty() || self.token.is_some() || self.user.is_some() {
+                return Err(Failure::usage(
+                    "--binding names the server and who signs in: give none of --server, --token and --user",
+                ));
+            }
+            let client =
+                Client::bound_to(name).map_err(|error| Failure::usage(error.to_string()))?;
+            return Ok(vec![Place {
+                region: None,
+                client,
+            }]);
+        }
         if self.servers.is_empty() {
             return self.places_of(&control::running()?.ok_or_else(nowhere)?);
         }
@@ -244,20 +272,44 @@ impl TargetArguments {
         let place = |region: &control::DevRegion| {
             Ok(Place {
                 region: Some(region.name.clone()),
-                client: self.connect(&region.server, Dialer::default())?,
+                client: match self.token.is_some() || self.user.is_some() {
+                    true => self.connect(&region.server, Dialer::default())?,
+                    false => store.client(&region.server)?,
+                },
             })
         };
         store.regions.iter().map(place).collect()
     }
 
-    fn connect(&self, server: &str, dialer: Dialer) -> Result<Client, ClientError> {
+    /// The user and the password that were given.
+    pub(crate) fn credentials(&self) -> Result<Option<SignIn>, Failure> {
+        let Some(given) = &self.user else {
+            return Ok(None);
+        };
+        let (user, password) = match given.split_once(':') {
+            Some((user, password)) => (user, Some(password.to_owned())),
+            None => (given.as_str(), std::env::var("ATOLL_PASSWORD").ok()),
+        };
+        let password = password
+            .ok_or_else(|| Failure::usage("--user has no password").help("set ATOLL_PASSWORD"))?;
+        Ok(Some(SignIn {
+            user: user.to_owned(),
+            password,
+        }))
+    }
+
+    fn connect(&self, server: &str, dialer: Dialer) -> Result<Client, Failure> {
         let settings = Settings {
             connect_timeout: Duration::from_secs(3),
             token: self.token.clone(),
             dialer,
             ..Settings::default()
         };
-        Client::with_settings(server, settings)
+        let client = Client::with_settings(server, settings)?;
+        Ok(self.credentials()?.map_or_else(
+            || client.clone(),
+            |given| client.signed_in(&given.user, &given.password),
+        ))
     }
 }
 

@@ -118,6 +118,21 @@ impl Client {
         client
     }
 
+    /// The same client, which signs in with a password.
+    #[must_use]
+    pub fn signed_in(&self, user: &str, password: &str) -> Client {
+        use base64::Engine as _;
+        let (mut client, pair) = (
+            self.clone(),
+            base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")),
+        );
+        if let Ok(mut value) = HeaderValue::try_from(format!("Basic {pair}")) {
+            value.set_sensitive(true);
+            Arc::make_mut(&mut client.headers).insert(AUTHORIZATION, value);
+        }
+        client
+    }
+
     /// A client that behaves as told.
     ///
     /// # Errors

@@ -155,7 +155,11 @@ impl ClientError {
 
     /// Whether a server, or something in front of it, has more to do than it can.
     pub(crate) fn is_of_load(&self) -> bool {
-        matches!(self, ClientError::Unexpected { .. }) || self.reason() == Some(Reason::Overloaded)
+        matches!(self, ClientError::Unexpected { .. })
+            || matches!(
+                self.reason(),
+                Some(Reason::Overloaded | Reason::TooManyRequests)
+            )
     }
 
     /// Whether the same request may succeed a moment later, as far as it is safe to send it again.
@@ -171,6 +175,7 @@ impl ClientError {
                 Some(
                     Reason::NoLeader
                         | Reason::Overloaded
+                        | Reason::TooManyRequests
                         | Reason::Joining
                         | Reason::Draining
                         | Reason::OutcomeUnknown

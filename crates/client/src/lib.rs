@@ -3,7 +3,8 @@
 //! Nothing else in Atoll makes HTTP calls: timeouts, retries and headers live here.
 //!
 //! - [`Client`]: one region, by one or several of its servers, and all that HTTP v1 can be asked; `data`,
-//!   `ledger`, `admin`, `backups`, `rules`, `couch` and `members` by topic
+//!   `ledger`, `admin`, `access`, `backups`, `rules`, `couch` and `members` by topic
+//! - [`Client::bound`]: one from the files of a Service Binding; `declaring`: users as manifests have them
 //! - [`Connection`]: one bare connection, for load generators
 //! - [`Session`]: all that a client has seen
 //! - [`NodeClient`]: calls from one node to another
@@ -14,14 +15,17 @@
 //! - `Web`: calls of servers that are not nodes; a default feature
 //! - `otlp`: telemetry on its way to a collector; a default feature
 
+mod access;
 mod admin;
 mod attempts;
 mod backups;
+mod binding;
 mod body;
 mod client;
 mod connection;
 mod couch;
 mod data;
+mod declaring;
 mod dialer;
 mod error;
 mod ledger;
@@ -44,9 +48,11 @@ pub mod tls;
 #[cfg(feature = "web")]
 mod web;
 
+pub use binding::BindingError;
 pub use client::{Client, Settings};
 pub use connection::{Connection, RawAnswer};
 pub use data::{Changes, Content, Read};
+pub use declaring::{AccessDeclaration, AccessDeclared, BindingOwner};
 pub use dialer::{Dialer, WrongScheme};
 pub use error::{ClientError, innermost};
 pub use listening::listen;
@@ -65,3 +71,5 @@ pub type PeerAnswer = NodeAnswer;
 
 /// How we name ourselves to servers.
 pub const USER_AGENT: &str = concat!("atoll/", env!("CARGO_PKG_VERSION"));
+/// The same when one node asks how another is. Where there are no certificates, nothing else tells it from a client.
+pub const NODE_AGENT: &str = concat!("atoll-node/", env!("CARGO_PKG_VERSION"));

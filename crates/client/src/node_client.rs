@@ -160,8 +160,10 @@ impl NodeClient {
         timeout: Duration,
     ) -> Result<Bytes, ClientError> {
         let body = Outgoing::Whole(Bytes::new());
+        let headers =
+            HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(crate::NODE_AGENT))]);
         let answer = self
-            .send(Method::GET, address, path, HeaderMap::new(), body, timeout)
+            .send(Method::GET, address, path, headers, body, timeout)
             .await?;
         answer.good().await
     }

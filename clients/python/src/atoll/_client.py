@@ -9,6 +9,7 @@ from urllib.parse import quote
 
 import httpx
 
+from ._credentials import Binding, authorization
 from ._errors import AtollError
 from ._regions import Call, OnMove, Regions
 from ._shapes import Change, Item, Operation, Receipt, Sibling, WriteOptions
@@ -31,6 +32,8 @@ class Client:
     `regions` are in order of preference; each is an address, or a list of its nodes' addresses. A call tries for `timeout`
     seconds, and a server that has failed is passed over for `return_after` seconds. In another region, `on_move="wait"` waits
     until all that this client has seen is there; `"continue"` goes on with what is there. `http` can bring certificates.
+
+    `token` is a token or a JWT, or a function that gives the present one; with `user`, it is that user's password.
     """
 
     def __init__(
@@ -42,9 +45,25 @@ class Client:
         timeout: float = 30,
         return_after: float = 30,
         http: httpx.Client | None = None,
+        token: str | Callable[[], str] | None = None,
+        user: str | None = None,
     ) -> None:
+        if user is not None and token is None:
+            raise ValueError("give the user's password as token")
         self._owns_http = http is None
         self._regions = Regions(regions, http or httpx.Client(), on_move, session, timeout, return_after)
+        if token is not None:
+            self._regions.authorization = lambda: authorization(user, token() if callable(token) else token)
+
+    @classmethod
+    def bound(cls, name: str | None = None, **options: Any) -> Self:
+        """Of the binding in `$SERVICE_BINDING_ROOT`; where there are several, of the one with this name or user."""
+        binding = Binding.find(name)
+        if "http" in options:
+            return cls(binding.regions(), token=binding.token, **options)
+        client = cls(binding.regions(), token=binding.token, http=httpx.Client(verify=binding.trust()), **options)
+        client._owns_http = True
+        return client
 
     def __enter__(self) -> Self:
         return self

@@ -3,7 +3,7 @@
 import random
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -20,7 +20,7 @@ ELSEWHERE = {
     "WrongState",
 }
 # Nothing was done, and no other server would do better.
-LATER = {"HomeAway", "NotInForce", "IndexBuilding"}
+LATER = {"HomeAway", "NotInForce", "IndexBuilding", "TooManyRequests"}
 # It may have been done.
 UNKNOWN = {"OutcomeUnknown", "Internal", "StorageFailed"}
 CONNECT_SECONDS = 2.0
@@ -74,6 +74,7 @@ class Regions:
             raise ValueError(f"on_move is 'wait' or 'continue', not {on_move!r}")
         self.http, self._on_move, self._timeout, self._return_after = http, on_move, timeout, return_after
         self.session = session
+        self.authorization: Callable[[], str] | None = None
         self._session_by_region = {0: session} if session else {}
         self._lock = threading.Lock()
 
@@ -118,6 +119,8 @@ class Regions:
         headers = {"atoll-timeout": f"{int(1000 * min(WAIT_SECONDS, seconds / 2))}ms", **call.headers}
         if session := self.session if self._on_move == "wait" else self._session_by_region.get(server.region):
             headers["atoll-session"] = session
+        if self.authorization:
+            headers["authorization"] = self.authorization()
         timeout = httpx.Timeout(SILENCE_SECONDS if call.streams else min(ANSWER_SECONDS, seconds + 1), connect=min(CONNECT_SECONDS, seconds))
         request = self.http.build_request(
             call.method, server.address + call.path, params=call.query, headers=headers, content=call.body, timeout=timeout

@@ -1,5 +1,6 @@
 //! One file for each command, and no more in it than asking and showing.
 
+pub(crate) mod access;
 pub(crate) mod backup;
 pub(crate) mod bench;
 pub(crate) mod changes;
@@ -14,6 +15,7 @@ pub(crate) mod dev;
 pub(crate) mod differences;
 pub(crate) mod doctor;
 pub(crate) mod drop;
+mod everywhere;
 pub(crate) mod export;
 pub(crate) mod find;
 pub(crate) mod get;
@@ -34,6 +36,7 @@ pub(crate) mod restore;
 pub(crate) mod settings;
 pub(crate) mod status;
 pub(crate) mod topology;
+pub(crate) mod user;
 pub(crate) mod verify;
 pub(crate) mod version;
 
@@ -86,6 +89,8 @@ pub(crate) async fn run_on(command: StoreCommand, target: &TargetArguments) -> R
         StoreCommand::Verify(command) => command.run(target).await,
         StoreCommand::Differences => differences::run(target).await,
         StoreCommand::Settings(command) => command.run(target).await,
+        StoreCommand::Access(command) => Box::pin(command.run(target)).await,
+        StoreCommand::User(command) => Box::pin(command.run(target)).await,
         StoreCommand::Backup(command) => Box::pin(command.run(target)).await,
         StoreCommand::Restore(command) => command.run(target).await,
     }

@@ -32,7 +32,13 @@ impl StatusCommand {
         let places = target.places()?;
         if !self.watch {
             let overview = look(&places, target).await?;
-            output::show(target.format(), &overview, table)?;
+            let access = match target.format() {
+                Format::Table => access(&places, &overview).await,
+                Format::Json | Format::Yaml => "",
+            };
+            output::show(target.format(), &overview, |overview| {
+                table(overview) + access
+            })?;
             return overview::check(&overview);
         }
         if target.format() != Format::Table || !output::is_watched() {
@@ -47,6 +53,26 @@ impl StatusCommand {
                 signal = signals.next() => if signal == Signal::End { return Ok(()) },
             }
         }
+    }
+}
+
+/// A last line, by the first region that has answered.
+async fn access(places: &[Place], overview: &Overview) -> &'static str {
+    let has_answered = |place: &&Place| {
+        statuses(overview).any(|status| {
+            place
+                .region
+                .as_ref()
+                .is_none_or(|region| *region == status.region)
+        })
+    };
+    let Some(place) = places.iter().find(has_answered) else {
+        return "";
+    };
+    match tokio::time::timeout(REDRAW_INTERVAL, place.client.access_status()).await {
+        Ok(Ok(Some(access))) if access.closed => "\n\nAccess: closed",
+        Ok(Ok(Some(_))) => "\n\nAccess: open to all who reach the store",
+        _ => "",
     }
 }
 

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use atoll_api::manifest::{RegionName, StoreManifest};
+use atoll_client::{Client, ClientError, Settings};
 use serde::{Deserialize, Serialize};
 
 use super::plan::node_name;
@@ -34,6 +35,9 @@ pub(crate) struct DevStore {
     pub(crate) data: PathBuf,
     /// Its regions, in the manifest's order.
     pub(crate) regions: Vec<DevRegion>,
+    /// Of its administrator, if its manifests declare users.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) token: Option<String>,
 }
 
 /// One region of it.
@@ -58,6 +62,17 @@ pub(crate) struct DevNode {
 }
 
 impl DevStore {
+    /// A client of one of its servers, which signs in as its administrator.
+    pub(crate) fn client(&self, server: &str) -> Result<Client, ClientError> {
+        Client::with_settings(
+            server,
+            Settings {
+                token: self.token.clone(),
+                ..Settings::default()
+            },
+        )
+    }
+
     /// `addresses`: of each region, where its nodes listen.
     pub(crate) fn new(
         manifest: &StoreManifest,
@@ -68,6 +83,7 @@ impl DevStore {
         DevStore {
             store: manifest.name.to_string(),
             pid: std::process::id(),
+            token: None,
             data: data.to_owned(),
             regions: regions
                 .map(|(region, nodes)| DevRegion::new(&region.name, nodes))
@@ -152,7 +168,7 @@ pub(crate) fn rewrite(store: &DevStore) -> Result<PathBuf, Failure> {
     }
     let aside = file.with_extension(format!("{}.new", store.pid));
     let text = serde_json::to_vec_pretty(store).map_err(|error| Failure::new(error.to_string()))?;
-    fs::write(&aside, text).map_err(unusable)?;
+    super::access::write_secret(&aside, &text).map_err(unusable)?;
     fs::rename(&aside, &file).map_err(unusable)?;
     Ok(file)
 }

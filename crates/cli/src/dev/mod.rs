@@ -2,11 +2,13 @@
 //!
 //! - `files`: the manifests; `data`: the directory and the store's id; `ports`: who listens where
 //! - `plan`: the configuration of each region's node; `store`: the nodes, running
+//! - `access`: its users, and their bindings
 //! - `proxy`: the delay between regions; `cut`: partitions, through the admin API
 //! - `control`: how other commands find the store; `reload`: what SIGHUP changes, `regions`: of its regions
 //!
 //! All of it stays on the loopback interface.
 
+mod access;
 pub(crate) mod control;
 pub(crate) mod cut;
 mod data;
@@ -71,6 +73,10 @@ pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
         }
     };
     let mut entry = DevStore::new(&manifest, &addresses, data.root());
+    if let Err(failure) = Box::pin(access::declare(&manifest, &store, &mut entry)).await {
+        store.stop().await;
+        return Err(failure);
+    }
     let published = control::publish(&entry)?;
     drop(announced);
     output::line(&welcome(&manifest, &entry, &settings));
@@ -115,13 +121,19 @@ fn welcome(manifest: &StoreManifest, entry: &DevStore, settings: &Settings) -> S
     if nodes > entry.regions.len() {
         regions = format!("{regions} of {nodes} nodes");
     }
-    let protocols: String = manifest
+    let mut protocols: String = manifest
         .collections
         .iter()
         .filter_map(|collection| {
             other_protocol(collection.data_type, collection.name.as_str(), entry)
         })
         .collect();
+    if !manifest.users.is_empty() {
+        protocols += &format!(
+            "\nFor its users: export SERVICE_BINDING_ROOT={}\n",
+            access::root(entry).display()
+        );
+    }
     let sample = if settings.files.is_empty() {
         "It is the built-in sample: `atoll dev sample > store.yaml` saves its manifest, to be changed and run with \
          `atoll dev -f store.yaml`.\n"

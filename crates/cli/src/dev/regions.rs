@@ -111,7 +111,7 @@ impl Running<'_> {
             let peers: Vec<_> = peers.collect();
             self.store.add(new, self.data, name, nodes, &peers).await?;
             let region = DevRegion::new(name, nodes);
-            let client = Client::new(&region.server)?;
+            let client = self.entry.client(&region.server)?;
             self.entry.regions.push(region);
             // Commands can ask it how far it is.
             control::rewrite(self.entry)?;
@@ -121,7 +121,7 @@ impl Running<'_> {
             let draining = client.drain_region(name.as_str()).await?;
             within(name, retired(&client, &draining)).await?;
             for region in self.entry.regions.iter().filter(stay) {
-                let client = Client::new(&region.server)?;
+                let client = self.entry.client(&region.server)?;
                 within(name, is_known_retired(&client, &draining.replica)).await?;
             }
             output::note(&format!("{name} is retired."));
@@ -140,7 +140,7 @@ impl Running<'_> {
         let is_gone = |region: &&DevRegion| removed.iter().any(|r| r.as_str() == region.name);
         let stays = self.entry.regions.iter().find(|region| !is_gone(region));
         let stays = stays.ok_or_else(|| Failure::usage("no region stays"))?;
-        Ok(Client::new(&stays.server)?)
+        Ok(self.entry.client(&stays.server)?)
     }
 
     /// The topology with those that leave still in it.

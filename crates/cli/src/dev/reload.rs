@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use atoll_api::http::DefinitionList;
 use atoll_api::manifest::{DeclaredRegion, StoreManifest};
-use atoll_client::Client;
 
 use super::control::DevStore;
 use super::data::Data;
@@ -36,11 +35,20 @@ impl Running<'_> {
 
     async fn apply(&mut self, files: &[PathBuf]) -> Result<String, Failure> {
         let new = files::read(files)?;
+        // Somebody may have closed it meanwhile.
+        if self.entry.token.is_none() {
+            Box::pin(super::access::declare(
+                self.manifest,
+                self.store,
+                self.entry,
+            ))
+            .await?;
+        }
         let first = self
             .entry
             .regions
             .first()
-            .map(|region| Client::new(&region.server));
+            .map(|region| self.entry.client(&region.server));
         let first = first.transpose()?;
         if let Some(client) = &first {
             // What `atoll drop` has taken is free.
@@ -70,14 +78,23 @@ impl Running<'_> {
                 collections: new.collection_definitions(),
             };
             for region in &self.entry.regions {
-                let client = Client::new(&region.server)?;
+                let client = self.entry.client(&region.server)?;
                 client.define_collections(&collections).await?;
             }
             let count = new.collections.len() as u64;
             let count = wording::counted(count, "collection", "collections");
             told.push(format!("{count} in every region"));
         }
+        if (&self.manifest.access, &self.manifest.users) != (&new.access, &new.users) {
+            told.push(wording::counted(new.users.len() as u64, "user", "users"));
+        }
         *self.manifest = new;
+        Box::pin(super::access::declare(
+            self.manifest,
+            self.store,
+            self.entry,
+        ))
+        .await?;
         if told.is_empty() {
             return Ok("The manifests were reread: the collections are as before.".to_owned());
         }

@@ -160,6 +160,46 @@ impl LocalStore {
         let _ = tokio::time::timeout(LEVEL_WITHIN, reached).await;
     }
 
+    pub(crate) fn is_closed(&self) -> bool {
+        self.nodes.iter().any(|(_, running)| running.is_closed())
+    }
+
+    /// Puts a user in a region whoever else may, and answers with its token. The region may still be electing a leader.
+    pub(crate) async fn appoint(
+        &self,
+        region: &str,
+        name: &str,
+        spec: &atoll_api::access::UserSpec,
+    ) -> Result<String, Failure> {
+        let (until, mut why) = (tokio::time::Instant::now() + JOINED_WITHIN, String::new());
+        while tokio::time::Instant::now() < until {
+            for (_, running) in self.nodes.iter().filter(|(of, _)| of.as_str() == region) {
+                match running.appoint(name, spec.clone()).await {
+                    Ok(token) => return Ok(token),
+                    Err(error) => why = error,
+                }
+            }
+            tokio::time::sleep(LOOKED_AT_EVERY).await;
+        }
+        Err(Failure::new(why).during("the users were declared"))
+    }
+
+    /// Waits a little until every node has what any has now.
+    pub(crate) async fn wait_until_even(&self) {
+        let vectors = || {
+            self.nodes
+                .iter()
+                .map(|(_, running)| running.node().vector())
+        };
+        let now = Vec::from_iter(vectors());
+        let even = async {
+            while !vectors().all(|has| now.iter().all(|other| has.covers_all(other))) {
+                tokio::time::sleep(LOOKED_AT_EVERY).await;
+            }
+        };
+        let _ = tokio::time::timeout(LEVEL_WITHIN, even).await;
+    }
+
     /// Where the others are to reach a node that listens at `address`.
     pub(crate) async fn way_to(&mut self, address: SocketAddr) -> Result<SocketAddr, Failure> {
         let Some(wan) = self.wan else {

@@ -30,5 +30,5 @@ pub use self::stream::TlsStream;
 #[cfg(any(feature = "otlp", feature = "web"))]
 pub(crate) use self::system::system_cas;
 pub use self::validity::not_after;
-pub use self::verify::{Expected, name_of};
+pub use self::verify::{Expected, name_of, names_in};
 pub use atoll_api::certificate::{CertificateName, StoreId};

@@ -41,6 +41,18 @@ pub fn name_of(certificate: &CertificateDer<'_>) -> Option<CertificateName> {
     names.next().is_none().then_some(name)
 }
 
+/// The URIs and DNS names of a certificate.
+#[must_use]
+pub fn names_in(certificate: &CertificateDer<'_>) -> Vec<String> {
+    let Ok(certificate) = webpki::EndEntityCert::try_from(certificate) else {
+        return Vec::new();
+    };
+    let names = certificate
+        .valid_uri_names()
+        .chain(certificate.valid_dns_names());
+    names.map(str::to_owned).collect()
+}
+
 /// A server whose certificate is good, and somebody else's.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum NameFault {

@@ -1,0 +1,242 @@
+//! `atoll access`: whether the store is closed, and what a user may do.
+
+use clap::{Args, Subcommand};
+use serde::Serialize;
+
+use atoll_api::access::{AccessState, IssuerStatus, Permission, User, UserSpec, Verb, rights_of};
+use atoll_api::http::Reason;
+use atoll_client::Client;
+
+use super::everywhere::{self, Words};
+use crate::failure::Failure;
+use crate::output;
+use crate::target::TargetArguments;
+
+#[derive(Args, Debug)]
+pub(crate) struct AccessCommand {
+    #[command(subcommand)]
+    order: Option<Order>,
+}
+
+#[derive(Subcommand, Debug)]
+enum Order {
+    /// From now on, only what was granted may be done
+    Close,
+    /// Let all who reach the store read and write everything
+    Open,
+    /// Tell which permission lets a user do something, or that none does
+    Can(Question),
+}
+
+#[derive(Args, Debug)]
+struct Question {
+    /// User
+    name: String,
+    /// read or write
+    #[arg(value_parser = verb)]
+    verb: Verb,
+    /// Collection
+    collection: String,
+    /// Key, or the beginning of keys; default: all
+    #[arg(id = "keys", value_name = "KEY")]
+    key: Option<String>,
+    /// Who signs in as the user; default: its name
+    #[arg(long, value_name = "NAME")]
+    subject: Option<String>,
+}
+
+#[derive(Serialize)]
+struct RegionAccess {
+    region: String,
+    #[serde(flatten)]
+    state: Option<AccessState>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<String>,
+}
+
+#[derive(Serialize)]
+struct StoreAccess {
+    regions: Vec<RegionAccess>,
+    issuers: Vec<IssuerStatus>,
+}
+
+impl AccessCommand {
+    pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
+        let (closed, words) = match self.order {
+            None => return output::show(target.format(), &ask(target).await?, told),
+            Some(Order::Can(question)) => return question.answer(target).await,
+            Some(Order::Close) => (
+                true,
+                Words {
+                    holds: "the store is closed",
+                    until_then: "lets everybody in",
+                },
+            ),
+            Some(Order::Open) => (
+                false,
+                Words {
+                    holds: "the store is open",
+                    until_then: "stays closed",
+                },
+            ),
+        };
+        everywhere::change(target, words, async |client, options| {
+            client.set_closed(closed, options).await
+        })
+        .await
+    }
+}
+
+async fn ask(target: &TargetArguments) -> Result<StoreAccess, Failure> {
+    let (issuers, mut regions) = (target.client().await?.issuers().await?.issuers, Vec::new());
+    for place in target.whole_store().await? {
+        let state = place.client.access().await;
+        regions.push(RegionAccess {
+            region: place.name(),
+            error: state.as_ref().err().map(ToString::to_string),
+            state: state.ok(),
+        });
+    }
+    Ok(StoreAccess { regions, issuers })
+}
+
+fn told(store: &StoreAccess) -> String {
+    let row = |one: &RegionAccess| match &one.state {
+        Some(state) => [
+            one.region.clone(),
+            if state.closed { "closed" } else { "open" }.to_owned(),
+            state.users.to_string(),
+        ],
+        None => [
+            one.region.clone(),
+            format!("not known: {}", one.error.as_deref().unwrap_or_default()),
+            String::new(),
+        ],
+    };
+    let mut parts = vec![output::table(
+        ["REGION", "ACCESS", "USERS"],
+        &Vec::from_iter(store.regions.iter().map(row)),
+    )];
+    let mut used = Vec::new();
+    for one in &store.regions {
+        let uses = one
+            .state
+            .iter()
+            .flat_map(|state| &state.without_credentials);
+        used.extend(uses.map(|it| {
+            [
+                one.region.clone(),
+                it.collection.clone(),
+                format!("{:?}", it.verb),
+                it.count.to_string(),
+            ]
+        }));
+    }
+    if !used.is_empty() {
+        parts.push(format!(
+            "Without credentials, at each region's leader:\n{}",
+            output::table(["REGION", "COLLECTION", "VERB", "COUNT"], &used)
+        ));
+    }
+    let issuer = |one: &IssuerStatus| {
+        let url = one
+            .issuer
+            .as_ref()
+            .map_or("its versions differ: put it again", |issuer| &issuer.url);
+        [
+            one.name.clone(),
+            url.to_owned(),
+            one.keys.to_string(),
+            one.problem.clone().unwrap_or_default(),
+        ]
+    };
+    if !store.issuers.is_empty() {
+        parts.push(output::table(
+            ["ISSUER", "URL", "KEYS", "PROBLEM"],
+            &Vec::from_iter(store.issuers.iter().map(issuer)),
+        ));
+    }
+    parts.join("\n\n")
+}
+
+fn verb(text: &str) -> Result<Verb, &'static str> {
+    match &*text.to_ascii_lowercase() {
+        "read" => Ok(Verb::Read),
+        "write" => Ok(Verb::Write),
+        _ => Err("write read or write"),
+    }
+}
+
+fn versions(user: User) -> Vec<UserSpec> {
+    match user.versions.is_empty() {
+        true => vec![user.spec],
+        // A removal allows nothing.
+        false => user
+            .versions
+            .into_iter()
+            .map(Option::unwrap_or_default)
+            .collect(),
+    }
+}
+
+impl Question {
+    async fn answer(self, target: &TargetArguments) -> Result<(), Failure> {
+        let (client, mut why) = (target.client().await?, String::new());
+        for spec in versions(client.user(&self.name).await?) {
+            let has = Vec::from_iter(
+                spec.permissions
+                    .iter()
+                    .map(ToString::to_string)
+                    .chain(spec.roles.iter().map(|role| format!("all of {role}"))),
+            );
+            let no = || {
+                Failure::new(format!(
+                    "no: no permission of {} allows it; it has: {}",
+                    self.name,
+                    has.join(", ")
+                ))
+            };
+            why = self.allowed_by(&client, &spec).await?.ok_or_else(no)?;
+        }
+        output::show(target.format(), &why, |why| format!("yes: {why}"))
+    }
+
+    async fn allowed_by(
+        &self,
+        client: &Client,
+        spec: &UserSpec,
+    ) -> Result<Option<String>, Failure> {
+        if let Some(line) = self.line_in(spec) {
+            return Ok(Some(line));
+        }
+        for role in &spec.roles {
+            let lines = match client.user(role).await {
+                Err(error) if error.reason() == Some(Reason::NotFound) => continue,
+                role => versions(role?)
+                    .iter()
+                    .map(|spec| self.line_in(spec))
+                    .collect::<Option<Vec<_>>>(),
+            };
+            if let Some(line) = lines.and_then(|mut lines| lines.pop()) {
+                return Ok(Some(format!("its role {role} has {line}")));
+            }
+        }
+        Ok(None)
+    }
+
+    fn line_in(&self, spec: &UserSpec) -> Option<String> {
+        let subject = self
+            .subject
+            .as_deref()
+            .or(Some(&*self.name).filter(|name| *name != atoll_api::access::ANONYMOUS));
+        let allows = |one: &Permission| {
+            rights_of(std::slice::from_ref(one), subject).allows(
+                self.verb.into(),
+                &self.collection,
+                self.key.as_deref().unwrap_or_default(),
+            )
+        };
+        let at = spec.permissions.iter().position(allows)?;
+        Some(format!("permissions[{at}], {}", spec.permissions[at]))
+    }
+}

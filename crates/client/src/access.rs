@@ -1,0 +1,193 @@
+//! Users, their tokens and passwords, and issuers.
+#![allow(clippy::missing_errors_doc, reason = "each fails as any request does")]
+
+use http::Method;
+use serde::de::DeserializeOwned;
+
+use atoll_api::access::{
+    AccessChange, AccessState, AccessStatus, Issuer, IssuerList, Me, NewPassword, NewToken,
+    TokenRequest, User, UserList, UserSpec,
+};
+use atoll_api::http::{Receipt, StatusWithChores, media_type};
+
+use crate::data::to_json;
+use crate::request::Request;
+use crate::{Client, ClientError, WriteOptions};
+
+impl Client {
+    /// Who the server takes this client for, and what it may do.
+    pub async fn me(&self) -> Result<Me, ClientError> {
+        self.answer_to(self.about_access(Method::GET, &["me"])?)
+            .await
+    }
+
+    /// Whether the store is closed, as anybody may know who sees its state; absent in a version without users.
+    pub async fn access_status(&self) -> Result<Option<AccessStatus>, ClientError> {
+        let request = Request::new(Method::GET, self.address(&["v1", "status"])?);
+        Ok(self.answer_to::<StatusWithChores>(request).await?.access)
+    }
+
+    /// The same for administrators, with what still comes without credentials.
+    pub async fn access(&self) -> Result<AccessState, ClientError> {
+        self.answer_to(self.about_access(Method::GET, &[])?).await
+    }
+
+    /// Closes or opens the store. Of the options, the write concern and its timeout count, here and below.
+    pub async fn set_closed(
+        &self,
+        closed: bool,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.answer_to(
+            self.changing(Method::PUT, &[], options)?
+                .body(media_type::JSON, to_json(&AccessChange { closed })),
+        )
+        .await
+    }
+
+    /// All users, page by page.
+    pub async fn users(&self) -> Result<Vec<User>, ClientError> {
+        let (mut all, mut start) = (Vec::new(), Some(String::new()));
+        while let Some(from) = start
+            .take()
+            .filter(|_| all.len() <= atoll_api::access::USERS_MAX * 2)
+        {
+            let request = self
+                .about_access(Method::GET, &["users"])?
+                .query("start", Some(&from))
+                .query("limit", Some("200"));
+            let UserList { users, next } = self.answer_to(request).await?;
+            start = next.filter(|_| !users.is_empty());
+            all.extend(users);
+        }
+        Ok(all)
+    }
+
+    /// One user.
+    pub async fn user(&self, name: &str) -> Result<User, ClientError> {
+        self.answer_to(self.about_access(Method::GET, &["users", name])?)
+            .await
+    }
+
+    /// Makes or replaces a user.
+    pub async fn put_user(
+        &self,
+        name: &str,
+        spec: &UserSpec,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.answer_to(
+            self.changing(Method::PUT, &["users", name], options)?
+                .body(media_type::JSON, to_json(spec)),
+        )
+        .await
+    }
+
+    /// Removes a user with its password and tokens.
+    pub async fn remove_user(
+        &self,
+        name: &str,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.answer_to(self.changing(Method::DELETE, &["users", name], options)?)
+            .await
+    }
+
+    /// Makes a token, which is shown this once.
+    pub async fn create_token(
+        &self,
+        user: &str,
+        asked: &TokenRequest,
+    ) -> Result<NewToken, ClientError> {
+        self.answer_to(
+            self.about_access(Method::POST, &["users", user, "tokens"])?
+                .body(media_type::JSON, to_json(asked)),
+        )
+        .await
+    }
+
+    /// Revokes a token or a session.
+    pub async fn revoke_token(
+        &self,
+        user: &str,
+        id: &str,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.answer_to(self.changing(Method::DELETE, &["users", user, "tokens", id], options)?)
+            .await
+    }
+
+    /// Sets a password.
+    pub async fn put_password(
+        &self,
+        user: &str,
+        new: &NewPassword,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.answer_to(
+            self.changing(Method::PUT, &["users", user, "password"], options)?
+                .body(media_type::JSON, to_json(new)),
+        )
+        .await
+    }
+
+    /// Those whose JWTs count.
+    pub async fn issuers(&self) -> Result<IssuerList, ClientError> {
+        self.answer_to(self.about_access(Method::GET, &["issuers"])?)
+            .await
+    }
+
+    /// Lets the JWTs of an issuer count.
+    pub async fn put_issuer(
+        &self,
+        name: &str,
+        issuer: &Issuer,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.answer_to(
+            self.changing(Method::PUT, &["issuers", name], options)?
+                .body(media_type::JSON, to_json(issuer)),
+        )
+        .await
+    }
+
+    /// Removes an issuer.
+    pub async fn remove_issuer(
+        &self,
+        name: &str,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        self.answer_to(self.changing(Method::DELETE, &["issuers", name], options)?)
+            .await
+    }
+
+    pub(crate) fn about_access(
+        &self,
+        method: Method,
+        below: &[&str],
+    ) -> Result<Request, ClientError> {
+        Ok(Request::new(
+            method,
+            self.address(&[&["v1", "access"], below].concat())?,
+        ))
+    }
+
+    fn changing(
+        &self,
+        method: Method,
+        below: &[&str],
+        options: &WriteOptions,
+    ) -> Result<Request, ClientError> {
+        Ok(self
+            .about_access(method, below)?
+            .headers(options.headers()?)
+            .patience(options.timeout))
+    }
+
+    pub(crate) async fn answer_to<T: DeserializeOwned>(
+        &self,
+        request: Request,
+    ) -> Result<T, ClientError> {
+        self.json(&self.ask(request).await?)
+    }
+}
