@@ -2,10 +2,10 @@
 {{- define "atoll.rules" }}
 rules:
   - apiGroups: [atoll.dev]
-    resources: [geostores, collections, storebackups, storerestores]
+    resources: [geostores, collections, storebackups, storerestores, storeusers]
     verbs: [list, watch]
   - apiGroups: [atoll.dev]
-    resources: [geostores/status, collections/status, replicationlinks/status, storebackups/status, storerestores/status]
+    resources: [geostores/status, collections/status, replicationlinks/status, storebackups/status, storerestores/status, storeusers/status]
     verbs: [patch]
   # Objects that stop the deletion of their store until they are gone.
   - apiGroups: [atoll.dev]

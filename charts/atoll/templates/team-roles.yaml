@@ -9,7 +9,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [atoll.dev]
-    resources: [geostores, collections, replicationlinks, storebackups, storerestores]
+    resources: [geostores, collections, replicationlinks, storebackups, storerestores, storeusers]
     verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -22,6 +22,6 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
   - apiGroups: [atoll.dev]
-    resources: [geostores, collections, storebackups, storerestores]
+    resources: [geostores, collections, storebackups, storerestores, storeusers]
     verbs: [create, update, patch, delete, deletecollection]
 {{- end }}

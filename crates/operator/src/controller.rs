@@ -191,6 +191,7 @@ fn tools(
         statuses: Default::default(),
         events: Events::new(client.clone(), &settings.identity, settings.timeout),
         rates: Mutex::default(),
+        users: crate::users::Users::default(),
         deleted: crate::deleted::Deleted::default(),
         certificates: Default::default(),
         told: Default::default(),
@@ -328,6 +329,7 @@ async fn tidy(tools: Arc<Tools>, stop: CancellationToken) {
         }
         tools.pass_over_collections_without_store().await;
         tools.pass_over_jobs_without_store().await;
+        tools.pass_over_users_without_store().await;
         tools.tidy();
     }
 }

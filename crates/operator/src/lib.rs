@@ -7,7 +7,7 @@
 //! moves nodes and regions, and refuses what would lose something. What does not answer is never taken for dead.
 //!
 //! - `names`: labels and names of all that is made
-//! - `declaring`: collections, told to a region; `jobs`: backups and restores, asked of one
+//! - `declaring`: collections, told to a region; `jobs`: backups and restores, asked of one; `users`: who may do what
 //! - `certificates`: the CA of each store, and what it signs
 //! - `cache`: what is kept of the API server's objects; `happened`: what has changed since the last pass
 //! - `controller`: the loop around it all; `lease`: only one of several operators acts
@@ -46,6 +46,7 @@ mod serve;
 mod settings;
 mod step;
 mod traces;
+mod users;
 mod validate;
 
 pub use controller::{Ending, StartError, run};

@@ -36,6 +36,20 @@ pub struct Observed {
     /// Whether a node has just started.
     #[serde(skip)]
     pub has_new_node: bool,
+    /// What came of declaring its users; absent when that is not known.
+    #[serde(skip)]
+    pub access: Option<AccessSeen>,
+}
+
+/// How far a store is with `spec.access`.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct AccessSeen {
+    /// Whether all regions that answer are closed.
+    pub closed: bool,
+    /// Why it is not as declared.
+    pub waits: Option<String>,
+    /// Whether more will come of looking again soon.
+    pub is_under_way: bool,
 }
 
 /// What was seen of one region.

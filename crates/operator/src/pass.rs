@@ -42,6 +42,7 @@ pub(crate) struct Tools {
     pub(crate) events: Events,
     pub(crate) rates: Mutex<Rates>,
     pub(crate) certificates: Certificates,
+    pub(crate) users: crate::users::Users,
     pub(crate) deleted: crate::deleted::Deleted,
     /// What events have told.
     pub(crate) told: Mutex<happened::Reported>,
@@ -139,6 +140,21 @@ impl Tools {
             tracing::warn!(%failure, "a backup or a restore is not told how far it is");
             true
         });
+        if !declared.is_paused {
+            let (declared, clients, arranged) = (&declared, &clients, arranged.as_ref());
+            let declaring = self.declare_access(crate::users::Store {
+                declared,
+                observed: &observed,
+                clients,
+                arranged,
+            });
+            observed.access = Box::pin(declaring).await;
+        }
+        let has_jobs = has_jobs
+            || observed
+                .access
+                .as_ref()
+                .is_some_and(|seen| seen.is_under_way);
         let world = World {
             declared: &declared,
             observed: &observed,

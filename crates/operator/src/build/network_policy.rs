@@ -79,14 +79,27 @@ fn to_all(parts: &Parts<'_>) -> Vec<Value> {
     rules
 }
 
-/// The ports of all that the manifest names by an address: regions of other clusters, the collector, and archives.
+/// The ports of all that the manifest names by an address: regions of other clusters, the collector, issuers and archives.
 fn named(parts: &Parts<'_>) -> BTreeSet<u16> {
     let declared = parts.declared;
     let elsewhere = declared.manifest.regions.iter();
     let elsewhere = elsewhere.filter(|region| region.location.is_some());
     let endpoints = elsewhere.flat_map(|region| declared.endpoints(region));
     let collector = parts.collector().map(|otlp| otlp.endpoint.to_string());
-    let addresses = endpoints.chain(collector);
+    let issuers = declared
+        .manifest
+        .access
+        .issuers
+        .iter()
+        .filter(|issuer| issuer.jwks.is_none());
+    // Discovery may name another server for the keys.
+    let issuers = issuers.flat_map(|issuer| {
+        [
+            issuer.jwks_url.as_ref().unwrap_or(&issuer.url).clone(),
+            "https://keys".to_owned(),
+        ]
+    });
+    let addresses = endpoints.chain(collector).chain(issuers);
     let addresses = addresses.filter_map(|address| address.parse().ok());
     let own = declared.manifest.backup.iter().map(|backup| &backup.to);
     let archives = own.chain(declared.manifest.restore_from.iter().map(|from| &from.url));

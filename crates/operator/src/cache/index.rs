@@ -95,6 +95,14 @@ impl<V> ObjectIndex<V> {
         found.cloned().unwrap_or_default()
     }
 
+    /// One by its name.
+    pub(crate) fn get(&self, namespace: &str, name: &str) -> Option<Arc<V>> {
+        let contents = self.contents();
+        let partition = contents.there.get(namespace)?;
+        let (store, at) = partition.find(name)?;
+        Some(Arc::clone(&partition.by_store.get(store)?.get(at)?.1))
+    }
+
     /// All of them.
     pub(crate) fn all(&self) -> Vec<Arc<V>> {
         let contents = self.contents();

@@ -6,6 +6,7 @@
 mod index;
 pub(crate) mod kept;
 mod pod;
+mod users;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -45,6 +46,8 @@ pub(crate) struct Caches {
     collections: ObjectIndex<DeserializeGuard<Collection>>,
     /// Backups, and restores.
     jobs: [ObjectIndex<Option<Arc<OpenJob>>>; 2],
+    users: ObjectIndex<users::KeptUser>,
+    users_listing: watch::Receiver<usize>,
     links: ObjectIndex<KeptLink>,
     stateful_sets: ObjectIndex<KeptSet>,
     pods: ObjectIndex<KeptPod>,
@@ -115,11 +118,18 @@ pub(crate) fn watch_all(client: &Client, namespace: Option<&str>) -> (Caches, Re
             is_another_job,
         ),
     ];
-    // Stores do not wait for those two: their definitions may not be installed.
+    let (missing, users_listing) = watch::channel(0);
+    watches.listing = Listing(missing);
+    let users = watches.keep(plain.clone(), users::of_its_store, |before, now| {
+        before.print != now.print
+    });
+    // Stores do not wait for those three: their definitions may not be installed.
     let (missing, listing) = watch::channel(0);
     watches.listing = Listing(missing);
     let caches = Caches {
         jobs,
+        users,
+        users_listing,
         stores: watches.keep_stores(plain.clone()),
         collections: watches.keep(plain, of_its_spec, |before, now| {
             fingerprint(before.meta()) != fingerprint(now.meta())

@@ -24,6 +24,7 @@ use atoll_api::manifest::conditions::ConditionReason;
 use atoll_api::manifest::{ByteSize, DeclaredRegion, RegionName};
 use serde::Serialize;
 
+pub(crate) use self::topology::declares_for_all;
 use crate::observe::{Answer, ClaimTemplate, Observed, RegionSeen};
 pub use crate::validate::Declared;
 

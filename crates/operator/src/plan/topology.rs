@@ -3,6 +3,8 @@
 //! One cluster declares: that of the first region of the topology that runs, so that clusters with differing
 //! manifests do not declare against each other for ever. The others say that they differ.
 
+use crate::observe::Observed;
+use crate::validate::Declared;
 use atoll_api::http::{
     JoinProgress, MemberState, MemberStatus, TopologyDeclaration, TopologyRegion, TopologyStatus,
 };
@@ -39,7 +41,7 @@ pub(super) fn next(world: &World<'_>) -> Next {
             )
         };
     }
-    if !declares(world, is) {
+    if !declares(world.declared, is) {
         return Next::Nothing;
     }
     if !is.unheard.is_empty() {
@@ -119,13 +121,22 @@ fn former_life(world: &World<'_>, region: &RegionName) -> Option<String> {
 }
 
 /// Whether this cluster is the one to declare: the first region that runs is here.
-fn declares(world: &World<'_>, is: &TopologyStatus) -> bool {
-    let manifest = &world.declared.manifest;
+fn declares(declared: &Declared, is: &TopologyStatus) -> bool {
+    let manifest = &declared.manifest;
     let mut running = is.regions.iter().filter(|_| is.revision > 0);
     let first = running.find_map(|region| manifest.region(region.name.as_str()));
     // Of a store that gets all new regions none runs yet.
     let first = first.or(manifest.regions.first());
-    first.is_some_and(|region| world.declared.is_here(region))
+    first.is_some_and(|region| declared.is_here(region))
+}
+
+/// The same by the newest topology that any region tells of.
+pub(crate) fn declares_for_all(declared: &Declared, observed: &Observed) -> bool {
+    let told = observed
+        .answering()
+        .filter_map(|(_, said)| said.topology.as_ref());
+    told.max_by_key(|is| is.revision)
+        .is_some_and(|is| declares(declared, is))
 }
 
 /// Whether the store is linked as wanted. Where nodes of other clusters are, those know better.

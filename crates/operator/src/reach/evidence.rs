@@ -14,7 +14,7 @@ use crate::names::STORE;
 const LOG_LINES: i64 = 5000;
 const LEFT_OUT: &str = "(left out)";
 /// Group, version, kind and plural.
-const KINDS: [[&str; 4]; 11] = [
+const KINDS: [[&str; 4]; 12] = [
     ["atoll.dev", "v1alpha1", "GeoStore", "geostores"],
     ["atoll.dev", "v1alpha1", "Collection", "collections"],
     [
@@ -25,6 +25,7 @@ const KINDS: [[&str; 4]; 11] = [
     ],
     ["atoll.dev", "v1alpha1", "StoreBackup", "storebackups"],
     ["atoll.dev", "v1alpha1", "StoreRestore", "storerestores"],
+    ["atoll.dev", "v1alpha1", "StoreUser", "storeusers"],
     ["apps", "v1", "StatefulSet", "statefulsets"],
     [
         "networking.k8s.io",

@@ -133,7 +133,24 @@ pub(super) fn of_store(
     ]);
     states.extend(connected(found));
     states.extend(super::backups::backed_up(found));
+    states.extend(found.observed.access.as_ref().map(access_controlled));
     dated(states, before, store.metadata.generation, found.now)
+}
+
+fn access_controlled(seen: &crate::observe::AccessSeen) -> ConditionState {
+    let (holds, reason, message) = match seen.closed {
+        true => (
+            Holds::True,
+            ConditionReason::Closed,
+            "only what was granted may be done",
+        ),
+        false => (
+            Holds::False,
+            ConditionReason::Open,
+            "all who reach the store may read and write everything: declare StoreUsers, and spec.access.closed",
+        ),
+    };
+    ConditionState::new(ConditionKind::AccessControlled, holds, reason, message)
 }
 
 /// Whoever waits until a store that starts has converged goes on to use it.
@@ -228,6 +245,15 @@ fn unsettled(found: &Found<'_>) -> Option<Explanation> {
         .and_then(|arranged| arranged.progress.clone())
     {
         return Some(changing);
+    }
+    let access = found.observed.access.as_ref();
+    let unclosed = (access.is_none() && found.declared.manifest.access.closed == Some(true))
+        .then(|| "the store is not known to be closed".to_owned());
+    if let Some(message) = access.and_then(|seen| seen.waits.clone()).or(unclosed) {
+        return Some(Explanation {
+            reason: ConditionReason::NotEverywhere,
+            message,
+        });
     }
     // Where another cluster declares, it is to follow; and volumes grow for a while after they were told to.
     let mut others = [super::clusters::agreed(found), storage(found)].into_iter();

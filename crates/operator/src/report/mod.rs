@@ -34,7 +34,7 @@ use crate::validate::Declared;
 
 pub(crate) use backups::{JobProgress, of_job};
 pub(crate) use collections::{of_collection, without_store};
-pub(crate) use conditions::ConditionState;
+pub(crate) use conditions::{ConditionState, Holds, dated};
 pub(crate) use links::{is_news as is_news_of_link, of_link};
 
 /// Who we are to server-side apply of statuses.
