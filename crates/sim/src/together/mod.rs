@@ -26,6 +26,9 @@ const HOURS_MS: u64 = 2 * 3_600_000;
 /// Rounds in which regions at rest must have cleared up.
 const ROUNDS_MAX: usize = 16;
 const ARCHIVED_ONE_IN: u64 = 4;
+/// The other workloads join by turns, so the seeds that tests name keep their schedules.
+const DRAWN_KINDS: usize = 7;
+const TURNS: u64 = 5;
 
 /// In how many schedules each [`Kind`] of workload has met each [`Fault`].
 pub type Pairs = [[u64; Fault::ALL.len()]; Kind::ALL.len()];
@@ -61,9 +64,15 @@ struct World {
 /// The first [`Violation`].
 pub fn simulate(seed: u64, trace: Option<Box<Trace>>) -> Result<Report, Violation> {
     let mut dice = Dice::new(seed);
-    let first = *dice.pick(&Kind::ALL);
-    let kinds = Kind::ALL.into_iter();
-    let kinds = Vec::from_iter(kinds.filter(|kind| *kind == first || dice.one_in(5)));
+    let (drawn, in_turn) = Kind::ALL.split_at(DRAWN_KINDS);
+    let first = *dice.pick(drawn);
+    let mut kinds = Vec::from_iter(
+        drawn
+            .iter()
+            .copied()
+            .filter(|kind| *kind == first || dice.one_in(5)),
+    );
+    kinds.extend(in_turn.get((seed % TURNS) as usize));
     let faults = Vec::from_iter(Fault::ALL.into_iter().filter(|_| dice.one_in(2)));
     let workloads = kinds.iter().map(|kind| kind.draw(Dice::new(dice.draw())));
     let workloads = workloads.collect::<Result<_, _>>()?;
@@ -264,6 +273,20 @@ mod tests {
     #[test]
     fn a_deleted_field_that_a_returning_region_knew_of_stays_hidden() {
         assert_eq!(simulate(159_746, None).err(), None);
+    }
+
+    #[test]
+    fn a_change_that_replaces_what_it_has_not_read_brings_a_right_back() {
+        let play = |seed| {
+            let mut users = workloads::users::Users::new(Dice::new(seed));
+            users.sends_context = false;
+            World::new(Dice::new(!seed), vec![Box::new(users)], Vec::new(), None)?.play()
+        };
+        let broken = (0..200).find_map(|seed| play(seed).err());
+        assert_eq!(
+            broken.map(|violation| violation.invariant),
+            Some("removal-holds")
+        );
     }
 
     #[test]

@@ -7,6 +7,7 @@ mod revisions;
 mod rules;
 mod staying;
 mod texts;
+pub(super) mod users;
 
 use atoll_core::collection::Rules;
 use atoll_core::{CollectionSpec, DataType, Level, Policy, UpdateDelete};
@@ -32,11 +33,13 @@ pub enum Kind {
     Drops,
     /// Operations that meet an expiry.
     Staying,
+    /// Users that are given rights and tokens, and removed.
+    Users,
 }
 
 impl Kind {
     /// In the order of their numbers.
-    pub const ALL: [Kind; 7] = [
+    pub const ALL: [Kind; 8] = [
         Kind::Rules,
         Kind::Revisions,
         Kind::Texts,
@@ -44,6 +47,7 @@ impl Kind {
         Kind::Merges,
         Kind::Drops,
         Kind::Staying,
+        Kind::Users,
     ];
 
     pub(super) fn draw(self, dice: Dice) -> Result<Box<dyn Workload>, Violation> {
@@ -55,6 +59,7 @@ impl Kind {
             Kind::Merges => Box::new(merges::Stock::new(dice)?),
             Kind::Drops => Box::new(drops::Drafts::new(dice)?),
             Kind::Staying => Box::new(staying::Logins::new(dice)?),
+            Kind::Users => Box::new(users::Users::new(dice)),
         })
     }
 }
