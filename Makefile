@@ -96,7 +96,7 @@ lane-computes:
 	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES) || failed=1; \
 	exit $$failed
 
-clients: build ## PouchDB, Yjs and our Python and TypeScript packages against a store on this machine; ONLY=couch|sdks|live|stories|generated HISTORIES=…
+clients: build ## PouchDB, Yjs and our Python and TypeScript packages against a store on this machine; ONLY=couch|sdks|live|stories|generated|access HISTORIES=…
 	@clients/run "$(CARGO_TARGET_DIR)/debug/atoll" $(ONLY)
 
 sim: setup ## simulate N=… schedules, or replay one with SEED=…
@@ -203,7 +203,9 @@ mixed-%: build
 	$(if $(LEVEL_$*),,$(error $* is no released commit: docs/upgrades.md lists them))
 	@old=$$(e2e/mixed/build.sh $*) && python3 e2e/mixed/run.py "$$old" $(LEVEL_$*) "$(CARGO_TARGET_DIR)/debug/atoll" && \
 		if [ $(LEVEL_$*) = 1 ]; then clients/install live && OLD_ATOLL="$$old" ATOLL="$(CARGO_TARGET_DIR)/debug/atoll" \
-			node --test-reporter=spec --test-name-pattern=earlier clients/live/regions.test.mjs; fi
+			node --test-reporter=spec --test-name-pattern=earlier clients/live/regions.test.mjs; \
+		else clients/install live && cd clients/access && OLD_ATOLL="$$old" ATOLL="$(CARGO_TARGET_DIR)/debug/atoll" \
+			node --test-reporter=spec --test-name-pattern="not enforce" meetings.test.mjs; fi
 
 proxies: build ## a region behind nginx, Apache and Varnish; what is not installed is left out
 	@python3 e2e/proxies/run.py "$(CARGO_TARGET_DIR)/debug/atoll"

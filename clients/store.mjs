@@ -2,7 +2,7 @@
 import { execFile, spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, openSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -69,6 +69,8 @@ class Store {
   /** Region → the address of a node. */
   servers = {};
   processes = {};
+  /** Of the store's own requests, once it is closed. */
+  token;
   directory = mkdtempSync(join(tmpdir(), "atoll-clients-"));
 
   constructor() {
@@ -79,18 +81,23 @@ class Store {
     return Object.keys(this.servers).filter((node) => !node.includes("-"));
   }
 
+  call(method, region, path, body) {
+    return call(method, this.servers[region] + path, body, this.token && { authorization: `Bearer ${this.token}` });
+  }
+
   couch(region, database = "") {
     return `${this.servers[region]}/couch/notes/${database}`;
   }
 
   /** Runs the command line against a region, and answers with its output. */
   async atoll(region, ...words) {
-    return (await promisify(execFile)(PROGRAM, [...words, "--server", this.servers[region]], { maxBuffer: 1 << 30 })).stdout;
+    const options = { maxBuffer: 1 << 30, env: { ...process.env, ATOLL_TOKEN: this.token } };
+    return (await promisify(execFile)(PROGRAM, [...words, "--server", this.servers[region]], options)).stdout;
   }
 
   /** `action` is pause or resume. */
   link(from, to, action) {
-    return call("POST", `${this.servers[to]}/v1/links/${from}:${to}/${action}`);
+    return this.call("POST", to, `/v1/links/${from}:${to}/${action}`);
   }
 
   links(action) {
@@ -99,9 +106,9 @@ class Store {
 
   /** Waits until every region has what any had at the call. */
   async settle() {
-    const vectors = () => Promise.all(this.regions.map(async (region) => (await call("GET", `${this.servers[region]}/v1/status`)).vector));
+    const vectors = () => Promise.all(this.regions.map(async (region) => (await this.call("GET", region, "/v1/status")).vector));
     // This read waits for the region's leader.
-    await Promise.all(this.regions.map((region) => until(`${region} answers`, () => call("GET", `${this.servers[region]}/v1/conflicts?limit=1`))));
+    await Promise.all(this.regions.map((region) => until(`${region} answers`, () => this.call("GET", region, "/v1/conflicts?limit=1"))));
     const due = (await vectors()).flatMap(Object.entries);
     await until("all regions have all entries", async () => (await vectors()).every((has) => due.every(([origin, seq]) => has[origin] >= seq)));
   }
@@ -141,6 +148,8 @@ export async function dev(manifest = "store.yaml", ...flags) {
     for (const [, region, server] of printed.matchAll(/^(\w+) .*(http:\/\/[\d.:]+)$/gm)) store.servers[region] = server;
     return printed.includes("Try it");
   });
+  const control = readdirSync(store.directory, { recursive: true }).find((file) => /^atoll[^/]*\/.*\.json$/.test(file));
+  store.token = control && JSON.parse(readFileSync(join(store.directory, control))).token;
   return store.ready();
 }
 
@@ -148,8 +157,8 @@ export async function dev(manifest = "store.yaml", ...flags) {
  * A process for each node, so that one can be killed. `nodes` are named by their region, further ones of a region `eu-1`,
  * `eu-2`. `programs` names those that run another program. The rest goes into each node's file.
  */
-export async function processes({ nodes = REGIONS, topology = "AllToAll", programs = {}, ...settings } = {}) {
-  const store = new Store();
+export async function processes({ nodes = REGIONS, topology = "AllToAll", programs = {}, token, ...settings } = {}) {
+  const store = Object.assign(new Store(), { token });
   for (const node of nodes) store.servers[node] = `http://127.0.0.1:${await takePort()}`;
   const regionOf = (node) => node.split("-")[0];
   const nodesOf = (region) => nodes.filter((node) => regionOf(node) === region);

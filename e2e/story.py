@@ -246,6 +246,12 @@ class Story:
         return done.stdout
 
 
+def upgrade_chart(story: Story, chart: pathlib.Path) -> None:
+    """Puts a chart in the place of the operator's, with the same values."""
+    values = story.run(["helm", "get", "values", "atoll", "-n", "atoll-system", "-o", "json"], None, 60)
+    story.run(["helm", "upgrade", "atoll", str(chart), "-n", "atoll-system", "-f", "-", "--wait", "--timeout", "120s"], values, 150)
+
+
 def undented(text):
     lines = text.strip("\n").splitlines()
     margin = min((len(line) - len(line.lstrip()) for line in lines if line.strip()), default=0)

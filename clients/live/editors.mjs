@@ -37,8 +37,8 @@ export class Editor {
   closes = [];
   received = 0;
 
-  constructor(kind, name) {
-    Object.assign(this, { kind, name });
+  constructor(kind, name, token) {
+    Object.assign(this, { kind, name, token });
   }
 
   connect(server) {
@@ -52,8 +52,8 @@ export class Editor {
       }
     }
     this.provider = this.kind === "Hocuspocus"
-      ? new HocuspocusProvider({ url: live(server), name: this.name, document: this.doc, WebSocketPolyfill, delay: 200, minDelay: 200, maxDelay: 1000 })
-      : new WebsocketProvider(live(server), encodeURIComponent(this.name), this.doc, { WebSocketPolyfill, disableBc: true });
+      ? new HocuspocusProvider({ url: live(server), name: this.name, token: this.token, document: this.doc, WebSocketPolyfill, delay: 200, minDelay: 200, maxDelay: 1000 })
+      : new WebsocketProvider(live(server), encodeURIComponent(this.name), this.doc, { WebSocketPolyfill, disableBc: true, params: this.token ? { token: this.token } : {} });
     return this;
   }
 
@@ -82,7 +82,7 @@ export class Editor {
   }
 }
 
-export const open = (kind, server, name) => new Editor(kind, name).connect(server).synced();
+export const open = (kind, server, name, token) => new Editor(kind, name, token).connect(server).synced();
 
 /** Providers of Hocuspocus on one socket. */
 export function onOneSocket(server, names, settings = {}) {

@@ -5,12 +5,11 @@ import pathlib
 import tempfile
 
 import shop
-from story import Failed
+from story import Failed, upgrade_chart
 
 PATIENCE = 420
 ALONE = True
 ROOT = pathlib.Path(__file__).parent.parent.parent
-NAMESPACE = "atoll-system"
 
 
 def tell(story):
@@ -23,9 +22,9 @@ def tell(story):
     with tempfile.TemporaryDirectory() as directory:
         story.run(["sh", "-c", f"git -C {ROOT} archive {before} charts/atoll | tar -x -C {directory}"], None, 60)
         try:
-            upgraded(story, pathlib.Path(directory) / "charts/atoll")
+            upgrade_chart(story, pathlib.Path(directory) / "charts/atoll")
         finally:
-            upgraded(story, ROOT / "charts/atoll")
+            upgrade_chart(story, ROOT / "charts/atoll")
     story.apply(shop.collection("votes", kind="Counter"))
     story.wait("Ready", "collection/votes")
     story.wait("Ready", "geostore/shop", 120)
@@ -40,8 +39,3 @@ def commit_before(story):
         return story.run(["git", "-C", str(ROOT), "rev-parse", "--verify", "--quiet", f"{last}^"], None, 30).strip()
     except Failed:
         return None
-
-
-def upgraded(story, chart):
-    values = story.run(["helm", "get", "values", "atoll", "-n", NAMESPACE, "-o", "json"], None, 60)
-    story.run(["helm", "upgrade", "atoll", str(chart), "-n", NAMESPACE, "-f", "-", "--wait", "--timeout", "120s"], values, 150)

@@ -9,6 +9,8 @@ import subprocess
 import shop
 from story import Story
 
+# It holds the operator to times that nine nodes miss on a machine which other stories keep busy.
+ALONE = True
 PATIENCE = 900
 ROOT = pathlib.Path(__file__).parent.parent.parent
 PROGRAMS = {"PouchDB": "couch/live.mjs", "Yjs": "live/outside.mjs"}
