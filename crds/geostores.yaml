@@ -55,6 +55,113 @@ spec:
           spec:
             description: A geo-distributed, multi-leader store.
             properties:
+              access:
+                description: 'Who may use it. Default: all who reach it may read and write everything.'
+                nullable: true
+                properties:
+                  closed:
+                    description: 'Whether only what StoreUsers grant may be done. Default: as it is; a store is open until somebody closes it.'
+                    nullable: true
+                    type: boolean
+                  issuers:
+                    description: 'Whose JWTs count. This cluster''s service accounts need no entry. Default: none.'
+                    items:
+                      description: An identity provider.
+                      properties:
+                        audience:
+                          description: What they have to have in `aud`.
+                          maxLength: 512
+                          type: string
+                        caSecretRef:
+                          description: A Secret with CAs (`ca.crt`) of its server.
+                          nullable: true
+                          properties:
+                            name:
+                              description: Its name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        jwks:
+                          description: Its keys themselves, as the text of a JSON Web Key Set. Nothing is fetched then.
+                          maxLength: 32768
+                          nullable: true
+                          type: string
+                        jwksUrl:
+                          description: Where its keys are, in place of discovery.
+                          maxLength: 512
+                          nullable: true
+                          type: string
+                        name:
+                          description: What identities call it.
+                          maxLength: 512
+                          type: string
+                        url:
+                          description: What its JWTs have in `iss`. Its keys are found there by OpenID's discovery.
+                          maxLength: 512
+                          type: string
+                      required:
+                      - audience
+                      - name
+                      - url
+                      type: object
+                    maxItems: 64
+                    type: array
+                  tenants:
+                    description: 'Other namespaces whose StoreUsers count, and the most that these may give. Default: none.'
+                    items:
+                      description: Namespaces that may declare users.
+                      properties:
+                        namespaces:
+                          description: Their names.
+                          items:
+                            maxLength: 512
+                            type: string
+                          maxItems: 64
+                          type: array
+                        permissions:
+                          description: The most that their users may be given.
+                          items:
+                            description: Verbs for some keys of some collections.
+                            properties:
+                              collections:
+                                description: Names of collections. `*` at the end stands for any rest.
+                                items:
+                                  maxLength: 512
+                                  type: string
+                                maxItems: 64
+                                type: array
+                              keys:
+                                description: |-
+                                  What the keys begin with. `{subject}` stands for who signed in, percent-encoded, and `{subjectHex}` for the same in
+                                  hexadecimal; a separator such as / or : has to follow. Default: all keys.
+                                maxLength: 512
+                                type: string
+                              verbs:
+                                description: What may be done.
+                                items:
+                                  description: What is done with keys.
+                                  enum:
+                                  - Read
+                                  - Write
+                                  type: string
+                                maxItems: 64
+                                type: array
+                            required:
+                            - collections
+                            - verbs
+                            type: object
+                          maxItems: 64
+                          type: array
+                      required:
+                      - namespaces
+                      - permissions
+                      type: object
+                    maxItems: 64
+                    type: array
+                type: object
               backup:
                 description: 'A copy outside the store, from which any recent moment can be restored. Default: none.'
                 nullable: true
@@ -2602,6 +2709,8 @@ spec:
               rule: '!has(self.backup) || !has(self.backup.region) || self.regions.exists(r, r.name == self.backup.region)'
             - message: 'backup.to is the archive of the store that is restored: give the new store one of its own'
               rule: '!has(self.backup) || !has(self.restoreFrom) || self.backup.to != self.restoreFrom.url'
+            - message: 'access.closed needs certificates, or everybody can pass for a node: remove it, or make a store without tls.mode Plain'
+              rule: '!has(self.access) || !has(self.access.closed) || !self.access.closed || !has(self.tls) || !has(self.tls.mode) || self.tls.mode != ''Plain'''
           status:
             default:
               observedGeneration: -1
