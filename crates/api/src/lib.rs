@@ -15,10 +15,12 @@
 //! With feature `k8s` the manifest's structs are custom resources as well (`manifest::crds`).
 
 pub mod access;
+pub mod advice;
 pub mod certificate;
 pub mod diagnosis;
 pub mod http;
 pub mod manifest;
+pub mod merge;
 pub mod node_config;
 pub mod openapi;
 pub mod topology;

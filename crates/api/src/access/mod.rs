@@ -8,8 +8,8 @@ mod user;
 pub use self::binding::Binding;
 pub use self::issuer::{Issuer, IssuerList, IssuerStatus};
 pub use self::requests::{
-    AccessChange, AccessState, AccessStatus, AnonymousUse, Me, NewPassword, NewToken, SignIn,
-    Token, TokenRequest, User, UserList,
+    AccessChange, AccessState, AccessStatus, AnonymousUse, Me, NewPassword, NewToken, Refusal,
+    SignIn, Token, TokenRequest, User, UserList,
 };
 pub use self::user::{
     Administration, Identity, Limits, Permission, UserSpec, Verb, check_name, check_permissions,

@@ -19,6 +19,28 @@ pub struct AccessState {
     /// What came to this node without credentials in the last hour or two, while the store was open and had users.
     #[serde(default)]
     pub without_credentials: Vec<AnonymousUse>,
+    /// The last that the region's leader has made, the latest first.
+    #[serde(default)]
+    pub refusals: Vec<Refusal>,
+}
+
+/// Requests that were refused alike.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Refusal {
+    /// Of the last one.
+    pub time: Moment,
+    /// Absent without credentials that count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub who: Option<String>,
+    /// Method and route.
+    pub request: String,
+    /// Where its route names one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub collection: Option<String>,
+    /// 401, 403 or 429.
+    pub status: u16,
+    /// How many.
+    pub count: u64,
 }
 
 /// The same in a node's status.

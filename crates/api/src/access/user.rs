@@ -218,7 +218,7 @@ pub fn check_permissions(permissions: &[Permission]) -> Vec<FieldFault> {
             faults.push(FieldFault::new(
                 format!("permissions[{at}].{field}"),
                 message,
-            ))
+            ));
         };
         if !(1..=ITEMS_MAX).contains(&one.collections.len()) {
             add("collections", "write 1 to 64 names; * stands for all");

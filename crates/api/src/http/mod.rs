@@ -29,6 +29,7 @@ mod receipt;
 mod recovery;
 mod rules;
 mod settings;
+mod settling;
 mod status;
 mod text;
 mod wellbeing;
@@ -74,6 +75,7 @@ pub use rules::{
     PreviewRequest, RulesStatus,
 };
 pub use settings::{RegionSettings, RetentionStatus};
+pub use settling::{Place, Question, SettleRequest, Settled, Skipped};
 pub use status::{
     ClockState, ClockStatus, CollectionStatus, Connectivity, ConnectivityState, Convergence,
     Health, PeerStatus, Progress, Readiness, Status, TlsStatus,

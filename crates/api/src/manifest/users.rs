@@ -26,7 +26,7 @@ pub(super) fn declare(
     let mut users = Vec::<DeclaredUser>::new();
     for Document { place, object, .. } in documents {
         let mut invalid = |field: &str, message: String| {
-            report.add(place, field, DecodeFault::Invalid { message })
+            report.add(place, field, DecodeFault::Invalid { message });
         };
         let (wanted, own) = (&object.spec.store_ref, object.metadata.namespace.as_deref());
         // A store without a namespace is applied wherever its users expect it.
@@ -52,7 +52,7 @@ pub(super) fn declare(
             &object.spec,
         ) {
             Err(fault) => {
-                (fault.fields().iter()).for_each(|one| invalid(&one.field, one.message.clone()))
+                (fault.fields().iter()).for_each(|one| invalid(&one.field, one.message.clone()));
             }
             Ok(user) if users.iter().any(|other| other.name == user.name) => {
                 invalid(

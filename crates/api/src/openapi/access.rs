@@ -254,6 +254,7 @@ pub(super) fn all() -> Vec<Shape> {
                 ("users", integer()),
                 ("issuers", integer()),
                 ("withoutCredentials", list(&used)),
+                ("refusals", list(&refusal())),
             ],
             vec![],
         ),
@@ -338,4 +339,16 @@ pub(super) fn all() -> Vec<Shape> {
             vec![],
         ),
     ]
+}
+
+fn refusal() -> serde_json::Value {
+    object(
+        vec![
+            ("time", time()),
+            ("request", text()),
+            ("status", integer()),
+            ("count", integer()),
+        ],
+        vec![("who", text()), ("collection", text())],
+    )
 }

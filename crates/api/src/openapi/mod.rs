@@ -13,6 +13,7 @@ mod routes;
 mod rules;
 mod schema;
 mod schemas;
+mod settling;
 
 use std::collections::BTreeMap;
 

@@ -134,6 +134,12 @@ pub(crate) fn all() -> Value {
         ),
         ("values", "values", flag(), "Answer with values."),
         (
+            "conflictValues",
+            "values",
+            flag(),
+            "`false` leaves out values and bases.",
+        ),
+        (
             "since",
             "since",
             text(),

@@ -479,6 +479,7 @@ const OTHERS: &[Route] = &[
             "kind",
             "state",
             "followConflicts",
+            "conflictValues",
             "since",
             "limit",
             "AtollSession",
@@ -501,6 +502,65 @@ const OTHERS: &[Route] = &[
         answers: &[ok("The row.", Content::Json("Conflict"))],
         reasons: GET_REASONS,
         ..route("/v1/conflicts/{id}", "getConflict", "Shows one conflict.")
+    },
+    Route {
+        matter: Matter::Data,
+        answered_by: AnsweredBy::Consistency,
+        tag: "conflicts",
+        parameters: &["AtollSession", "AtollConsistency", "AtollTimeout"],
+        answers: &[ok("What there is to decide.", Content::Json("Question"))],
+        reasons: GET_REASONS,
+        ..route(
+            "/v1/conflicts/{id}/question",
+            "getQuestion",
+            "Shows all versions in a conflict's place, and their merge.",
+        )
+    },
+    Route {
+        method: Method::Post,
+        matter: Matter::Data,
+        answered_by: AnsweredBy::Leader,
+        tag: "conflicts",
+        parameters: &["AtollSession", "AtollWriteConcern", "AtollTimeout"],
+        body: Content::Json("SettleRequest"),
+        answers: &[ok(
+            "What was written, and what was not.",
+            Content::Json("Settled"),
+        )],
+        reasons: &[
+            Reason::InvalidValue,
+            Reason::UnknownCollection,
+            Reason::NoLeader,
+            Reason::OutcomeUnknown,
+            Reason::WriteConcernTimeout,
+        ],
+        ..route(
+            "/v1/conflicts/settle",
+            "settleConflicts",
+            "Gives one answer to a page of conflicts.",
+        )
+    },
+    Route {
+        matter: Matter::Data,
+        answered_by: AnsweredBy::Consistency,
+        tag: "conflicts",
+        parameters: &[
+            "collectionQuery",
+            "since",
+            "AtollSession",
+            "AtollConsistency",
+            "AtollTimeout",
+        ],
+        answers: &[ok(
+            "For each collection that has conflicts.",
+            Content::Json("Advice"),
+        )],
+        reasons: LEDGER_REASONS,
+        ..route(
+            "/v1/advice",
+            "getAdvice",
+            "Tells which declarations would have prevented the ledger's conflicts.",
+        )
     },
     Route {
         matter: Matter::State,

@@ -54,6 +54,7 @@ pub(crate) fn all() -> Value {
     .chain(super::rules::all())
     .chain(super::backups::all())
     .chain(super::access::all())
+    .chain(super::settling::all())
     {
         all.insert(name.to_owned(), object(required, optional));
     }

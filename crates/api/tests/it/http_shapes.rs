@@ -420,7 +420,7 @@ fn of_access() -> [(&'static str, Value); 14] {
     [
         of::<access::AccessState>(
             "AccessState",
-            &json!({"closed": true, "users": 1, "issuers": 1, "withoutCredentials": [used]}),
+            &json!({"closed": true, "users": 1, "issuers": 1, "withoutCredentials": [used], "refusals": [{"time": TIME, "who": "ann", "request": "GET /v1/status", "collection": "pages", "status": 403, "count": 1}]}),
         ),
         of::<access::AccessChange>("AccessChange", &json!({"closed": true})),
         of::<access::Permission>("Permission", &permission),
@@ -456,6 +456,28 @@ fn of_access() -> [(&'static str, Value); 14] {
         of::<access::Issuer>("Issuer", &issuer),
         of::<access::IssuerStatus>("IssuerStatus", &known),
         of::<access::IssuerList>("IssuerList", &json!({"issuers": [known]})),
+    ]
+}
+
+fn of_settling() -> [(&'static str, Value); 5] {
+    use atoll_api::http;
+    let place = json!({"id": "1", "tag": "2", "key": "a", "field": "/b"});
+    let asked = json!({"collection": "pages", "kind": "unique", "field": "/b", "since": "3", "limit": 1, "places": [place], "take": "eu", "value": 1, "delete": true, "dryRun": true});
+    let remedy = json!({"name": "Set", "field": "/b", "prevents": 1, "exact": true, "summary": "c", "manifest": "d"});
+    let hot = json!([{"name": "a", "conflicts": 1}]);
+    let advice = json!({"collection": "pages", "conflicts": 1, "keys": hot, "prefixes": hot, "remedies": [remedy]});
+    [
+        of::<http::Question>(
+            "Question",
+            &json!({"conflict": conflict(), "tag": "2", "suggestion": 1, "bothChanged": ["/b"]}),
+        ),
+        of::<http::SettleRequest>("SettleRequest", &asked),
+        of::<http::Place>("Place", &place),
+        of::<http::Settled>(
+            "Settled",
+            &json!({"settled": 1, "places": [place], "skipped": [{"key": "a", "field": "/b", "reason": "c"}], "next": "3"}),
+        ),
+        of::<atoll_api::advice::Advice>("Advice", &json!({"collections": [advice], "next": "3"})),
     ]
 }
 
@@ -663,6 +685,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         of_backups()
             .into_iter()
             .chain(of_access())
+            .chain(of_settling())
             .map(|(name, sample)| (name.to_owned(), sample)),
     );
     let described: BTreeSet<String> = document()["components"]["schemas"]
