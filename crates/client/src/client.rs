@@ -228,6 +228,43 @@ impl Client {
             .map_err(|_| self.unexpected(answer.status, "the body is not UTF-8"))
     }
 
+    /// Passes a request of HTTP v1 on, once, with this client's credentials. Every status is an answer.
+    ///
+    /// # Errors
+    /// When its address is not below `/v1/`, or there is no answer.
+    pub async fn pass_on(
+        &self,
+        asked: http::Request<Bytes>,
+    ) -> Result<Response<Bytes>, ClientError> {
+        let ((head, body), place) = (asked.into_parts(), self.servers.preferred());
+        let (url, server) = (self.at(&head.uri.to_string())?, self.servers.name(place));
+        if !url.path().starts_with("/v1/")
+            || head.uri.authority().is_some()
+            || !head.uri.path().starts_with("/v1/")
+        {
+            return Err(ClientError::UnusableKey);
+        }
+        let mut request = Request::new(head.method, self.servers.place_at(&url, place));
+        request.body =
+            text(&head.headers, CONTENT_TYPE.as_str()).map(|media_type| (media_type, body));
+        request.headers = head.headers;
+        let asking = async {
+            let (head, body) = self
+                .send(&request, &request.url, &self.headers, server)
+                .await?
+                .into_parts();
+            Ok(Response::from_parts(
+                head,
+                body::whole(body, self.settings.answer_bytes_max, server).await?,
+            ))
+        };
+        let timeout = self.settings.request_timeout;
+        let answered = tokio::time::timeout(timeout, asking)
+            .await
+            .unwrap_or_else(|_| Err(too_slow(server, timeout)));
+        answered.inspect_err(|_| self.servers.leave(place))
+    }
+
     /// The address below the server, from segments that are encoded here.
     pub(crate) fn address(&self, segments: &[&str]) -> Result<Url, ClientError> {
         // The URL standard takes them for directories, even percent-encoded.

@@ -1,10 +1,11 @@
-//! The ledger: conflicts, listed and shown.
+//! The ledger: conflicts, listed, shown and settled.
 
-use atoll_api::http::{Conflict, ConflictList, ConflictQuery};
+use atoll_api::advice::Advice;
+use atoll_api::http::{Conflict, ConflictList, ConflictQuery, SettleRequest, Settled, media_type};
 use http::Method;
 
 use crate::client::Client;
-use crate::data::Changes;
+use crate::data::{Changes, to_json};
 use crate::error::ClientError;
 use crate::request::Request;
 
@@ -53,5 +54,39 @@ impl Client {
     pub async fn conflict(&self, id: &str) -> Result<Conflict, ClientError> {
         let request = Request::new(Method::GET, self.address(&["v1", "conflicts", id])?);
         self.json(&self.ask(request).await?)
+    }
+
+    /// Gives one answer to a page of conflicts.
+    ///
+    /// # Errors
+    /// [`ClientError`]. Some may be settled then; asking again is safe.
+    pub async fn settle(&self, asked: &SettleRequest) -> Result<Settled, ClientError> {
+        let request = Request::new(Method::POST, self.address(&["v1", "conflicts", "settle"])?);
+        self.json(
+            &self
+                .ask(request.body(media_type::JSON, to_json(asked)))
+                .await?,
+        )
+    }
+
+    /// Which declarations would have prevented the ledger's conflicts.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn advice(
+        &self,
+        collection: Option<&str>,
+        since: Option<&str>,
+    ) -> Result<Advice, ClientError> {
+        let request = Request::new(Method::GET, self.address(&["v1", "advice"])?);
+        self.json(
+            &self
+                .ask(
+                    request
+                        .query("collection", collection)
+                        .query("since", since),
+                )
+                .await?,
+        )
     }
 }

@@ -99,14 +99,13 @@ where
         let page = Page::of(&protocol, &request);
         let preflight = page.as_ref().and_then(|page| page.preflight(&request));
         let known = preflight.or_else(|| refused.map(IntoResponse::into_response));
-        let answer = match known.map_or_else(
-            || {
-                visit
-                    .admit(http, &mut request)
-                    .map_err(IntoResponse::into_response)
-            },
-            Err,
-        ) {
+        let admitted = match known {
+            Some(known) => Err(known),
+            None => visit
+                .admit(http, &mut request)
+                .map_err(IntoResponse::into_response),
+        };
+        let answer = match admitted {
             Ok(Admitted::Yes) => Either::Left(self.answer(request, None)),
             Err(known) => Either::Left(self.answer(request, Some(known))),
             Ok(Admitted::NotYet) => {

@@ -15,7 +15,7 @@ use atoll_core::state::ConflictId;
 
 use super::changes::{SILENT_FOR, lines};
 use super::head::Head;
-use super::ledger_row::shown;
+use super::ledger_row::{shown, without_values};
 use super::query::invalid;
 use super::{Answer, V1, reply, session};
 use atoll_node_data::{ConflictFilter, KINDS, NewConflicts};
@@ -26,13 +26,14 @@ use atoll_node_http::problem::Refused;
 /// [`atoll_api::http::ConflictQuery`], and whether to follow.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-struct ConflictQuery {
-    collection: Option<String>,
-    kind: Option<String>,
-    state: Option<String>,
-    since: Option<String>,
-    limit: Option<usize>,
-    follow: bool,
+pub(super) struct ConflictQuery {
+    pub(super) collection: Option<String>,
+    pub(super) kind: Option<String>,
+    pub(super) state: Option<String>,
+    pub(super) since: Option<String>,
+    pub(super) limit: Option<usize>,
+    pub(super) follow: bool,
+    pub(super) values: Option<bool>,
 }
 
 pub(crate) async fn list_conflicts(http: V1, request: Request) -> Answer {
@@ -41,13 +42,22 @@ pub(crate) async fn list_conflicts(http: V1, request: Request) -> Answer {
     let query: ConflictQuery = super::query::read(&parts.uri)?;
     let wanted = wanted(&query)?;
     session::reach(&http, &head).await?;
+    let has_values = query.values.unwrap_or(true);
+    if query.follow && !has_values {
+        return Err(invalid(
+            "rows that are followed have their values; remove values=false",
+        ));
+    }
     if query.follow {
         return Ok(followed(
             http.clone(),
             http.data().follow_conflicts(wanted)?,
         ));
     }
-    let (page, vector) = http.data().conflicts(wanted, shown).await?;
+    let (page, vector) = http
+        .data()
+        .conflicts(wanted, if has_values { shown } else { without_values })
+        .await?;
     let list = ConflictList {
         conflicts: page.rows,
         next: page.next.map(|(detected, id)| cursor(detected, id)),
@@ -109,7 +119,7 @@ async fn next_lines(rows: &mut NewConflicts) -> Result<Option<Bytes>, Refused> {
     Ok(Some(text.into()))
 }
 
-fn wanted(query: &ConflictQuery) -> Result<ConflictFilter, Refused> {
+pub(super) fn wanted(query: &ConflictQuery) -> Result<ConflictFilter, Refused> {
     let collection = query.collection.as_deref().map(path::collection_name);
     let is_open = match query.state.as_deref() {
         None => None,
@@ -136,7 +146,7 @@ fn wanted(query: &ConflictQuery) -> Result<ConflictFilter, Refused> {
 }
 
 /// Where a page ended: the row's place in the order, the same in every region.
-fn cursor(detected: Timestamp, id: ConflictId) -> String {
+pub(super) fn cursor(detected: Timestamp, id: ConflictId) -> String {
     format!("{:016x}-{:032x}", detected.0, id.0)
 }
 
@@ -156,7 +166,7 @@ fn since(text: &str) -> Result<(Timestamp, Option<ConflictId>), Refused> {
     })
 }
 
-fn id(text: &str) -> Option<ConflictId> {
+pub(super) fn id(text: &str) -> Option<ConflictId> {
     let is_plain = text.len() == 32 && text.bytes().all(|b| b.is_ascii_hexdigit());
     u128::from_str_radix(text, 16)
         .ok()

@@ -24,6 +24,17 @@ pub(super) fn shown(catalog: &Catalog, row: &Row) -> Conflict {
     }
 }
 
+pub(super) fn without_values(catalog: &Catalog, row: &Row) -> Conflict {
+    let mut conflict = Conflict {
+        base: None,
+        ..shown(catalog, row)
+    };
+    for version in &mut conflict.versions {
+        (version.value, version.value_base64) = (None, None);
+    }
+    conflict
+}
+
 fn of_drop(catalog: &Catalog, collection: &CollectionName, dropped: &Dropped) -> Conflict {
     let (regions, deleted) = (&catalog.regions, Some(&Content::Tombstone));
     Conflict {
@@ -191,7 +202,7 @@ fn of_versions(
     }
 }
 
-fn version(
+pub(super) fn version(
     regions: &Regions,
     dot: Dot,
     written: Timestamp,

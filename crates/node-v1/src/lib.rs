@@ -12,6 +12,7 @@
 
 mod access;
 mod admin;
+mod advice;
 mod backups;
 mod batch;
 mod caller;
@@ -37,6 +38,7 @@ mod reply;
 mod router;
 mod session;
 mod settings;
+mod settle;
 mod shown;
 mod signing_in;
 mod state;

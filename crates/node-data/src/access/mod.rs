@@ -115,9 +115,9 @@ impl Data {
             _ if read > 0 && is_half() => {}
             Ok(Changed::All(whole)) => users.access.revise(|book| *book = whole),
             Ok(Changed::Some(records)) => users.access.revise(|book| {
-                records
-                    .iter()
-                    .for_each(|one| book.set(one.key.as_str(), &one.versions))
+                for one in &records {
+                    book.set(one.key.as_str(), &one.versions);
+                }
             }),
             Err(error) => {
                 tracing::error!(%error, "the users could not be read, so nobody is let in");

@@ -39,9 +39,10 @@ impl Data {
         let mut state = AccessState::default();
         self.read_users(|book| {
             (state.closed, state.users, state.issuers) =
-                (book.is_closed(), book.user_count(), book.issuers().len())
+                (book.is_closed(), book.user_count(), book.issuers().len());
         })?;
         state.without_credentials = self.access().anonymous_uses();
+        state.refusals = self.access().audit.recent();
         Ok(state)
     }
 

@@ -1,0 +1,88 @@
+//! `GET /v1/advice`: counted from the ledger each time; nothing is stored.
+
+use std::collections::BTreeMap;
+
+use axum::extract::Request;
+use http::StatusCode;
+use serde::Deserialize;
+
+use atoll_api::advice::{Advice, Tally};
+use atoll_api::http::Conflict;
+
+use super::conflicts::{self, ConflictQuery};
+use super::head::Head;
+use super::{Answer, V1, ledger_row, query, reply, session};
+
+const PAGE: usize = 1000;
+const PAGES_MAX: usize = 100;
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct AdviceQuery {
+    collection: Option<String>,
+    since: Option<String>,
+}
+
+pub(super) async fn get(http: V1, request: Request) -> Answer {
+    let (parts, _) = request.into_parts();
+    let AdviceQuery { collection, since } = query::read(&parts.uri)?;
+    let mut asked = ConflictQuery {
+        collection,
+        since,
+        limit: Some(PAGE),
+        ..ConflictQuery::default()
+    };
+    session::reach(
+        &http,
+        &Head::read(http.node().identity().store, &parts.headers)?,
+    )
+    .await?;
+    let declared = http.node().catalog();
+    let mut tallies = BTreeMap::from_iter(
+        declared
+            .collections
+            .iter()
+            .map(|(name, spec)| (name.to_string(), Tally::new(spec.clone()))),
+    );
+    for _ in 0..PAGES_MAX {
+        let (page, _) = http
+            .data()
+            .conflicts(conflicts::wanted(&asked)?, ledger_row::shown)
+            .await?;
+        asked.since = page
+            .next
+            .map(|(detected, id)| conflicts::cursor(detected, id));
+        let counting = http
+            .node()
+            .surroundings
+            .work
+            .run(move || count(tallies, &page.rows));
+        tallies = counting
+            .await
+            .map_err(|_| atoll_node_data::DataError::EndedEarly)?;
+        if asked.since.is_none() {
+            break;
+        }
+    }
+    let (mut advice, store) = (Advice::default(), http.node().config().store.name.clone());
+    advice.collections.extend(
+        tallies
+            .into_values()
+            .map(|tally| tally.advice(&store))
+            .filter(|one| one.conflicts > 0),
+    );
+    advice
+        .collections
+        .sort_by_key(|one| std::cmp::Reverse(one.conflicts));
+    advice.next = asked.since;
+    reply::json(StatusCode::OK, &advice)
+}
+
+fn count(mut tallies: BTreeMap<String, Tally>, rows: &[Conflict]) -> BTreeMap<String, Tally> {
+    for row in rows.iter().filter(|row| row.kind != atoll_node_data::DROP) {
+        if let Some(tally) = tallies.get_mut(&row.collection) {
+            tally.add(row);
+        }
+    }
+    tallies
+}

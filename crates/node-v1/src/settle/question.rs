@@ -1,0 +1,224 @@
+//! What stands in the place of a ledger's row now.
+
+use atoll_api::http::{Conflict, Question, RawJson, Reason};
+use atoll_api::merge::{self, Json, Merged};
+use atoll_core::expiry::{self, Expiry};
+use atoll_core::intent::{Action, Intent, Parsed, Precondition};
+use atoll_core::{CollectionName, Content, Key, UpdateDelete, Version, types, view};
+use atoll_node_data::{Found, Row, Versions, Wanted};
+use atoll_node_http::Refused;
+
+use crate::query::invalid;
+use crate::{V1, conflicts, ledger_row};
+
+pub(super) struct Standing {
+    pub(super) row: Row,
+    /// With the versions that stand, if there are several.
+    pub(super) shown: Conflict,
+    /// Of a row of versions that still disagree.
+    pub(super) contest: Option<Contest>,
+}
+
+pub(super) struct Contest {
+    /// In the order of `shown`.
+    pub(super) contents: Vec<Content>,
+    pub(super) unchanged: Intent,
+    /// A write of a field would also decide that the key stays.
+    pub(super) waits_for_key: bool,
+}
+
+/// An intent that has seen a key, holds only while that is unchanged, and keeps its expiry. It is yet to get its action.
+pub(super) fn unchanged(found: &Found<'_>, key: &Key) -> Intent {
+    let stays = found
+        .lens
+        .spec
+        .rules
+        .expires_after_ms
+        .map(|_| Expiry::Never);
+    let is_present = types::is_present(found.lens, found.slots);
+    Intent {
+        collection: found.lens.spec.name.clone(),
+        key: key.clone(),
+        action: Action::Check,
+        precondition: Some(if is_present {
+            Precondition::Matches(view::fingerprint(found.slots))
+        } else {
+            Precondition::Absent
+        }),
+        context: Some(found.vector.clone()),
+        expiry: expiry::of_key(found.slots)
+            .map(Expiry::At)
+            .or(stays.filter(|_| is_present)),
+        parsed: Parsed::default(),
+    }
+}
+
+pub(super) async fn read_key<T: Send + 'static>(
+    http: &V1,
+    collection: &CollectionName,
+    key: &Key,
+    show: impl Fn(&Found<'_>, &Key) -> T + Send + 'static,
+) -> Result<T, Refused> {
+    let (mut wanted, asked) = (Wanted::default(), key.clone());
+    wanted.siblings = true;
+    Ok(http
+        .data()
+        .read(collection.clone(), key.clone(), wanted, move |found| {
+            show(found, &asked)
+        })
+        .await?)
+}
+
+impl Standing {
+    pub(super) async fn read(http: &V1, id: &str) -> Result<Standing, Refused> {
+        let id = conflicts::id(id)
+            .ok_or_else(|| invalid("a conflict's id has 32 hexadecimal digits"))?;
+        let gone = || {
+            Refused::new(
+                Reason::NotFound,
+                "there is no such conflict, or it was settled meanwhile",
+            )
+        };
+        let row = http.data().conflict(id).await?.0.ok_or_else(gone)?;
+        let (mut shown, mut contest) = (ledger_row::shown(&http.node().catalog(), &row), None);
+        if let Row::Versions(versions) = &row {
+            contest = contest_of(http, versions, &mut shown).await?;
+        }
+        Ok(Standing {
+            row,
+            shown,
+            contest,
+        })
+    }
+
+    /// `None` when nothing is left to settle.
+    pub(super) fn tag(&self) -> Option<String> {
+        let is_open =
+            self.contest.is_some() || matches!(self.row, Row::Broken(_) | Row::Branches(_));
+        let dots = Vec::from_iter(self.shown.versions.iter().map(|version| &*version.dot));
+        is_open.then(|| {
+            format!(
+                "{:032x}",
+                twox_hash::XxHash3_128::oneshot(dots.join(" ").as_bytes())
+            )
+        })
+    }
+
+    /// The places of the versions, the latest last.
+    pub(super) fn by_time(&self) -> Vec<usize> {
+        let mut places = Vec::from_iter(0..self.shown.versions.len());
+        places.sort_by_key(|at| {
+            (
+                &self.shown.versions[*at].time,
+                &self.shown.versions[*at].dot,
+            )
+        });
+        places
+    }
+
+    /// Where all versions are JSON.
+    pub(super) fn merged(&self) -> Option<Merged> {
+        let json = |raw: Option<&RawJson>| {
+            let json = Json::parse(raw?.get())?;
+            Some(if matches!(self.row, Row::Branches(_)) {
+                body_of(json)
+            } else {
+                json
+            })
+        };
+        let versions = self
+            .by_time()
+            .into_iter()
+            .map(|at| json(self.shown.versions[at].value.as_ref()));
+        let versions = versions
+            .collect::<Option<Vec<_>>>()
+            .filter(|_| self.shown.keys.is_none())?;
+        Some(merge::merge(
+            json(self.shown.base.as_ref()).as_ref(),
+            &versions,
+        ))
+    }
+
+    pub(super) fn question(self) -> Question {
+        let tag = self.tag();
+        let Merged {
+            value,
+            both_changed,
+        } = tag.as_ref().and_then(|_| self.merged()).unwrap_or_default();
+        Question {
+            suggestion: value.and_then(|value| RawJson::from_string(value.to_string()).ok()),
+            both_changed: both_changed.into_iter().collect(),
+            conflict: self.shown,
+            tag,
+        }
+    }
+}
+
+/// A revision without `_id`, `_rev` and their like.
+pub(super) fn body_of(mut document: Json) -> Json {
+    if let Json::Object(members) = &mut document {
+        members.retain(|name, _| !name.starts_with('_'));
+    }
+    document
+}
+
+async fn contest_of(
+    http: &V1,
+    versions: &Versions,
+    shown: &mut Conflict,
+) -> Result<Option<Contest>, Refused> {
+    let (row, catalog) = (&versions.conflict.row, http.node().catalog());
+    if !catalog.collections.contains_key(&row.at.collection) {
+        return Ok(None);
+    }
+    let path = row.at.path.clone();
+    let (standing, mut contest) =
+        read_key(http, &row.at.collection, &row.at.key, move |found, key| {
+            let slot = found.slots.iter().find(|(at, _)| *at == path);
+            let is_deleted = |version: &Version| version.content == Content::Tombstone;
+            let is_torn = found.slots.iter().any(|(at, slot)| {
+                at.is_root() && slot.siblings.len() > 1 && slot.siblings.iter().any(is_deleted)
+            });
+            let waits_for_key = !path.is_root()
+                && is_torn
+                && found.lens.spec.update_delete != UpdateDelete::UpdateWins;
+            let standing = Vec::from_iter(
+                slot.into_iter()
+                    .flat_map(|(_, slot)| slot.siblings.iter().cloned()),
+            );
+            (
+                standing,
+                Contest {
+                    contents: Vec::new(),
+                    unchanged: unchanged(found, key),
+                    waits_for_key,
+                },
+            )
+        })
+        .await?;
+    let own = [row.first.dot, row.second.dot];
+    // A later conflict in the same place is not this row's.
+    if standing.len() < 2
+        || (shown.resolved.is_some() && standing.iter().all(|version| !own.contains(&version.dot)))
+    {
+        return Ok(None);
+    }
+    let of_row = std::mem::take(&mut shown.versions);
+    for version in standing {
+        // The row knows which fields the writer of a Document has named.
+        let at = own.iter().position(|dot| *dot == version.dot);
+        let content = at
+            .and_then(|at| versions.conflict.contents[at].clone())
+            .unwrap_or_else(|| version.content.clone());
+        let wins = at.and_then(|at| of_row[at].wins);
+        shown.versions.push(ledger_row::version(
+            &catalog.regions,
+            version.dot,
+            version.written(),
+            Some(&content),
+            wins,
+        ));
+        contest.contents.push(content);
+    }
+    Ok(Some(contest))
+}

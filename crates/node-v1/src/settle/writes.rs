@@ -1,0 +1,352 @@
+//! What an answer writes, for each kind of row.
+
+use atoll_api::http::Reason;
+use atoll_api::merge::Json;
+use atoll_core::constraint::Constraint;
+use atoll_core::intent::{Action, Intent, Precondition};
+use atoll_core::permission::Verb;
+use atoll_core::revisions::{Answer, Body, Edit, keys};
+use atoll_core::{Content, DataType, Value};
+use atoll_node_data::{Batch, Database, Row, Write, lens};
+use atoll_node_http::{Refused, path};
+use atoll_store::revisions::conflicts::Branches;
+use atoll_store::violations::Violation;
+
+use super::CHANGED;
+use super::question::{Contest, Standing, body_of, read_key, unchanged};
+use crate::V1;
+use crate::query::invalid;
+
+pub(super) enum Choice {
+    /// By its region, dot, revision or key.
+    Version(String),
+    Latest,
+    Merge,
+    Value(Value),
+    Delete,
+}
+
+/// A choice, for one place.
+enum Chosen {
+    Version(usize),
+    Value(Value),
+    Nothing,
+}
+
+pub(super) enum Plan {
+    /// One after the other: their keys may have different homes.
+    Keys(Vec<Intent>),
+    Revisions {
+        database: Database,
+        id: String,
+        edits: Vec<Edit>,
+    },
+}
+
+pub(super) async fn plan(http: &V1, standing: &Standing, choice: &Choice) -> Result<Plan, Refused> {
+    let chosen = choose(standing, choice)?;
+    let mut intents = match (&standing.row, &standing.contest) {
+        (Row::Branches(branches), _) => return of_branches(http, branches, chosen).await,
+        (Row::Broken(violation), _) => of_constraint(http, violation, chosen).await?,
+        (_, Some(contest)) => vec![of_versions(http, standing, contest, chosen)?],
+        (_, None) => return Err(invalid(CHANGED)),
+    };
+    for intent in &mut intents {
+        http.data()
+            .check_right(Verb::Write, &intent.collection, intent.key.as_str())?;
+        intent.action.check(
+            lens(&http.node().catalog(), &intent.collection)?
+                .spec
+                .data_type,
+        )?;
+        intent.expiry.take_if(|_| intent.action == Action::Delete);
+    }
+    Ok(Plan::Keys(intents))
+}
+
+fn choose(standing: &Standing, choice: &Choice) -> Result<Chosen, Refused> {
+    let versions = &standing.shown.versions;
+    match choice {
+        Choice::Delete => Ok(Chosen::Nothing),
+        Choice::Value(value) => Ok(Chosen::Value(value.clone())),
+        Choice::Latest => standing
+            .by_time()
+            .pop()
+            .map(Chosen::Version)
+            .ok_or_else(|| invalid(CHANGED)),
+        Choice::Merge => match standing
+            .merged()
+            .and_then(|merged| Some((merged.value?, merged.both_changed)))
+        {
+            Some((value, both)) if both.is_empty() => {
+                Ok(Chosen::Value(Value::json(value.to_string())))
+            }
+            Some(_) if standing.shown.base.is_none() => {
+                Err(invalid("there is no base to merge by"))
+            }
+            Some((_, both)) => Err(invalid(format!(
+                "both sides have changed {:?}",
+                Vec::from_iter(both.iter().take(5))
+            ))),
+            None => Err(invalid("these versions cannot be merged")),
+        },
+        Choice::Version(name) => {
+            let is_named = |at: &usize| {
+                let is_revision = matches!(&standing.row, Row::Branches(row) if row.leaves[*at].0.rev.to_string() == *name);
+                is_revision
+                    || [
+                        Some(&versions[*at].region),
+                        Some(&versions[*at].dot),
+                        versions[*at].key.as_ref(),
+                    ]
+                    .contains(&Some(name))
+            };
+            match Vec::from_iter((0..versions.len()).filter(is_named))[..] {
+                [at] => Ok(Chosen::Version(at)),
+                [] => Err(invalid(format!("it has no version of {name:.100}"))),
+                _ => Err(invalid(format!("it has several versions of {name:.100}"))),
+            }
+        }
+    }
+}
+
+fn json_of(value: &Value) -> Result<Json, Refused> {
+    let text = str::from_utf8(&value.data)
+        .ok()
+        .filter(|_| value.media.is_none());
+    text.and_then(Json::parse)
+        .ok_or_else(|| invalid("the value is not JSON"))
+}
+
+fn patch(field: &str, value: Json) -> Action {
+    Action::Patch(value.at(field).to_string().into())
+}
+
+fn null() -> Json {
+    Json::Word("null".to_owned())
+}
+
+fn of_versions(
+    http: &V1,
+    standing: &Standing,
+    contest: &Contest,
+    chosen: Chosen,
+) -> Result<Intent, Refused> {
+    if contest.waits_for_key {
+        return Err(invalid(
+            "one side has deleted the whole key; settle that first",
+        ));
+    }
+    let is_new = !matches!(chosen, Chosen::Version(_));
+    let value = match chosen {
+        Chosen::Version(at) => match &contest.contents[at] {
+            Content::Value(value) => Some(value.clone()),
+            Content::Object => Some(Value::json("{}")),
+            Content::Tombstone => None,
+        },
+        Chosen::Value(value) => Some(value),
+        Chosen::Nothing => None,
+    };
+    let data_type = lens(&http.node().catalog(), &contest.unchanged.collection)?
+        .spec
+        .data_type;
+    let ops = |name: &str, argument: Json| Action::Ops(argument.at(name).to_string().into());
+    let action = match (
+        data_type,
+        standing
+            .shown
+            .field
+            .as_deref()
+            .filter(|field| !field.is_empty()),
+        value,
+    ) {
+        (_, None, None) => Action::Delete,
+        // A version of a Document has the fields that its writer named, and no others.
+        (DataType::Document, None, Some(value)) if !is_new => Action::Patch(value.data),
+        (DataType::Register | DataType::Document, None, Some(value)) => Action::Put(value),
+        (DataType::Document, Some(field), Some(value)) => patch(field, json_of(&value)?),
+        (DataType::Document, Some(field), None) => patch(field, null()),
+        (DataType::Map, Some(field), Some(value)) => ops("/put", json_of(&value)?.at(field)),
+        (DataType::Map, Some(field), None) => ops(
+            "/remove",
+            Json::Array(vec![Json::Text(
+                field[1..].replace("~1", "/").replace("~0", "~"),
+            )]),
+        ),
+        _ => {
+            return Err(invalid(format!(
+                "this conflict of a {} is not settled by one value; write what shall stand",
+                data_type.name()
+            )));
+        }
+    };
+    Ok(Intent {
+        action,
+        ..contest.unchanged.clone()
+    })
+}
+
+async fn of_constraint(http: &V1, row: &Violation, chosen: Chosen) -> Result<Vec<Intent>, Refused> {
+    let kept = match (row.constraint, chosen) {
+        (Constraint::Unique, Chosen::Version(at)) => Some(at),
+        (_, Chosen::Nothing) => None,
+        (Constraint::Reference, Chosen::Value(value)) => {
+            return Ok(vec![missing_target(http, row, value).await?]);
+        }
+        (Constraint::Unique, _) => {
+            return Err(invalid(
+                "take the key that keeps the value, or delete it from all",
+            ));
+        }
+        (Constraint::Reference, _) => {
+            return Err(invalid(
+                "give the missing Document as value, or delete the references",
+            ));
+        }
+    };
+    if row.holders.len() < row.count && kept.is_some() {
+        return Err(invalid(format!(
+            "{} keys have this value, more than the row shows you; change some first",
+            row.count
+        )));
+    }
+    let mut intents = Vec::new();
+    for (_, (key, held)) in row
+        .holders
+        .iter()
+        .enumerate()
+        .filter(|(at, _)| Some(*at) != kept)
+    {
+        let dot = held.dot;
+        let holding = read_key(http, &row.collection, key, move |found, key| {
+            let holds = found
+                .slots
+                .iter()
+                .any(|(_, slot)| slot.siblings.iter().any(|version| version.dot == dot));
+            holds.then(|| unchanged(found, key))
+        });
+        let intent = holding.await?.ok_or_else(|| invalid(CHANGED))?;
+        // A patch would make a new Document in its place.
+        if intent.precondition == Some(Precondition::Absent) {
+            return Err(invalid(format!(
+                "{} is deleted; restore or purge it",
+                key.as_str()
+            )));
+        }
+        intents.push(Intent {
+            action: patch(&row.path.pointer(), null()),
+            ..intent
+        });
+    }
+    Ok(intents)
+}
+
+async fn missing_target(http: &V1, row: &Violation, value: Value) -> Result<Intent, Refused> {
+    let catalog = http.node().catalog();
+    let index = catalog
+        .indexes
+        .iter()
+        .find(|index| index.collection == row.collection && index.field.path == row.path);
+    let target = index
+        .and_then(|index| index.field.references.as_ref())
+        .zip(row.value.json().as_str());
+    let (collection, key) =
+        target.ok_or_else(|| invalid("the field holds no key; delete the references"))?;
+    let intent = read_key(
+        http,
+        collection,
+        &path::key_in_body(key.to_owned())?,
+        unchanged,
+    )
+    .await?;
+    Ok(Intent {
+        action: Action::Put(value),
+        precondition: Some(Precondition::Absent),
+        ..intent
+    })
+}
+
+/// All leaves but one get a delete. A new value becomes the winner's child, with its attachments.
+async fn of_branches(http: &V1, row: &Branches, chosen: Chosen) -> Result<Plan, Refused> {
+    let (name, _) = keys::parse(&row.key).ok_or_else(|| invalid(CHANGED))?;
+    let database = Database {
+        data: http.data().clone(),
+        collection: row.collection.clone(),
+        name,
+    };
+    database.check(Verb::Write)?;
+    http.data()
+        .check_is_above_validators("settle revisions past a database's validators")?;
+    let (winner, document) = row.leaves.first().ok_or_else(|| invalid(CHANGED))?;
+    let named = serde_json::from_slice::<Named>(&document.data)
+        .map_err(|_| invalid("the row names no document"))?;
+    let nothing = || Body {
+        json: "{}".into(),
+        attachments: Vec::new(),
+    };
+    let delete = |(leaf, _): &(atoll_core::revisions::Stored, Value)| Edit {
+        history: vec![leaf.rev.clone()],
+        is_deleted: true,
+        body: nothing(),
+        ..Edit::default()
+    };
+    let mut edits = Vec::from_iter(row.leaves.iter().map(delete));
+    match chosen {
+        Chosen::Version(at) => drop(edits.remove(at)),
+        Chosen::Nothing => {}
+        Chosen::Value(value) => {
+            let json @ Json::Object(_) = body_of(json_of(&value)?) else {
+                return Err(invalid("the value of a document is an object"));
+            };
+            let (key, winner) = (row.key.clone(), winner.clone());
+            let body = database
+                .read(move |reader| Ok(reader.body(&key, &winner)?))
+                .await?;
+            edits[0].is_deleted = false;
+            edits[0].body = Body {
+                json: json.to_string().into(),
+                ..body.ok_or_else(|| invalid(CHANGED))?
+            };
+        }
+    }
+    Ok(Plan::Revisions {
+        database,
+        id: named.id,
+        edits,
+    })
+}
+
+#[derive(serde::Deserialize)]
+struct Named {
+    #[serde(rename = "_id")]
+    id: String,
+}
+
+impl Plan {
+    pub(super) async fn write(self, http: &V1, like: &Write) -> Result<(), Refused> {
+        match self {
+            Plan::Keys(intents) => {
+                for intent in intents {
+                    let mut write = like.clone();
+                    write.request.intents = vec![intent];
+                    Box::pin(http.data().write(write)).await.result?;
+                }
+            }
+            // One by one, so that no leaf is deleted for a new value that was not taken.
+            Plan::Revisions {
+                database,
+                id,
+                edits,
+            } => {
+                for edit in edits {
+                    let mut batch = Batch::new(&database);
+                    batch.edit(0, id.clone(), edit).await?;
+                    if !matches!(batch.finish().await?[..], [(_, Answer::Done(_))]) {
+                        return Err(Refused::new(Reason::PreconditionFailed, CHANGED));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
