@@ -1,7 +1,7 @@
 //! The audit log: a line of JSON for each administrative change, and for refusals one a minute with their count. It alone names
 //! users; it never names keys or values.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::Write as _;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -9,6 +9,7 @@ use std::sync::Mutex;
 
 use serde::Serialize;
 
+use atoll_api::access::Refusal;
 use atoll_api::manifest::Moment;
 use atoll_node_host::clock::Clock;
 
@@ -18,6 +19,7 @@ use crate::lock;
 const FILE_VARIABLE: &str = "ATOLL_AUDIT_FILE";
 /// Different refusals in one minute; more are counted without who and where.
 const REFUSALS_MAX: usize = 1000;
+const RECENT_MAX: usize = 50;
 
 /// One request, as far as it may be told.
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -49,6 +51,7 @@ pub struct Audit {
     clock: Clock,
     file: Option<PathBuf>,
     refusals: Mutex<BTreeMap<Deed, u64>>,
+    recent: Mutex<VecDeque<Refusal>>,
 }
 
 impl Audit {
@@ -61,6 +64,7 @@ impl Audit {
             clock,
             file,
             refusals: Mutex::default(),
+            recent: Mutex::default(),
         }
     }
 
@@ -68,7 +72,34 @@ impl Audit {
         self.write("change", deed, 1);
     }
 
+    /// The latest first.
+    pub fn recent(&self) -> Vec<Refusal> {
+        lock(&self.recent).iter().cloned().collect()
+    }
+
+    fn remember(&self, deed: &Deed) {
+        let (request, mut recent) = (format!("{} {}", deed.method, deed.path), lock(&self.recent));
+        let is_alike = |one: &Refusal| {
+            (&one.who, &one.request, &one.collection, one.status)
+                == (&deed.who, &request, &deed.collection, deed.status)
+        };
+        let before = recent
+            .iter()
+            .position(is_alike)
+            .and_then(|at| recent.remove(at));
+        recent.truncate(RECENT_MAX - 1);
+        recent.push_front(Refusal {
+            time: Moment::from_millis(self.clock.wall_ms()),
+            who: deed.who.clone(),
+            request,
+            collection: deed.collection.clone(),
+            status: deed.status,
+            count: before.map_or(1, |before| before.count + 1),
+        });
+    }
+
     pub fn refused(&self, mut deed: Deed) {
+        self.remember(&deed);
         let mut refusals = lock(&self.refusals);
         if refusals.len() >= REFUSALS_MAX && !refusals.contains_key(&deed) {
             (deed.who, deed.from, deed.collection) = (None, None, None);

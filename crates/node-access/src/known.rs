@@ -1,9 +1,8 @@
 //! Remembers what was verified, under a keyed hash of what was shown.
 
 use std::collections::HashMap;
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::Mutex;
-
-use ring::digest::{Context, SHA256};
 
 use crate::actor::Actor;
 use crate::lock;
@@ -11,10 +10,11 @@ use crate::lock;
 /// Of each of the two generations.
 const GENERATION_MAX: usize = 4096;
 
-pub(crate) type Fingerprint = [u8; 32];
+/// SipHash under two secret keys. It never leaves the node. SHA-256 of a JWT would be felt in every request.
+pub(crate) type Fingerprint = [u8; 16];
 
 pub(crate) struct Known {
-    key: [u8; 16],
+    keys: [RandomState; 2],
     generations: Mutex<Generations>,
 }
 
@@ -27,22 +27,18 @@ struct Generations {
 impl Known {
     pub(crate) fn new() -> Known {
         Known {
-            key: rand::random(),
+            keys: [RandomState::new(), RandomState::new()],
             generations: Mutex::default(),
         }
     }
 
     /// `kind` keeps apart what came in different ways.
     pub(crate) fn fingerprint(&self, kind: u8, shown: &[u8]) -> Fingerprint {
-        let mut context = Context::new(&SHA256);
-        for part in [&self.key[..], &[kind], shown] {
-            context.update(part);
-        }
-        context
-            .finish()
-            .as_ref()
-            .try_into()
-            .expect("SHA-256 has 32 bytes")
+        let [high, low] = self
+            .keys
+            .each_ref()
+            .map(|key| u128::from(key.hash_one((kind, shown))));
+        (high << 64 | low).to_le_bytes()
     }
 
     pub(crate) fn get(&self, shown: &Fingerprint) -> Option<Actor> {

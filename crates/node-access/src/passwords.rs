@@ -29,6 +29,7 @@ const PLACES: usize = 1 << 16;
 const WAITING_MAX: usize = 64;
 /// After a wrong password, hashing rests so many times as long as it took.
 const REST: u32 = 9;
+const NICENESS: i32 = 10;
 
 pub(crate) struct Passwords {
     work: Work,
@@ -182,8 +183,31 @@ impl Passwords {
             }
             is_right
         };
-        self.work.run(comparing).await.unwrap_or(false)
+        self.work
+            .run(move || meekly(comparing))
+            .await
+            .ok()
+            .flatten()
+            .unwrap_or(false)
     }
+}
+
+/// Runs `work` on a thread that yields to those that serve requests. A thread cannot raise its priority again, so it is a new one.
+fn meekly<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
+    let lowered = || {
+        // Elsewhere that would be the whole process.
+        if cfg!(target_os = "linux") {
+            let _ = rustix::process::nice(NICENESS);
+        }
+        work()
+    };
+    std::thread::scope(|scope| {
+        std::thread::Builder::new()
+            .spawn_scoped(scope, lowered)
+            .ok()?
+            .join()
+            .ok()
+    })
 }
 
 fn hash(password: &str) -> Option<String> {

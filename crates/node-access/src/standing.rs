@@ -201,7 +201,7 @@ impl Book {
             .versions
             .iter()
             .map(of_version)
-            .reduce(Standing::and)
+            .reduce(|one, other| one.and(&other))
     }
 }
 
@@ -228,7 +228,7 @@ impl Standing {
     }
 
     /// What both give.
-    fn and(self, other: Standing) -> Standing {
+    fn and(self, other: &Standing) -> Standing {
         Standing {
             users: &self.users & &other.users,
             administration: self.administration.min(other.administration),
