@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Lints the project's Python, shell and JavaScript, and checks the types of Python that is no test.
+"""Lints the project's Python, shell and JavaScript, and checks the types of the console and of Python that is no test.
 
 Every such file is checked, known by its name or its first line, unless scripts/lint/exempt.txt has it. The Python and JavaScript
 linters come from their package registries into ~/.cache/atoll/lint, in the versions that are named here.
@@ -15,6 +15,7 @@ from pathlib import Path
 # The Python package's types depend on httpx's.
 PYTHON_TOOLS = ["ruff==0.17.8", "mypy==2.5.0", "httpx==0.29.0"]
 OXLINT = "oxlint@1.99.0"
+TYPESCRIPT = "typescript@7.1.2"
 SETTINGS = Path("scripts/lint")
 CACHE = Path.home() / ".cache/atoll/lint"
 NOT_OURS = {".git", "node_modules", "target", "dist", "__pycache__"}
@@ -38,6 +39,7 @@ def main() -> None:
         check([tools / "mypy", "--config-file", SETTINGS / "mypy.ini", "--cache-dir", CACHE / "mypy"], typed),
         check(["shellcheck", "--external-sources", "--source-path=SCRIPTDIR"], shell),
         check(["npx", "--yes", "--prefer-offline", "--cache", CACHE / "npm", OXLINT, "--deny-warnings", "--config", SETTINGS / "oxlint.json"], javascript),
+        check(["npx", "--yes", "--prefer-offline", "--cache", CACHE / "npm", "--package", TYPESCRIPT, "tsc", "--project"], ["crates/console"]),
     ]
     if not all(passed):
         sys.exit(1)

@@ -97,6 +97,10 @@ pub(crate) enum StoreCommand {
     Differences,
     /// Show or change the settings of each region: retention, origins, archive
     Settings(commands::settings::SettingsCommand),
+    /// Tell which declarations would have prevented the recorded conflicts
+    Advise(commands::advise::AdviseCommand),
+    /// Open the console in a browser, with your rights
+    Console(commands::console::ConsoleCommand),
     /// Show whether the store is closed; close or open it; ask what a user may do
     Access(commands::access::AccessCommand),
     /// List, show, put and remove users; make their tokens and set their passwords

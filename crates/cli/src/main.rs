@@ -34,7 +34,6 @@ mod output;
 mod overview;
 mod progress;
 mod report;
-mod runbooks;
 mod target;
 mod transfer;
 mod verify;

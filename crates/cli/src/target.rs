@@ -131,6 +131,11 @@ impl TargetArguments {
         target
     }
 
+    /// Whether it is the dev store that is running.
+    pub(crate) fn is_dev(&self) -> bool {
+        self.found.is_none() && self.binding.is_none() && self.servers.is_empty()
+    }
+
     /// How results are written.
     pub(crate) fn format(&self) -> Format {
         self.shown.output

@@ -53,7 +53,8 @@ const PAGES: &[(&str, &str)] = pages![
 ];
 
 /// The page of an alert or a finding, however it is written: `AtollLinkDown`, `LinkDown`, `linkdown`.
-pub(crate) fn page(name: &str) -> Option<&'static str> {
+#[must_use]
+pub fn page(name: &str) -> Option<&'static str> {
     let wanted = name.to_ascii_lowercase();
     let wanted = wanted.strip_prefix("atoll").unwrap_or(&wanted);
     let mut pages = PAGES.iter();
@@ -62,7 +63,7 @@ pub(crate) fn page(name: &str) -> Option<&'static str> {
 }
 
 /// All names.
-pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+pub fn names() -> impl Iterator<Item = &'static str> {
     PAGES.iter().map(|(name, _)| *name)
 }
 

@@ -3,6 +3,7 @@
 //! - `start`: from a configuration to a running node and back; `formation`: how an empty node becomes one of its region
 //! - `serving`: the protocols; `handle`: the running node; `probe`: its inside, for integration tests
 
+mod console;
 mod formation;
 mod handle;
 #[doc(hidden)]

@@ -32,7 +32,12 @@ impl Protocols {
 
     pub(crate) fn at(&self, listener: Listener, door: Door, is_for_nodes: bool) -> Entrance {
         Entrance {
-            protocols: vec![self.couch.mount(), self.live.mount(), self.v1.mount(&door)],
+            protocols: vec![
+                self.couch.mount(),
+                self.live.mount(),
+                crate::console::Console(self.http.clone()).mount(),
+                self.v1.mount(&door),
+            ],
             listener,
             door,
             is_for_nodes,

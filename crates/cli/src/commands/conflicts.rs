@@ -27,6 +27,8 @@ enum Order {
     },
     /// Write the value that shall stand, having seen all versions
     Resolve(Resolve),
+    /// Give one answer to all open conflicts of a collection, or of a kind
+    Settle(super::settle::SettleCommand),
 }
 
 #[derive(Args, Debug)]
@@ -79,6 +81,7 @@ impl ConflictsCommand {
                 let conflict = target.client().await?.conflict(&id).await?;
                 output::show(target.format(), &conflict, detail)
             }
+            Order::Settle(settle) => settle.run(target).await,
             Order::Resolve(resolve) => resolve.run(target).await,
         }
     }

@@ -1,12 +1,12 @@
 //! `atoll doctor`: what is wrong with a store, worst first, and what to do.
 
+use atoll_console::runbooks;
 use clap::{Args, Subcommand};
 
 use crate::failure::Failure;
 use crate::findings;
 use crate::output;
 use crate::overview;
-use crate::runbooks;
 use crate::target::TargetArguments;
 
 #[derive(Args, Debug)]

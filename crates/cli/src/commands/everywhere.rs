@@ -48,7 +48,7 @@ pub(super) async fn change(
             .await
             .map(|list| list.members)
             .unwrap_or_default();
-        let seen_by = match make(&place.client, &options).await {
+        let mut seen_by = match make(&place.client, &options).await {
             Ok(receipt) => receipt.seen_by.unwrap_or_default(),
             Err(ClientError::Refused(problem))
                 if problem.reason() == Some(Reason::WriteConcernTimeout) =>
@@ -61,6 +61,7 @@ pub(super) async fn change(
             }
             Err(error) => return Err(error.into()),
         };
+        seen_by.sort();
         // One that was let go may still run.
         let is_back = |region: &str| {
             members

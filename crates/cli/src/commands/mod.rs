@@ -1,12 +1,14 @@
 //! One file for each command, and no more in it than asking and showing.
 
 pub(crate) mod access;
+pub(crate) mod advise;
 pub(crate) mod backup;
 pub(crate) mod bench;
 pub(crate) mod changes;
 pub(crate) mod completion;
 pub(crate) mod conditions;
 pub(crate) mod conflicts;
+pub(crate) mod console;
 pub(crate) mod crds;
 pub(crate) mod create;
 pub(crate) mod delete;
@@ -34,6 +36,7 @@ pub(crate) mod put;
 pub(crate) mod region;
 pub(crate) mod restore;
 pub(crate) mod settings;
+mod settle;
 pub(crate) mod status;
 pub(crate) mod topology;
 pub(crate) mod user;
@@ -90,6 +93,8 @@ pub(crate) async fn run_on(command: StoreCommand, target: &TargetArguments) -> R
         StoreCommand::Differences => differences::run(target).await,
         StoreCommand::Settings(command) => command.run(target).await,
         StoreCommand::Access(command) => Box::pin(command.run(target)).await,
+        StoreCommand::Advise(command) => command.run(target).await,
+        StoreCommand::Console(command) => Box::pin(command.run(target)).await,
         StoreCommand::User(command) => Box::pin(command.run(target)).await,
         StoreCommand::Backup(command) => Box::pin(command.run(target)).await,
         StoreCommand::Restore(command) => command.run(target).await,

@@ -141,7 +141,7 @@ fn welcome(manifest: &StoreManifest, entry: &DevStore, settings: &Settings) -> S
         ""
     };
     format!(
-        "Store {} runs here: {regions}{wan}. Its data is {kept}.\n{sample}\n{}\n{protocols}\nTry it:\n{}\nCtrl-C ends it.",
+        "Store {} runs here: {regions}{wan}. Its data is {kept}.\n{sample}\n{}\n{protocols}\nTry it:\n{}\n`atoll console` shows it in a browser. Ctrl-C ends it.",
         manifest.name,
         output::table(["REGION", "ADDRESS"], &rows),
         first_steps(manifest, entry),

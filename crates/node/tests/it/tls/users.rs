@@ -78,8 +78,11 @@ async fn every_node_of_a_region_knows_a_caller_by_certificate_or_token() {
             reason(ops.remove_user("cart", &plainly).await),
             Some(Reason::Forbidden)
         );
-        assert_eq!(reason(cart.settings().await), Some(Reason::Forbidden));
-        assert_eq!(reason(ops.settings().await), None);
+        assert_eq!(
+            reason(cart.region_settings().await),
+            Some(Reason::Forbidden)
+        );
+        assert_eq!(reason(ops.region_settings().await), None);
     }
     store.stop().await;
 }

@@ -1,0 +1,75 @@
+// The frame: the header, the page that the address names, and hearing the store while somebody looks.
+import { ask, connection } from "./api.js";
+import { conflicts } from "./conflicts.js";
+import { data } from "./data.js";
+import { element, fill, update } from "./element.js";
+import { button, labelled, muted, notify, select } from "./parts.js";
+import { people } from "./people.js";
+import { begin, hear, isSignedOut, session, signIn } from "./session.js";
+import { health, store } from "./store.js";
+
+const HEARD_EVERY_MS = 2000;
+/** @type {Map<string, Page>} */
+const PAGES = new Map(Object.entries({ Store: store, Conflicts: conflicts, Data: data, People: people }));
+const [header, main] = /** @type {[HTMLElement, HTMLElement]} */ ([document.querySelector("header"), document.querySelector("main")]);
+let current = "Store";
+/** @type {ReturnType<Page>} */
+let refresh;
+
+function showHeader() {
+  const { host, me, known } = session;
+  const storeName = [...known.values()][0]?.status.store;
+  const link = (/** @type {string} */ page) => element("a", { href: `#${page}`, "aria-current": page === current && "page" }, page);
+  const choose = (/** @type {string} */ region) => ((connection.region = region), show());
+  const regions = host.regions && select(Object.fromEntries(host.regions.map((name) => [name, name])), connection.region ?? "", choose);
+  const signOut = async () => (await ask("DELETE", "access/session", { isQuiet: true }), location.reload());
+  const maySignIn = !host.regions && (isSignedOut() || (me.closed && !me.name));
+  document.title = [current, storeName, "Atoll"].filter(Boolean).join(" · ");
+  update(
+    header,
+    element("div.brand", {}, element("img", { src: "icon.svg", alt: "", width: 26, height: 26 }), "Atoll", storeName && element("span.muted", {}, storeName)),
+    element("nav", { "aria-label": "Pages" }, [...PAGES.keys()].map(link)),
+    element(
+      "div.tools",
+      {},
+      health(),
+      regions && labelled("Region", regions),
+      maySignIn ? button("Sign in", signIn, "primary") : me.by === "cookie" || me.by === "jwt" ? button(`Sign out ${me.name}`, signOut) : false,
+    ),
+  );
+}
+
+function show() {
+  const [page = "", query] = location.hash.slice(1).split("?");
+  current = PAGES.has(page) ? page : "Store";
+  const content = element("div.stack");
+  fill(main, element("h1", { tabindex: -1 }, current), content);
+  refresh = PAGES.get(current)?.(content, new URLSearchParams(query));
+  showHeader();
+}
+
+const findings = () => session.overview?.findings.map(({ name, subject }) => `${name} ${subject}`) ?? [];
+
+/** Only new findings are announced. @param {string[]} told */
+async function listen(told) {
+  if (!document.hidden) {
+    const hadNothing = !session.overview;
+    await hear();
+    const fresh = session.overview?.findings[findings().findIndex((name) => !told.includes(name))];
+    if (fresh) notify(`New finding: ${fresh.summary}`, "warn");
+    if (hadNothing && session.overview) show();
+    showHeader();
+    refresh?.();
+  }
+  setTimeout(listen, HEARD_EVERY_MS, findings());
+}
+
+if ("rawJSON" in JSON) {
+  await begin();
+  session.onNewPerson = show;
+  addEventListener("hashchange", () => (show(), main.querySelector("h1")?.focus()));
+  show();
+  setTimeout(listen, HEARD_EVERY_MS, findings());
+} else {
+  fill(main, muted("This browser would round large numbers. Use one from 2025 or later."));
+}

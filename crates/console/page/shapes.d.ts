@@ -1,0 +1,53 @@
+// What the page reads of HTTP v1. A `Json` keeps its numbers as they were written: see json.js.
+interface JSON {
+  rawJSON(text: string): object;
+  isRawJSON(value: unknown): boolean;
+}
+type Json = unknown;
+type Child = Node | string | number | false | null | undefined | Child[];
+type Tone = "good" | "warn" | "bad" | "unknown";
+/** A page shows itself in `main`, and may answer with what is to happen when the store's state is heard. */
+type Page = (main: HTMLElement, query: URLSearchParams) => void | (() => void);
+
+interface Value { value?: Json; valueBase64?: string; mediaType?: string }
+interface Version extends Value { dot: string; region: string; time: string; deleted?: boolean; wins?: boolean; key?: string; field?: string }
+interface Item extends Value { found?: boolean; key: string; etag?: string; expiresAt?: string; siblings?: Version[] }
+interface Conflict {
+  id: string; kind: string; collection: string; key: string; field?: string; versions: Version[]; policy: string; outcome: string;
+  detected: string; resolved?: string; base?: Json; failure?: string; keys?: number;
+}
+interface Question { conflict: Conflict; tag?: string; suggestion?: Json; bothChanged: string[] }
+interface Reply { take?: string; value?: Json; delete?: boolean }
+interface Place { id: string; tag: string; key?: string; field?: string }
+interface Skipped { key: string; field?: string; reason: string }
+interface Settled { settled: number; places: Place[]; skipped: Skipped[]; next?: string }
+interface Hot { name: string; conflicts: number }
+interface Remedy { name: string; field?: string; prevents: number; exact: boolean; summary: string; manifest: string }
+interface CollectionAdvice { collection: string; conflicts: number; keys: Hot[]; prefixes: Hot[]; remedies: Remedy[] }
+
+interface Collection {
+  name: string; type: string; conflicts?: { policy?: string };
+  rules?: { definition: { fields?: { path: string }[]; expiresAfter?: string } };
+}
+interface Status {
+  store: string; region: string; state: string; role: string; version?: string; collections: Collection[];
+  peers: { region: string; heardSecondsAgo?: number }[];
+  convergence: { lagSeconds?: number; openConflicts: number };
+  writesStopped?: { reason: string }; disk?: { usedBytes: number; sizeBytes: number }; backup?: { ageSeconds?: number; problem?: string };
+}
+interface Link { from: string; to: string; state: string; lagSeconds?: number }
+interface Region { region: string; status?: Status; links?: Link[]; nodes?: unknown[]; error?: string }
+interface Finding { name: string; subject: string; summary: string; seconds?: number; evidence?: string[]; explains?: { summary: string }[]; remedies?: string[] }
+interface Overview { findings: Finding[]; regions: Region[] }
+
+interface Permission { collections: string[]; keys?: string; verbs: string[] }
+interface Me { name?: string; by: string; users: string[]; permissions: Permission[]; administration?: string; closed: boolean }
+interface Token { id: string; note?: string; expiresAt?: string; session?: boolean }
+interface User {
+  name: string; permissions?: Permission[]; roles?: string[]; administration?: string; identities?: object[]; limits?: object; versions?: unknown[];
+  managedBy?: string; hasPassword: boolean; tokens: Token[];
+}
+interface Access {
+  closed: boolean; withoutCredentials: { collection: string; verb: string; count: number }[];
+  refusals: { time: string; who?: string; request: string; collection?: string; status: number; count: number }[];
+}

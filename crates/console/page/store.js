@@ -1,0 +1,103 @@
+// Store: is it well, what is wrong, and how regions reach each other.
+import { ask } from "./api.js";
+import { element, update } from "./element.js";
+import { MAPPED_MAX, map, matrix } from "./map.js";
+import { at, badge, button, card, code, counted, muted, span, table } from "./parts.js";
+import { inline, runbook } from "./runbook.js";
+import { hear, isSignedOut, session } from "./session.js";
+
+/** What is not known is never green. */
+export function health() {
+  const { overview, silence } = session;
+  if (!overview || silence) return badge("unknown", isSignedOut() ? "Signed out" : "Not heard");
+  if (overview.findings.length > 0) return badge("bad", counted(overview.findings.length, "finding"));
+  return overview.regions.every(({ status }) => status) ? badge("good", "Well") : badge("unknown", "Not all answer");
+}
+
+/** @type {Page} */
+export function store(main) {
+  const show = () => update(main, content(show));
+  show();
+  return show;
+}
+
+/** @param {() => void} show */
+function content(show) {
+  const { overview, silence, heardAt, host } = session;
+  const stale = silence && element("p.failure", {}, silence.message, overview && ` This is what was heard ${span((Date.now() - heardAt) / 1000)} ago.`);
+  if (!overview) return stale;
+  const regions = overview.regions.map((region) => (silence ? { region: region.region } : region));
+  const names = regions.map(({ region }) => region);
+  const cuts = host.isDev && element("div.row", { role: "group", "aria-label": "Cut and heal" }, names.map((name) => cutting(name, overview.regions, show)));
+  const tables = [
+    card("Links", muted("From the row’s region to the column’s: how far each is behind."), matrix(regions)),
+    card("Regions", table("Regions", ["Region", "State", "Nodes", "Behind", "Conflicts", "Disk", "Version"], regions.map(row))),
+  ];
+  const mapped = () => element("div.atlas", {}, card("Map", map(regions, stateOf), cuts), element("div.stack", {}, tables));
+  return [stale, overview.findings.map(finding), figures(regions), names.length > MAPPED_MAX ? [tables, cuts] : mapped()];
+}
+
+/** @param {Finding} one */
+function finding({ name, subject, summary, seconds, evidence = [], explains = [], remedies = [] }) {
+  const list = (/** @type {string[]} */ facts) => element("ul", {}, facts.map((fact) => element("li", {}, inline(fact))));
+  return element(
+    "section.card.finding",
+    { "data-key": `${name} ${subject}` },
+    element("h2", {}, badge("bad", name), " ", summary, seconds !== undefined && element("span.muted", {}, ` for ${span(seconds)}`)),
+    evidence.length > 0 && list(evidence),
+    remedies.length > 0 && element("h3", {}, "What to do"),
+    remedies.map((remedy) => (/^(atoll|kubectl) /.test(remedy) ? code(remedy) : element("p", {}, inline(remedy)))),
+    explains.length > 0 && element("details", { "data-key": "explains" }, element("summary", {}, `It explains ${counted(explains.length, "other finding")}`), list(explains.map((other) => other.summary))),
+    runbook(name),
+  );
+}
+
+/** @param {Region[]} regions */
+function figures(regions) {
+  const heard = regions.flatMap(({ status }) => status ?? []);
+  const isWhole = heard.length === regions.length;
+  const isCut = regions.some(({ links = [] }) => links.some(({ state }) => !["Streaming", "CatchingUp", "Standby"].includes(state)));
+  const most = (/** @type {(status: Status) => number} */ of) => Math.max(...heard.map(of));
+  const archive = most(({ backup }) => (backup ? (backup.ageSeconds ?? Infinity) : -1));
+  const figure = (/** @type {string} */ label, /** @type {Child} */ shown) => element("div.card", {}, element("dt", {}, label), element("dd", {}, heard.length > 0 ? shown : "Not known"));
+  return element(
+    "dl.figures",
+    {},
+    figure("Regions that answer", `${heard.length} of ${regions.length}`),
+    figure("Greatest lag", isWhole && !isCut ? span(most(({ convergence }) => convergence.lagSeconds ?? 0)) : "Not known"),
+    figure("Open conflicts", element("a", { href: at("Conflicts") }, most(({ convergence }) => convergence.openConflicts).toLocaleString("en"))),
+    figure("Age of the archive", archive < 0 ? "No archive" : archive === Infinity ? "Not written" : span(archive)),
+  );
+}
+
+/** @param {Region} region @returns {{tone: Tone, text: string}} */
+function stateOf({ region, status }) {
+  if (status?.writesStopped) return { tone: "bad", text: `No writes: ${status.writesStopped.reason}` };
+  const isNamed = session.overview?.findings.some(({ subject }) => subject.split(/[ ,]+/).includes(region));
+  if (status) return { tone: status.state === "Active" && !isNamed ? "good" : "warn", text: status.role === "ReadOnly" ? `${status.state}, read-only` : status.state };
+  const byOthers = [...session.known.values()].flatMap(({ status: other, at: then }) =>
+    other.peers.flatMap((peer) => (peer.region === region && peer.heardSecondsAgo !== undefined ? [then - 1000 * peer.heardSecondsAgo] : [])),
+  );
+  const last = Math.max(session.known.get(region)?.at ?? 0, ...byOthers);
+  return { tone: "unknown", text: last > 0 ? `Last heard ${span((Date.now() - last) / 1000)} ago` : "Never heard" };
+}
+
+/** Of a silent region, the figures that it last told. @param {Region} region */
+function row(region) {
+  const [{ tone, text }, last] = [stateOf(region), session.known.get(region.region)?.status];
+  const disk = last?.disk && `${Math.round((100 * last.disk.usedBytes) / last.disk.sizeBytes)} %`;
+  const figures = [region.nodes?.length || undefined, last && span(last.convergence.lagSeconds ?? 0), last?.convergence.openConflicts.toLocaleString("en"), disk, last?.version];
+  return [region.region, badge(tone, text), ...figures.map((figure) => element(region.status ? "span" : "span.muted", {}, figure ?? "–"))];
+}
+
+/** A cut is all links from and to a region, paused. @param {string} name @param {Region[]} regions @param {() => void} show */
+function cutting(name, regions, show) {
+  const own = regions.flatMap(({ links = [] }) => links).filter(({ from, to, state }) => [from, to].includes(name) && state !== "Standby");
+  const isCut = own.length > 0 && own.every(({ state }) => state === "Paused");
+  const pairs = regions.flatMap(({ region }) => (region === name ? [] : [{ from: region, to: name }, { from: name, to: region }]));
+  return button(isCut ? `Heal ${name}` : `Cut ${name} off`, async () => {
+    await Promise.all(pairs.map(({ from, to }) => ask("POST", `links/${from}:${to}/${isCut ? "resume" : "pause"}`, { region: to })));
+    await hear();
+    show();
+  });
+}
