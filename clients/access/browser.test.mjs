@@ -20,7 +20,8 @@ test("each syncs their own database, and one edits a text that the other may onl
   });
   await once(files.listen(0, "127.0.0.1"), "listening");
   const origin = `http://127.0.0.1:${files.address().port}`;
-  const store = await closed(t, { nodes: ["eu", "us"], browserOrigins: [origin] });
+  const store = await closed(t, { nodes: ["eu", "us"] });
+  for (const region of store.regions) await store.call("PATCH", region, "/v1/admin/settings", { browserOrigins: [origin] });
   const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"] });
   t.after(() => (files.close(), browser.close()));
 
@@ -39,7 +40,7 @@ test("each syncs their own database, and one edits a text that the other may onl
       const [Y, { WebsocketProvider }, local] = [await import("yjs"), await import("y-websocket"), new PouchDB("notes")];
       await local.put({ _id: `of ${user}` });
       const provider = new WebsocketProvider(`${server.replace("http", "ws")}/live/pads`, "ann%2Fplan", new Y.Doc());
-      provider.on("connection-close", (event) => (window.closedWith = event?.code));
+      console.warn = (text) => (window.warning = text);
       window.text = provider.doc.getText("quill");
       window.sync = (name) => local.sync(`${server}/couch/notes/${name}`).then(async () => (await local.allDocs()).rows.map(({ id }) => id), ({ status }) => status);
     }, { user, server: store.servers[region] });
@@ -55,7 +56,7 @@ test("each syncs their own database, and one edits a text that the other may onl
   await ann.evaluate(() => window.text.insert(0, "Tea at five"));
   await until("bob sees it", () => bob.evaluate(() => String(window.text) === "Tea at five"));
   await bob.evaluate(() => window.text.insert(0, "No "));
-  await until("bob is told", () => bob.evaluate(() => window.closedWith === 4403));
+  await until("bob is told", () => bob.evaluate(() => /may only be read/.test(window.warning)));
   await store.settle();
   assert.equal(await ann.evaluate(() => String(window.text)), "Tea at five");
 });

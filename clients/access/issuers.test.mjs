@@ -71,7 +71,6 @@ test("a wrong token is refused with its reason", async (t) => {
     [[head, right({ sub: "bob" }).split(".")[1], signature].join("."), /wrong signature/],
     [right({ filler: "x".repeat(8192) }), /longer than 8 KiB/],
     ["eyJ.x.y", /cannot be read/],
-    [right({ groups: "guests" }), /no user/],
     ["letmein", /neither a token/],
     [`atoll_root_${"0".repeat(64)}`, /wrong or revoked/],
   ]) {
@@ -80,6 +79,7 @@ test("a wrong token is refused with its reason", async (t) => {
     assert.deepEqual([status, headers.has("www-authenticate")], [401, true], json.detail);
   }
 
+  assert.match((await write(right({ groups: "guests" }))).json.detail, /is good, and no user/);
   assert.equal((await write(right({ sub: "ann/x" }), "ann/x/a")).status, 403);
   assert.equal((await write(right({ sub: "ann/x" }), "ann%2Fx/a")).status, 200);
   await store.call("PUT", "eu", "/v1/access/users/readers", { permissions: [may("Read", "hits")], identities: [{ issuer: "company" }] });

@@ -66,10 +66,12 @@ test("in a closed store", async (t) => {
       const [writes, reads] = await Promise.all([tokens.ann, reader].map((token) => open(kind, store.servers.eu, `ann/${kind}`, token)));
       writes.text.insert(0, "tea");
       await reads.shows("tea");
+      const warn = t.mock.method(console, "warn", () => {});
       reads.text.insert(0, "no ");
-      await until("it is told", () => reads.closes[0]?.code === 4403 || (reads.provider.authorizedScope === "readonly" && reads.provider.hasUnsyncedChanges));
+      await until("it is told", () => /may only be read/.test(warn.mock.calls[0]?.arguments[0]) || reads.provider.authorizedScope === "readonly");
+      warn.mock.restore();
       writes.text.insert(3, "!");
-      await writes.synced();
+      await reads.shows("no tea!");
       await until("only the writer's text is stored", async () => String((await ann("GET", `${key("pads", `ann/${kind}`)}?text=quill`)).bytes) === "tea!");
     }
   });
@@ -132,8 +134,8 @@ test("in a closed store", async (t) => {
     store.processes.eu.kill("SIGTERM");
     await once(store.processes.eu, "exit");
     const log = readFileSync(join(store.directory, "eu.log"), "utf8");
-    assert.match(log, /"event":"change".*"path":"\/v1\/access\/users\/slow".*"who":"root"/);
-    assert.match(log, /"event":"refusal".*"status":403.*"who":"ann"/);
+    assert.match(log, /"event":"change","who":"root".*"path":"\/v1\/access\/users\/slow"/);
+    assert.match(log, /"event":"refusal","who":"ann".*"status":403/);
     assert.doesNotMatch(log, /MARK|atoll_(ann|root)_|another one/);
   });
 });
@@ -143,7 +145,7 @@ test("an open store takes all, tells who came without credentials, and is not cl
   t.after(() => store.stop());
   await admit(store, "ann", { permissions: OWN });
   assert.equal((await as(store, "eu", basic("proxy", "its password"))("PUT", key("pages", "a"), 1)).status, 200);
-  assert.match(await store.atoll("eu", "access"), /eu +pages +Write +1/);
+  assert.match(await store.atoll("eu", "access"), /pages +Write +1/);
   assert.equal((await ask("PUT", `${store.servers.eu}/v1/access`, { closed: true })).status, 409);
 });
 

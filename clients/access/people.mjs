@@ -35,6 +35,8 @@ export async function closed(test, settings) {
   return store;
 }
 
+export const leaderOf = (store) => until("eu has a leader", async () => (await store.call("GET", "eu", "/v1/nodes")).nodes.find(({ role }) => role === "Leader").name);
+
 /** Asks a node with a token, or with these headers. */
 export const as = (store, node, who) => (method, path, body, headers) =>
   ask(method, store.servers[node] + path, body, { ...(typeof who === "object" ? who : bearer(who)), ...headers });

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { PouchDB, device } from "../couch/devices.mjs";
 import { KINDS, leaveAll, open } from "../live/editors.mjs";
 import { processes, until } from "../store.mjs";
-import { COLLECTIONS, OWN, admit, as, bearer, closed, key, may } from "./people.mjs";
+import { COLLECTIONS, OWN, admit, as, bearer, closed, key, leaderOf, may } from "./people.mjs";
 
 const REMOVALS = Number(process.env.REMOVALS ?? 100);
 const KILLED_ONE_IN = Number(process.env.KILLED_ONE_IN ?? 10);
@@ -47,7 +47,7 @@ test("no write that begins after a removal is acknowledged, whoever leads", asyn
   for (let round = 0; round < REMOVALS; round++) {
     const token = await until("ann has a token", () => admit(store, "ann", { permissions: OWN }));
     for (const node of nodes) await until(`${node} takes it`, async () => (await write(token, node)) === 200);
-    const { leader } = await store.call("GET", "eu", "/v1/nodes");
+    const leader = await leaderOf(store);
     await store.call("DELETE", nodes[round % 3], "/v1/access/users/ann");
     const isKilled = round % KILLED_ONE_IN === 0;
     const end = isKilled && store.processes[leader].kill("SIGKILL") && once(store.processes[leader], "exit");
@@ -76,7 +76,7 @@ test("a grant that meets a removal gives nothing, and is reported until somebody
   await store.settle();
   const statuses = () => Promise.all(store.regions.flatMap((region) => [token, later].map(async (one) => (await as(store, region, one)("PUT", PAGE, 1)).status)));
   assert.deepEqual(await statuses(), [401, 401, 401, 401]);
-  const isReported = async () => (await store.call("GET", "eu", "/v1/overview")).findings.some(({ kind }) => kind === "UsersDiffer");
+  const isReported = async () => (await store.call("GET", "eu", "/v1/overview")).findings.some(({ name }) => name === "UsersDiffer");
   await until("it is reported", isReported);
   assert.deepEqual((await store.call("GET", "eu", "/v1/conflicts")).conflicts, []);
 
@@ -90,7 +90,7 @@ test("a restore brings keys back and no right; a store that comes from the archi
   const store = await closed(t, { nodes: ["eu"] });
   const [ann, bob] = [await admit(store, "ann", { permissions: OWN }), await admit(store, "bob", { permissions: OWN })];
   const to = `file://${join(store.directory, "archive")}`;
-  await store.call("PATCH", "eu", "/v1/admin/settings", { backup: { to } });
+  await store.call("PATCH", "eu", "/v1/admin/settings", { backup: { to, region: "eu" } });
   await as(store, "eu", ann)("PUT", PAGE, 1);
   await until("it is archived", () => store.atoll("eu", "backup", "create", "before"));
   await store.call("DELETE", "eu", PAGE);

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { Editor, leaveAll, open } from "../live/editors.mjs";
 import { until } from "../store.mjs";
-import { OWN, admit, as, closed, key } from "./people.mjs";
+import { OWN, admit, as, closed, key, leaderOf } from "./people.mjs";
 
 const WHO = ["nobody", "ann", "bob", "admin"];
 const LINES = readFileSync("routes.txt", "utf8").split("\n").filter((line) => /^\d/.test(line)).map((line) => {
@@ -47,7 +47,7 @@ for (const node of ["eu", "eu-1"]) {
     for (const name of ["ann", "bob"]) tokens[name] = await admit(store, name, { permissions: OWN });
     await store.settle();
     const conflict = await mark(store, tokens.ann);
-    const { leader } = await store.call("GET", "eu", "/v1/nodes");
+    const leader = await leaderOf(store);
     const asked = node === "eu" ? node : ["eu-1", "eu-2"].find((name) => name !== leader);
     const [found, seen] = [[], Object.fromEntries(WHO.map((who) => [who, []]))];
     for (const { method, path, body } of LINES) {

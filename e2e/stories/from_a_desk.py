@@ -3,6 +3,8 @@ somebody who may not read Secrets does all but administer it."""
 
 import json
 import os
+import subprocess
+import urllib.request
 
 import shop
 from story import Failed
@@ -46,6 +48,7 @@ def tell(story):
     story.expect("regions are equal", "equal" in atoll("verify"))
     story.expect("the topology is shown", "AllToAll" in atoll("topology", "show"))
     story.expect("there are no conflicts", json.loads(atoll("conflicts", "list", "-o", "json"))["conflicts"] == [])
+    opens_the_console(story, path)
     told = story.refusal(lambda: atoll("get", "pages", "home", "--region", "nowhere"))
     story.expect("a region that is not there is said to be so", "no pod of region nowhere" in told)
     told = story.refusal(lambda: atoll("status", "--geostore", "other"))
@@ -68,3 +71,19 @@ def kubeconfig(story):
     whole = json.loads(story.kubectl("config", "view", "--minify", "--raw", "-o", "json"))
     whole["users"][0]["user"] = {"token": token}
     return story.file("reader.json", json.dumps(whole))
+
+
+def opens_the_console(story, path):
+    command = ["kubectl", "atoll", "-n", story.namespace, "console", "--no-open"]
+    fetch = urllib.request.build_opener(urllib.request.ProxyHandler({})).open
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=os.environ | {"PATH": path}) as console:
+        try:
+            with fetch(console.stdout.readline().split()[-1], timeout=30) as page:
+                story.expect("the console is served", b"<title>Atoll" in page.read())
+                below = page.url.removesuffix("console/")
+            with fetch(f"{below}v1/overview", timeout=30) as overview:
+                story.expect("it sees all regions", sum("status" in region for region in json.load(overview)["regions"]) == 3)
+            with fetch(f"{below}v1/access", timeout=30) as access:
+                story.expect("as an administrator", json.load(access)["closed"] is False)
+        finally:
+            console.terminate()
