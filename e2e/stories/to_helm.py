@@ -20,7 +20,7 @@ def tell(story: Story) -> None:
     applied = apply(story, (ROOT / "manifests/install.yaml").read_text(encoding="utf-8"), "--force-conflicts", "-o", "json")
     try:
         shop.opens(story, regions=("eu", "us"))
-        before = pods(story)
+        before = story.pod_uids()
     finally:
         helm(story, *INSTALL, "--values", values)
         disown(story, applied)
@@ -28,7 +28,7 @@ def tell(story: Story) -> None:
     story.expect("the operator is Helm's", labels["app.kubernetes.io/managed-by"] == "Helm")
     story.apply(shop.collection("votes", kind="Counter"))
     story.wait("Ready", "collection/votes", 120)
-    story.expect("the same nodes run", pods(story) == before)
+    story.expect("the same nodes run", story.pod_uids() == before)
 
 
 def disown(story: Story, applied: str) -> None:
@@ -44,7 +44,3 @@ def apply(story: Story, manifest: str, *options: str) -> str:
 
 def helm(story: Story, *arguments: str) -> str:
     return str(story.run(["helm", *arguments, "--namespace", "atoll-system"], None, 200))
-
-
-def pods(story: Story) -> set[str]:
-    return {pod["metadata"]["uid"] for pod in story.get("pods")["items"]}
