@@ -115,7 +115,8 @@ class Store {
 
   async ready() {
     for (const region of Object.keys(this.servers)) {
-      await until(`${region} is ready`, () => call("GET", `${this.servers[region]}/readyz`));
+      // A process's first fetch may never end when it meets a node that is starting.
+      await until(`${region} is ready`, () => Promise.race([call("GET", `${this.servers[region]}/readyz`), sleep(1000, false)]));
     }
     await this.settle();
     return this;

@@ -303,6 +303,7 @@ mod tests {
                     Reason::Draining,
                     Reason::Joining,
                     Reason::OutcomeUnknown,
+                    Reason::TooManyRequests,
                 ];
                 let of_one_node = servers > 1 && *reason == Reason::StorageFailed;
                 let expected = passing.contains(reason) || of_one_node;

@@ -50,11 +50,15 @@ pub struct Trusted {
 }
 
 impl Book {
-    /// One that is closed, and has nobody.
-    pub fn sealed() -> Book {
+    /// One that has only these versions of the settings. One that cannot be read closes it.
+    pub fn without_users(settings: &[Option<Bytes>]) -> Book {
         let mut book = Book::default();
-        book.set(SETTINGS, &[None]);
+        book.set(SETTINGS, settings);
         book
+    }
+
+    pub fn key_of_settings() -> atoll_core::Key {
+        SETTINGS.parse().expect("it is a key")
     }
 
     /// Takes a key as it stands now.

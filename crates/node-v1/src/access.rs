@@ -11,7 +11,7 @@ use atoll_api::access::{AccessChange, IssuerList, RECORD_BYTES_MAX, UserSpec};
 use atoll_api::http::Reason;
 use atoll_node_data::{Receipt, UserChange};
 use atoll_node_http::bounds::JSON_DEPTH_MAX;
-use atoll_node_http::{Refused, body, cookie, json};
+use atoll_node_http::{Refused, body, cookie, json, other_site};
 
 use super::head::Head;
 use super::query::{self, invalid};
@@ -82,6 +82,16 @@ impl Asked {
     }
 }
 
+/// Changing another user's credentials is administration, which no page of another site does.
+fn check_credentials_of(http: &V1, name: &str, request: &Request) -> Result<(), Refused> {
+    let data = http.data();
+    if other_site::is_of_other_site(request) && !data.access().is_user(data.actor(), name) {
+        let detail = "a browser sent this for a page of another site, which changes only the credentials of who has signed in";
+        return Err(Refused::new(Reason::Forbidden, detail));
+    }
+    Ok(data.check_is_or_grants(name)?)
+}
+
 fn done(http: &V1, receipt: &Receipt) -> Answer {
     Ok(write::receipt(http, receipt, ""))
 }
@@ -140,7 +150,7 @@ pub(super) async fn remove_user(http: V1, Path(name): Path<String>, request: Req
 }
 
 pub(super) async fn create_token(http: V1, Path(name): Path<String>, request: Request) -> Answer {
-    http.data().check_is_or_grants(&name)?;
+    check_credentials_of(&http, &name, &request)?;
     let asked = Asked::of(&http, request).await?;
     let (receipt, token) = http
         .data()
@@ -159,6 +169,7 @@ pub(super) async fn revoke_token(
     Path((name, id)): Path<(String, String)>,
     request: Request,
 ) -> Answer {
+    check_credentials_of(&http, &name, &request)?;
     let asked = Asked::of(&http, request).await?;
     done(
         &http,
@@ -167,7 +178,7 @@ pub(super) async fn revoke_token(
 }
 
 pub(super) async fn put_password(http: V1, Path(name): Path<String>, request: Request) -> Answer {
-    http.data().check_is_or_grants(&name)?;
+    check_credentials_of(&http, &name, &request)?;
     let asked = Asked::of(&http, request).await?;
     done(
         &http,

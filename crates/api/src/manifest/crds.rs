@@ -80,6 +80,7 @@ mod tests {
                 "replicationlinks.atoll.dev ReplicationLink glink atoll",
                 "storebackups.atoll.dev StoreBackup  atoll",
                 "storerestores.atoll.dev StoreRestore  atoll",
+                "storeusers.atoll.dev StoreUser  atoll",
             ]
         );
     }

@@ -120,8 +120,14 @@ impl Data {
                 }
             }),
             Err(error) => {
-                tracing::error!(%error, "the users could not be read, so nobody is let in");
-                users.access.revise(|book| *book = Book::sealed());
+                // A damaged file beside the users must not close a store that is open.
+                let settings = node
+                    .engine
+                    .snapshot(|state| records::one(state, Book::key_of_settings()));
+                let fallback =
+                    Book::without_users(&settings.map_or_else(|_| vec![None], |one| one.versions));
+                tracing::error!(%error, is_closed = fallback.is_closed(), "the users could not be read, so none counts");
+                users.access.revise(|book| *book = fallback);
                 changes.note_all();
             }
         }

@@ -121,6 +121,7 @@ fn used() -> Metrics {
     metrics.write_sent("us", "written");
     metrics.merge_failed("notes");
     metrics.expired(3);
+    metrics.access("token", "allowed");
     metrics.conflict(&NewConflict {
         id: atoll_core::state::ConflictId(1),
         collection: "pages".parse().unwrap(),

@@ -159,6 +159,8 @@ async fn no_page_of_another_site_administers_a_node() {
             "/v1/collections",
             "/v1/batch",
             "/v1/read",
+            "/v1/conflicts/settle",
+            "/v1/access/session",
             "/v1/topology/plan",
         ];
         let is_of_data = of_data.iter().any(|path| route.path.starts_with(path));
