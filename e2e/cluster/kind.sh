@@ -10,7 +10,6 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/cables.sh"
 SOCKET=$STATE/docker/docker.sock
 SERVICES=10.213.240.0/20
-NODE_IMAGE=e2e.local/node:$(awk '$1 == "kubelet" { print $4 }' "$here/versions")
 
 main() {
     local verb=${1:-}
@@ -53,18 +52,19 @@ docker_answers() { timeout 10 docker info >/dev/null 2>&1; }
 build() {
     "$here/build.sh" kind kubectl helm
     ! docker_answers || return 0
-    # The node's image has the version that `versions` names.
-    PREBUILT=no "$here/local.sh" build
-    PREBUILT=no "$here/build.sh" kubeadm
+    "$here/local.sh" build
+    "$here/build.sh" kubeadm
     "$here/kind/docker.sh" start
-    DOCKER_HOST="unix://$SOCKET" "$here/kind/node.sh" "$NODE_IMAGE"
+    DOCKER_HOST="unix://$SOCKET" "$here/kind/node.sh" "$(node_image)"
 }
+
+node_image() { echo "e2e.local/node:$(kubeadm version --output short)"; }
 
 up() {
     local role=control-plane region own=""
     shift   # the index keeps clusters of local.sh apart; kind sees to that itself
     mkdir -p "$directory"
-    [ -z "${DOCKER_HOST:-}" ] || own=", image: \"$NODE_IMAGE\""
+    [ -z "${DOCKER_HOST:-}" ] || own=", image: \"$(node_image)\""
     {
         cat "$here/kind/${own:+own-}cluster.yaml"
         echo "nodes:"
