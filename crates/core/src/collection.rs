@@ -166,6 +166,8 @@ impl CollectionSpec {
     pub fn level(&self) -> Level {
         let of_rules = if self.rules.is_empty() {
             Level::FIRST
+        } else if self.rules.by_majority || self.rules.has_minimum {
+            Level::MAJORITY
         } else if self.rules.is_dropped_with_object {
             Level::DROPS
         } else if self.rules.keeps_deleted_content {
@@ -204,6 +206,10 @@ pub struct Rules {
     pub is_dropped_with_object: bool,
     /// Whether folds of its texts keep what editors have deleted; from level 9 on.
     pub keeps_deleted_content: bool,
+    /// Whether a majority of the regions decides its writes; from level 9 on.
+    pub by_majority: bool,
+    /// Whether its Counters stay at zero or above; from level 9 on.
+    pub has_minimum: bool,
 }
 
 impl Rules {

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::agreement::Statement;
 use crate::content::{Content, Value};
 use crate::counter::Floor;
 use crate::drops::Dropping;
@@ -59,6 +60,8 @@ pub struct Entry {
     pub generated: Option<Box<Generated>>,
     /// Set if it drops a collection; from level 9 on.
     pub drops: Option<Box<Dropping>>,
+    /// What it says to the agreement; from level 9 on.
+    pub agrees: Option<Box<Statement>>,
 }
 
 /// A version that a narrowed context passed over. Another region needs its value for the ledger, and may have replaced it
@@ -169,6 +172,7 @@ impl Entry {
             declares: None,
             generated: None,
             drops: None,
+            agrees: None,
         }
     }
 
@@ -176,6 +180,15 @@ impl Entry {
     #[must_use]
     pub fn version_dot(&self) -> Dot {
         self.returns.map_or(self.dot, |returned| returned.dot)
+    }
+
+    /// What a vector covers beside its dot once it is applied: the entry that it returns, or the last that it decides.
+    #[must_use]
+    pub fn brings(&self) -> Option<Dot> {
+        match self.agrees.as_deref() {
+            Some(Statement::Decided { last, .. }) => Some(*last).filter(|last| last.seq > 0),
+            _ => self.returns.map(|returned| returned.dot),
+        }
     }
 
     /// The level whose meaning those versions have.
@@ -459,6 +472,7 @@ mod tests {
             declares: None,
             generated: None,
             drops: None,
+            agrees: None,
         }
     }
 

@@ -6,7 +6,7 @@
 //! 2. A home writes a key only if it has claimed it without a break since a declaration that is stable.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value as Json;
 use twox_hash::XxHash3_128;
@@ -50,6 +50,8 @@ pub struct Declaration {
     pub homes: BTreeMap<CollectionName, Homes>,
     /// It takes no writes, and must be nobody's home.
     pub is_read_only: bool,
+    /// The collections that it leaves to the [majority](crate::agreement).
+    pub majority: BTreeSet<CollectionName>,
 }
 
 /// Each region's declarations with their sequences, from the last one on that was stable when the next one came.
@@ -189,6 +191,21 @@ impl Claims {
         self.latest(replica)?.1.homes.get(collection)
     }
 
+    /// The collections that a region leaves to the majority.
+    #[must_use]
+    pub fn majority(&self, replica: ReplicaId) -> &BTreeSet<CollectionName> {
+        const NONE: &BTreeSet<CollectionName> = &BTreeSet::new();
+        self.latest(replica).map_or(NONE, |(_, it)| &it.majority)
+    }
+
+    /// Whether a leader may still go by a declaration in which a region leaves this collection to the majority.
+    #[must_use]
+    pub fn has_left(&self, me: ReplicaId, stable: &VersionVector, name: &CollectionName) -> bool {
+        let own = self.0.get(&me).map_or(&[][..], Vec::as_slice);
+        let standing = &own[last_stable(own, me, stable).unwrap_or(0)..];
+        standing.iter().any(|(_, it)| it.majority.contains(name))
+    }
+
     /// What a region has to declare now, if anything. Only active members that take writes are homes, so keys move when a
     /// region joins, drains or is removed.
     #[must_use]
@@ -196,7 +213,7 @@ impl Claims {
         &self,
         me: ReplicaId,
         is_read_only: bool,
-        specs: impl Iterator<Item = &'a CollectionSpec>,
+        specs: impl Iterator<Item = &'a CollectionSpec> + Clone,
         members: &Regions,
     ) -> Option<Declaration> {
         let writes = |replica| match replica == me {
@@ -205,6 +222,9 @@ impl Claims {
                 .latest(replica)
                 .is_none_or(|(_, theirs)| !theirs.is_read_only),
         };
+        let left = specs.clone().filter(|spec| spec.rules.by_majority);
+        let majority = BTreeSet::from_iter(left.map(|spec| spec.name.clone()));
+        let has_rights = specs.clone().any(|spec| spec.rules.has_minimum);
         let homes: BTreeMap<_, _> = specs
             .filter_map(|spec| {
                 let Homes { by, regions: named } = spec.rules.homes.as_ref()?;
@@ -226,13 +246,15 @@ impl Claims {
                 ))
             })
             .collect();
+        let is_empty = homes.is_empty() && majority.is_empty() && !(is_read_only && has_rights);
         let wanted = Declaration {
-            is_read_only: is_read_only && !homes.is_empty(),
+            is_read_only: is_read_only && !is_empty,
             homes,
+            majority,
         };
         let is_declared = self
             .latest(me)
-            .map_or(wanted.homes.is_empty(), |(_, last)| *last == wanted);
+            .map_or(is_empty, |(_, last)| *last == wanted);
         (!is_declared).then_some(wanted)
     }
 

@@ -240,6 +240,7 @@ mod tests {
             declares: None,
             generated: None,
             drops: None,
+            agrees: None,
         }
     }
 

@@ -49,6 +49,8 @@ impl Level {
     pub const EXACT_REVISIONS: Level = Level::NINTH;
     /// Users, and a store that is closed to others. Every node of every region enforces them.
     pub const ACCESS: Level = Level::NINTH;
+    /// Writes by a majority, and Counters with a minimum.
+    pub const MAJORITY: Level = Level::NINTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::NINTH;
 

@@ -14,10 +14,12 @@
 //! - [`provenance`]: when a version was written, and to which document it belongs
 //! - [`view`]: which versions a declared policy shows
 //! - [`field`], [`constraint`], [`home`], [`merge`], [`generated`]: the rules that a collection may declare
+//! - [`agreement`]: writes by a majority of regions; [`rights`]: Counters that stay at zero or above
 //! - [`expiry`]: when a key is gone by itself; [`drops`]: when a whole collection is
 //! - [`types`]: one file a data type: what it takes, writes and answers
 //! - [`piece`]: slots that never conflict; [`revisions`]: CouchDB's databases, made of them
 
+pub mod agreement;
 pub mod apply;
 pub mod awaited;
 pub mod collection;
@@ -50,6 +52,7 @@ pub mod provenance;
 mod rejection;
 pub mod returning;
 pub mod revisions;
+pub mod rights;
 pub mod scalar;
 pub mod slot;
 pub mod state;

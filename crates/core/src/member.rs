@@ -339,6 +339,9 @@ impl Regions {
     /// known here.
     #[must_use]
     pub fn shown(&self, replica: ReplicaId) -> String {
+        if replica.is_majority() {
+            return crate::agreement::SHOWN.to_owned();
+        }
         let Some(name) = self.name(replica) else {
             return replica.to_string();
         };

@@ -119,11 +119,13 @@ pub enum Refusal {
     RegionTooOld = 9,
     /// A record of the key does not fit its checksum.
     Damaged = 10,
+    /// A Counter would fall below its minimum, or this region has no right to that much.
+    BoundReached = 11,
 }
 
 impl Refusal {
     /// All of them.
-    pub const ALL: [Refusal; 10] = [
+    pub const ALL: [Refusal; 11] = [
         Refusal::NotUnique,
         Refusal::MissingReference,
         Refusal::StillReferenced,
@@ -134,6 +136,7 @@ impl Refusal {
         Refusal::RangeUsedUp,
         Refusal::RegionTooOld,
         Refusal::Damaged,
+        Refusal::BoundReached,
     ];
 
     /// Refuses a request as a whole.

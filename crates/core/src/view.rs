@@ -154,6 +154,7 @@ pub fn fingerprint(slots: &[(Path, Slot)]) -> u128 {
     for (path, slot) in slots
         .iter()
         .filter(|(_, s)| !s.siblings.is_empty() || !s.counter.is_empty())
+        .filter(|(path, _)| !crate::rights::is_gift(path))
     {
         feed(path.as_bytes());
         for version in &slot.siblings {

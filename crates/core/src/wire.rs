@@ -18,6 +18,7 @@ use crate::level::Level;
 use crate::trace::{TraceContext, halves};
 use crate::version_vector::VersionVector;
 
+mod agreement;
 mod changes;
 mod frame;
 mod intents;
@@ -247,6 +248,7 @@ pub mod pb {
     use prost::Message;
     use prost::bytes::Bytes;
 
+    pub use super::agreement::pb::*;
     pub use super::intents::pb::*;
     pub use super::lineage::pb::*;
     pub use super::membership::{
@@ -366,6 +368,9 @@ pub mod pb {
         /// The collection that it drops.
         #[prost(message, optional, boxed, tag = "18")]
         pub drops: Option<Box<Dropping>>,
+        /// What it says to the agreement.
+        #[prost(message, optional, boxed, tag = "19")]
+        pub agrees: Option<Box<Statement>>,
     }
 
     /// The request that an entry was made of.
@@ -472,6 +477,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
         declares,
         generated,
         drops,
+        agrees,
     } = entry;
     pb::Entry {
         replica: dot.replica.0,
@@ -498,6 +504,7 @@ fn without_operations(entry: &Entry) -> pb::Entry {
             .as_deref()
             .map(|generated| Box::new(generated.into())),
         drops: drops.as_deref().map(|drops| Box::new(drops.into())),
+        agrees: agrees.as_deref().map(|agrees| Box::new(agrees.into())),
     }
 }
 
@@ -574,6 +581,7 @@ impl TryFrom<pb::Entry> for Entry {
             declares,
             generated,
             drops,
+            agrees,
         } = entry;
         let time = Timestamp(time);
         if time > Timestamp::LATEST {
@@ -617,6 +625,9 @@ impl TryFrom<pb::Entry> for Entry {
             generated: generated.map(|generated| Box::new((*generated).into())),
             drops: drops
                 .map(|drops| (*drops).try_into().map(Box::new))
+                .transpose()?,
+            agrees: agrees
+                .map(|agrees| (*agrees).try_into().map(Box::new))
                 .transpose()?,
         })
     }

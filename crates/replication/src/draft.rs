@@ -80,6 +80,7 @@ mod tests {
                 declares: None,
                 generated: None,
                 drops: None,
+                agrees: None,
             }));
         }
         draft.finish(&mut 0).map(|batch| batch.min_reader)

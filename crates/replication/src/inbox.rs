@@ -157,7 +157,7 @@ impl Inbox {
             })?;
             let Header {
                 dot,
-                returns,
+                brings,
                 time,
                 trace,
                 dependencies,
@@ -165,7 +165,7 @@ impl Inbox {
             self.arrivals += 1;
             let item = Item {
                 dot,
-                returns,
+                brings,
                 time,
                 trace,
                 frame,
@@ -478,7 +478,7 @@ impl Inbox {
 /// What is looked at of an entry before it is applied.
 struct Header {
     dot: Dot,
-    returns: Option<Dot>,
+    brings: Option<Dot>,
     time: Timestamp,
     trace: Option<TraceContext>,
     dependencies: VersionVector,
@@ -488,7 +488,7 @@ struct Header {
 fn header(link: LinkId, frame: &mut EntryFrame) -> Result<Header, Poison> {
     let look = |entry: &Entry| Header {
         dot: entry.dot,
-        returns: entry.returns.map(|returned| returned.dot),
+        brings: entry.brings(),
         time: entry.time,
         trace: entry.trace,
         dependencies: entry.dependencies.clone(),

@@ -219,6 +219,12 @@ impl Knowledge {
         self.rows.iter().filter_map(has).collect()
     }
 
+    /// Whether a replica has an entry durably, and all that it had written by then is applied here.
+    #[must_use]
+    pub fn has_safely(&self, replica: ReplicaId, dot: Dot) -> bool {
+        (self.rows.get(&replica)).is_some_and(|row| row.safe.covers(dot))
+    }
+
     /// A vector that every member has durably and that every entry still to arrive here knows. `members` must
     /// name every replica whose entries may still arrive.
     #[must_use]

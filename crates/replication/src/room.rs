@@ -13,8 +13,8 @@ use crate::delivery::LinkId;
 #[derive(Debug, Clone)]
 pub(crate) struct Item {
     pub(crate) dot: Dot,
-    /// The dot that it returns: later entries depend on that one, too.
-    pub(crate) returns: Option<Dot>,
+    /// The dot that it returns or decides: later entries depend on that one, too.
+    pub(crate) brings: Option<Dot>,
     pub(crate) time: Timestamp,
     pub(crate) trace: Option<TraceContext>,
     pub(crate) frame: EntryFrame,
@@ -64,7 +64,7 @@ pub(crate) struct Room {
 impl Item {
     /// Adds it to what is scheduled, and notes whose entries others may be waiting for.
     pub(crate) fn schedule(&self, scheduled: &mut VersionVector, origins: &mut Vec<ReplicaId>) {
-        for dot in [self.dot].into_iter().chain(self.returns) {
+        for dot in [self.dot].into_iter().chain(self.brings) {
             scheduled.raise(dot);
             origins.push(dot.replica);
         }

@@ -215,6 +215,7 @@ impl Routes {
         let announced: BTreeSet<ReplicaId> = routes()
             .flat_map(|route| route.announced.iter().filter(missing))
             .map(|(origin, _)| origin)
+            .filter(|origin| !origin.is_majority())
             .filter(|origin| !routes().any(|route| route.could_bring(*origin)))
             .collect();
         self.unserved.retain(|origin, _| announced.contains(origin));

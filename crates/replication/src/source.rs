@@ -440,7 +440,8 @@ impl Source {
         let origin = arrived.dot.replica;
         let carried = match self.carries {
             Carries::OwnEntries => origin == self.me.replica,
-            Carries::Everything => true,
+            // Each region takes those out of their proposal.
+            Carries::Everything => !origin.is_majority(),
         };
         // What the target wrote or sent before this link was opened it may have lost since: there the vector
         // decides. What it wrote since then comes back to the end of a ring, and it has that.

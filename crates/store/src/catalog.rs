@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use atoll_core::agreement::Agreement;
 use atoll_core::collection::Regions;
 use atoll_core::field::Field;
 use atoll_core::home::Claims;
@@ -13,7 +14,7 @@ use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
 use crate::records::drops::{self, DropRecord};
 use crate::records::index::{self, Index};
-use crate::records::{claims, collections, level, topology};
+use crate::records::{agreement, claims, collections, level, topology};
 
 /// What readers need to interpret the state: shared, replaced as a whole when it changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -28,6 +29,8 @@ pub struct Catalog {
     pub level: Level,
     /// The homes that each region goes by.
     pub claims: Claims,
+    /// Votes and proposals.
+    pub agreement: Agreement,
     /// The indexes that this region keeps.
     pub indexes: Vec<Index>,
     /// The collections that were dropped.
@@ -51,6 +54,7 @@ impl Catalog {
             regions: regions.transpose()?.unwrap_or_default(),
             declared_topology: read(topology::KEY)?.map(topology::decode).transpose()?,
             claims: claims::decode(read(claims::KEY)?)?,
+            agreement: agreement::decode(read(agreement::KEY)?)?,
             indexes: index::decode(read(index::KEY)?)?,
             dropped: drops::read(engine)?,
         })
@@ -76,6 +80,13 @@ impl Catalog {
         }
         if self.claims != stored.claims {
             batch.put(Family::Meta, claims::KEY, &claims::encode(&self.claims));
+        }
+        if self.agreement != stored.agreement {
+            batch.put(
+                Family::Meta,
+                agreement::KEY,
+                &agreement::encode(&self.agreement),
+            );
         }
         if self.dropped != stored.dropped {
             batch.put(Family::Meta, drops::KEY, &drops::encode(&self.dropped));

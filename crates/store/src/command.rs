@@ -11,6 +11,7 @@ use prost::Message;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::member::RolledBack;
 use atoll_core::merge::Merged;
+use atoll_core::rights::Share;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
     CollectionSpec, DataType, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId,
@@ -124,6 +125,12 @@ pub struct Request {
 }
 
 impl Request {
+    /// Whether it only asks a region to share its rights.
+    #[must_use]
+    pub fn is_share(&self) -> bool {
+        matches!(&self.intents[..], [intent] if Share::of(&intent.action).is_some())
+    }
+
     /// Whether it writes nothing.
     #[must_use]
     pub fn only_checks(&self) -> bool {
@@ -232,21 +239,7 @@ impl Command {
             }),
             Command::Write { now, requests } => KindPb::Write(WritePb {
                 now: now.0,
-                requests: requests
-                    .iter()
-                    .map(|r| RequestPb {
-                        intents: r.intents.iter().map(Into::into).collect(),
-                        generates_key: r.generates_key,
-                        is_away: r.is_away,
-                        merged: r.merged.iter().map(Into::into).collect(),
-                        trace: r.trace.map(Into::into),
-                        idempotency: r
-                            .idempotency
-                            .as_ref()
-                            .map(IdempotencyKey::bytes)
-                            .unwrap_or_default(),
-                    })
-                    .collect(),
+                requests: requests.iter().map(Into::into).collect(),
             }),
             Command::Remote {
                 now,
@@ -305,24 +298,10 @@ fn from_pb(kind: KindPb) -> Result<Command, StoreError> {
             now: Timestamp(now),
             level: wire::known_level(level)?,
         },
-        KindPb::Write(write) => {
-            let request = |r: RequestPb| {
-                let intents = wire::read_all(r.intents, TryInto::try_into)?;
-                Ok::<_, StoreError>(Request {
-                    intents,
-                    trace: r.trace.and_then(Into::into),
-                    idempotency: idempotency_key(r.idempotency)?,
-                    generates_key: r.generates_key,
-                    is_away: r.is_away,
-                    merged: wire::read_all(r.merged, TryInto::try_into)?,
-                })
-            };
-            let requests = wire::read_all(write.requests, request)?;
-            Command::Write {
-                now: Timestamp(write.now),
-                requests,
-            }
-        }
+        KindPb::Write(write) => Command::Write {
+            now: Timestamp(write.now),
+            requests: wire::read_all(write.requests, TryInto::try_into)?,
+        },
         KindPb::Remote(remote) => Command::Remote {
             now: Timestamp(remote.now),
             sender: ReplicaId(remote.sender),
@@ -347,6 +326,34 @@ fn from_pb(kind: KindPb) -> Result<Command, StoreError> {
             Command::RolledBack(RolledBack { has, held })
         }
     })
+}
+
+impl From<&Request> for RequestPb {
+    fn from(request: &Request) -> Self {
+        let idempotency = request.idempotency.as_ref();
+        RequestPb {
+            intents: request.intents.iter().map(Into::into).collect(),
+            generates_key: request.generates_key,
+            is_away: request.is_away,
+            merged: request.merged.iter().map(Into::into).collect(),
+            trace: request.trace.map(Into::into),
+            idempotency: idempotency.map(IdempotencyKey::bytes).unwrap_or_default(),
+        }
+    }
+}
+
+impl TryFrom<RequestPb> for Request {
+    type Error = StoreError;
+    fn try_from(request: RequestPb) -> Result<Self, StoreError> {
+        Ok(Request {
+            intents: wire::read_all(request.intents, TryInto::try_into)?,
+            trace: request.trace.and_then(Into::into),
+            idempotency: idempotency_key(request.idempotency)?,
+            generates_key: request.generates_key,
+            is_away: request.is_away,
+            merged: wire::read_all(request.merged, TryInto::try_into)?,
+        })
+    }
 }
 
 fn idempotency_key(bytes: Bytes) -> Result<Option<IdempotencyKey>, BadRecord> {

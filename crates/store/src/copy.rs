@@ -132,6 +132,7 @@ pub fn head(read: &dyn Read, checkpoint: u64, source: &RegionName) -> Result<Hea
         topology: read.get(Family::Meta, topology::KEY)?,
         claims: read.get(Family::Meta, claims::KEY)?,
         drops: read.get(Family::Meta, crate::records::drops::KEY)?,
+        agreement: read.get(Family::Meta, crate::records::agreement::KEY)?,
     })
 }
 

@@ -63,8 +63,9 @@ pub trait Kind {
     }
 
     /// Whether the feed of changes tells of an operation.
-    fn is_change(&self, _operation: &Operation) -> bool {
-        true
+    fn is_change(&self, operation: &Operation) -> bool {
+        let first = operation.writes.first();
+        !first.is_some_and(|write| atoll_core::rights::is_gift(write.path()))
     }
 
     /// Whether an operation has deleted its key, and not only fields or elements of it. No `lens`: it is not declared.

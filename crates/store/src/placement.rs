@@ -6,7 +6,7 @@ use atoll_core::generated::Ids;
 use atoll_core::home::{Declaration, HomeBy, Place, Subject};
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::view::Lens;
-use atoll_core::{Key, MemberState, RegionName, ReplicaId, VersionVector};
+use atoll_core::{CollectionName, Key, MemberState, RegionName, ReplicaId, VersionVector};
 
 use crate::catalog::Catalog;
 use crate::command::Request;
@@ -39,18 +39,49 @@ impl Catalog {
             .due(me, is_read_only, self.collections.values(), &self.regions)
     }
 
-    /// Whether any of a request's keys may have a home.
+    /// Whether any of a request's keys may have a home, or be the majority's. Rights are shared wherever they are.
     #[must_use]
     pub fn has_homes_for(&self, request: &Request) -> bool {
-        let mut runs = request
-            .intents
-            .chunk_by(|a, b| a.collection == b.collection);
-        runs.any(|run| {
-            self.collections
-                .get(&run[0].collection)
-                .is_some_and(|spec| self.claims.concern(spec))
-        })
+        let has_homes =
+            |name| (self.collections.get(name)).is_some_and(|it| self.claims.concern(it));
+        (collections(request).any(has_homes) && !request.is_share()) || self.needs_majority(request)
     }
+
+    /// Whether any of a request's collections is the majority's, or may be on its way there or back.
+    #[must_use]
+    pub fn needs_majority(&self, request: &Request) -> bool {
+        let is_named = |name| {
+            let mut all = self.claims.0.values().flatten();
+            self.is_meant_for_majority(name) || all.any(|(_, it)| it.majority.contains(name))
+        };
+        collections(request).any(is_named) && !request.is_share()
+    }
+
+    /// Whether a collection is declared, proposed or decided to be the majority's.
+    #[must_use]
+    pub fn is_meant_for_majority(&self, name: &CollectionName) -> bool {
+        (self.collections.get(name)).is_some_and(|spec| spec.rules.by_majority)
+            || self.agreement.may_hold(name)
+    }
+
+    /// Whether it is decided that the majority writes one of a request's collections.
+    #[must_use]
+    pub fn is_held(&self, request: &Request) -> bool {
+        collections(request).any(|name| self.agreement.holds(name)) && !request.is_share()
+    }
+
+    /// Whether one of a request's collections has a minimum.
+    #[must_use]
+    pub fn has_minimum_for(&self, request: &Request) -> bool {
+        let mut specs = collections(request).filter_map(|name| self.collections.get(name));
+        specs.any(|spec| spec.rules.has_minimum)
+    }
+}
+
+/// A run of intents of one collection counts once.
+fn collections(request: &Request) -> impl Iterator<Item = &CollectionName> {
+    let runs = (request.intents).chunk_by(|a, b| a.collection == b.collection);
+    runs.map(|run| &run[0].collection)
 }
 
 impl Placement<'_> {
@@ -86,11 +117,44 @@ impl Placement<'_> {
         Ok(deciders)
     }
 
+    /// Whether the majority decides a request. Keys that any region may write can be in it.
+    pub(crate) fn is_of_majority(&self, request: &Request) -> Result<bool, Rejection> {
+        let (catalog, is_held) = (self.catalog, self.catalog.is_held(request));
+        for (operation, Intent { collection, .. }) in request.intents.iter().enumerate() {
+            if catalog.agreement.holds(collection) {
+                continue;
+            }
+            if catalog.is_meant_for_majority(collection)
+                || catalog.claims.has_left(self.me, self.stable, collection)
+            {
+                let detail = format!("the majority is taking over {collection}, or giving it back");
+                return Err(Refusal::NotInForce.of(Some(operation), detail));
+            }
+            let spec = catalog.collections.get(collection).filter(|_| is_held);
+            if spec.is_some_and(|spec| catalog.claims.concern(spec) || spec.rules.has_minimum) {
+                let detail = format!(
+                    "the majority decides this batch, and not the keys of {collection}; split it, or declare `writes.at: Majority` there too"
+                );
+                return Err(Refusal::SeveralHomes.of(Some(operation), detail));
+            }
+        }
+        Ok(is_held)
+    }
+
     pub(crate) fn within(
         &self,
         state: &Transaction<'_>,
         request: &Request,
     ) -> Result<Placed, StoreError> {
+        if self.catalog.needs_majority(request) {
+            let term = self.catalog.agreement.term();
+            let leader = term.and_then(|term| self.catalog.regions.name(term.leader));
+            match self.is_of_majority(request) {
+                Ok(false) => {}
+                Ok(true) => return Ok(Ok(leader.cloned())),
+                Err(rejection) => return Ok(Err(rejection)),
+            }
+        }
         let mut found: Option<(RegionName, &Key)> = None;
         for (operation, intent) in request.intents.iter().enumerate() {
             let refuse = |refusal: Refusal, detail| Ok(Err(refusal.of(Some(operation), detail)));

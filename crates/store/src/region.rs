@@ -26,6 +26,7 @@ use crate::records::retained::{self, Retained};
 use crate::transaction::{DECODED_MAX, Transaction};
 use crate::transfer;
 
+mod agreeing;
 mod awaiting;
 mod backfill;
 mod copying;
@@ -37,6 +38,7 @@ mod generated;
 mod idempotency;
 mod indexing;
 mod members;
+mod minimum;
 mod outcome;
 mod repairing;
 mod restoring;
@@ -45,8 +47,9 @@ mod revisions;
 mod tag;
 mod truncate;
 
+pub use agreeing::Fate;
 pub use members::NotChanged;
-pub use outcome::{Group, Merged, NewConflict, Outcome, Resolution, Written};
+pub use outcome::{Group, Merged, NewConflict, Outcome, Proposed, Resolution, Written};
 
 /// A region's state and what it takes to change it.
 pub struct Region {
@@ -73,6 +76,8 @@ struct Work<'a> {
     recovery: Arc<Recovery>,
     identity: &'a Identity,
     group: Group,
+    /// The origin of its entries, if they are only drafted for the majority.
+    drafts_as: Option<ReplicaId>,
 }
 
 /// A group that is ready to be committed.
@@ -264,6 +269,7 @@ impl Region {
             catalog: Arc::clone(&self.catalog),
             identity: &self.identity,
             group: Group::default(),
+            drafts_as: None,
         };
         work.tx.drops = Arc::clone(&self.catalog.dropped.drops);
         work.tx.decoded_max = self.decoded_max;
@@ -343,7 +349,28 @@ impl Region {
     }
 }
 
-impl Work<'_> {
+impl<'a> Work<'a> {
+    /// The work of a command that stands alone, to be thrown away.
+    fn scratch(&mut self, origin: ReplicaId) -> Work<'a> {
+        let mut tx = Transaction::new(self.read, 0);
+        tx.drops = Arc::clone(&self.tx.drops);
+        tx.decoded_max = self.tx.decoded_max;
+        tx.damage().is_tolerated = self.tx.damage().is_tolerated;
+        tx.add_checksums();
+        Work {
+            tx,
+            read: self.read,
+            direct: Batch::new(),
+            next: self.next.clone(),
+            catalog: Arc::clone(&self.catalog),
+            retained: Arc::clone(&self.retained),
+            recovery: Arc::clone(&self.recovery),
+            identity: self.identity,
+            group: Group::default(),
+            drafts_as: Some(origin),
+        }
+    }
+
     fn apply(&mut self, command: &Command) -> Result<Outcome, StoreError> {
         Ok(match command {
             Command::Upkeep(upkeep) => self.upkeep(upkeep)?,
@@ -407,7 +434,9 @@ impl Work<'_> {
             }
             Command::Stable { vector } => {
                 self.note_removals();
-                self.next.stable.merge(vector);
+                self.next
+                    .stable
+                    .merge(&self.catalog.agreement.bound(vector));
                 Outcome::Done
             }
             Command::Trim { before, rows_max } => {
@@ -452,6 +481,9 @@ impl Work<'_> {
             Upkeep::Repair(repair) => self.repair(repair)?,
             Upkeep::Restore { attempt, step } => return self.restore(*attempt, step),
             Upkeep::Drop { now, dropping } => return self.drop_collection(*now, dropping),
+            Upkeep::Vote { now, term } => self.vote(*now, *term)?,
+            Upkeep::Propose { now, requests } => return self.propose(*now, requests),
+            Upkeep::Decide { now, proposal } => self.decide(*now, *proposal)?,
             Upkeep::ClearDropped => return self.clear_dropped(),
             Upkeep::Index => return self.index(|_| false),
             Upkeep::Revisions { now } => return self.keep_revisions(*now),

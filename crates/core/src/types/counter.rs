@@ -46,6 +46,14 @@ impl Rules for Counter {
     }
 }
 
+/// How much an action takes from a Counter that has this value; `None` if it takes nothing.
+#[must_use]
+pub fn taken(action: &Action, value: i128) -> Option<u64> {
+    let CounterOps { reset, increment } = Counter::parse(action).ok()?;
+    let taken = if reset { value } else { 0 } - i128::from(increment);
+    taken.try_into().ok().filter(|taken| *taken > 0)
+}
+
 /// Forget what is there, then add.
 #[derive(Debug, PartialEq)]
 pub(super) struct CounterOps {

@@ -57,6 +57,8 @@ pub(super) mod pb {
         pub(super) homes: std::collections::BTreeMap<String, Homes>,
         #[prost(bool, tag = "2")]
         pub(super) is_read_only: bool,
+        #[prost(string, repeated, tag = "3")]
+        pub(super) majority: Vec<String>,
     }
 
     /// A collection that is dropped.
@@ -169,6 +171,7 @@ impl From<&Declaration> for pb::Declaration {
         Declaration {
             homes,
             is_read_only,
+            majority,
         }: &Declaration,
     ) -> Self {
         pb::Declaration {
@@ -177,6 +180,7 @@ impl From<&Declaration> for pb::Declaration {
                 .map(|(name, homes)| (name.to_string(), homes.into()))
                 .collect(),
             is_read_only: *is_read_only,
+            majority: majority.iter().map(ToString::to_string).collect(),
         }
     }
 }
@@ -187,6 +191,7 @@ impl TryFrom<pb::Declaration> for Declaration {
         pb::Declaration {
             homes,
             is_read_only,
+            majority,
         }: pb::Declaration,
     ) -> Result<Self, BadFrame> {
         let homes = homes
@@ -195,6 +200,9 @@ impl TryFrom<pb::Declaration> for Declaration {
         Ok(Declaration {
             homes: homes.collect::<Result<_, BadFrame>>()?,
             is_read_only,
+            majority: read_all(majority, |name| name.parse().map_err(malformed))?
+                .into_iter()
+                .collect(),
         })
     }
 }

@@ -1,5 +1,6 @@
 //! The laws of merging, and the bytes on the wire.
 
+mod agreement;
 mod laws;
 mod support;
 mod wire;

@@ -217,6 +217,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                     declares: None,
                     generated: None,
                     drops: None,
+                    agrees: None,
                 }
             },
         )
@@ -396,6 +397,7 @@ fn small_entry(seq: u64) -> Entry {
         declares: None,
         generated: None,
         drops: None,
+        agrees: None,
     }
 }
 
@@ -730,6 +732,7 @@ fn golden_entry() -> Entry {
         declares: None,
         generated: None,
         drops: None,
+        agrees: None,
     }
 }
 

@@ -41,6 +41,7 @@ fn entry(replica: ReplicaId, seq: u64, dependencies: &[(ReplicaId, u64)]) -> Byt
         declares: None,
         generated: None,
         drops: None,
+        agrees: None,
     })
 }
 

@@ -3,11 +3,12 @@
 use bytes::Bytes;
 use prost::Message;
 
+use atoll_core::agreement::Term;
 use atoll_core::drops::Dropping;
-use atoll_core::wire::pb;
+use atoll_core::wire::{pb, read_all};
 use atoll_core::{Level, ReplicaId, Timestamp, VersionVector};
 
-use super::KIND;
+use super::{KIND, Request, RequestPb};
 use crate::compare::Repair;
 use crate::copy::{Chunk, Head};
 use crate::error::StoreError;
@@ -93,6 +94,27 @@ pub enum Upkeep {
         /// Which.
         dropping: Dropping,
     },
+    /// Votes for a term, unless this region has voted for a later one.
+    Vote {
+        /// The leader's clock.
+        now: Timestamp,
+        /// The term.
+        term: Term,
+    },
+    /// Drafts writes and proposes them to the majority, if it is this region's turn.
+    Propose {
+        /// The leader's clock.
+        now: Timestamp,
+        /// The writes, in order.
+        requests: Vec<Request>,
+    },
+    /// Decides a proposal that a majority has accepted, unless somebody has voted for a later term.
+    Decide {
+        /// The leader's clock.
+        now: Timestamp,
+        /// This region's sequence that has proposed it.
+        proposal: u64,
+    },
     /// Goes on removing what drops have left.
     ClearDropped,
     /// Puts the right copies in place of slots that differed.
@@ -113,6 +135,7 @@ impl Upkeep {
             Upkeep::Index | Upkeep::Declare { .. } => Level::FOURTH,
             Upkeep::Revisions { .. } => Level::FIFTH,
             Upkeep::Drop { .. } | Upkeep::ClearDropped => Level::DROPS,
+            Upkeep::Vote { .. } | Upkeep::Propose { .. } | Upkeep::Decide { .. } => Level::MAJORITY,
             Upkeep::Expire { .. } | Upkeep::Repair(_) | Upkeep::Restore { .. } => Level::SEVENTH,
             Upkeep::StopAwaiting { .. }
             | Upkeep::Anew {
@@ -166,6 +189,20 @@ impl From<&Upkeep> for UpkeepPb {
             Upkeep::StopAwaiting { retired } => (0, StepPb::StopAwaiting(*retired)),
             Upkeep::Drop { now, dropping } => (now.0, StepPb::Drop(dropping.into())),
             Upkeep::ClearDropped => (0, StepPb::ClearDropped(())),
+            Upkeep::Vote { now, term } => (
+                now.0,
+                StepPb::Vote(pb::Dot {
+                    replica: term.leader.0,
+                    seq: term.number,
+                }),
+            ),
+            Upkeep::Propose { now, requests } => (
+                now.0,
+                StepPb::Propose(ProposePb {
+                    requests: requests.iter().map(Into::into).collect(),
+                }),
+            ),
+            Upkeep::Decide { now, proposal } => (now.0, StepPb::Decide(*proposal)),
             Upkeep::Index => (0, StepPb::Index(())),
             Upkeep::Declare { now, is_read_only } => (now.0, StepPb::Declare(*is_read_only)),
             Upkeep::Salvage {
@@ -225,6 +262,18 @@ impl TryFrom<UpkeepPb> for Upkeep {
                     dropping: dropping.try_into()?,
                 },
                 StepPb::ClearDropped(()) => Upkeep::ClearDropped,
+                StepPb::Vote(term) => Upkeep::Vote {
+                    now,
+                    term: Term {
+                        number: term.seq,
+                        leader: ReplicaId(term.replica),
+                    },
+                },
+                StepPb::Propose(ProposePb { requests }) => Upkeep::Propose {
+                    now,
+                    requests: read_all(requests, TryInto::try_into)?,
+                },
+                StepPb::Decide(proposal) => Upkeep::Decide { now, proposal },
                 StepPb::Index(()) => Upkeep::Index,
                 StepPb::Declare(is_read_only) => Upkeep::Declare { now, is_read_only },
                 StepPb::Return(retired) => Upkeep::Return { now, retired },
@@ -249,7 +298,7 @@ pub(super) struct UpkeepPb {
     now: u64,
     #[prost(
         oneof = "StepPb",
-        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16"
+        tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19"
     )]
     step: Option<StepPb>,
 }
@@ -286,6 +335,19 @@ enum StepPb {
     Drop(pb::Dropping),
     #[prost(message, tag = "16")]
     ClearDropped(()),
+    /// The leader, and the term's number.
+    #[prost(message, tag = "17")]
+    Vote(pb::Dot),
+    #[prost(message, tag = "18")]
+    Propose(ProposePb),
+    #[prost(uint64, tag = "19")]
+    Decide(u64),
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct ProposePb {
+    #[prost(message, repeated, tag = "1")]
+    requests: Vec<RequestPb>,
 }
 
 #[derive(Clone, PartialEq, Message)]

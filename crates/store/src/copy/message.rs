@@ -28,6 +28,8 @@ pub struct Head {
     pub(crate) claims: Option<Bytes>,
     #[prost(bytes = "bytes", optional, tag = "9")]
     pub(crate) drops: Option<Bytes>,
+    #[prost(bytes = "bytes", optional, tag = "10")]
+    pub(crate) agreement: Option<Bytes>,
 }
 
 /// Where a copy goes on.

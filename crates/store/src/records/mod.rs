@@ -5,6 +5,7 @@
 //! Numbers in keys are big-endian, so byte order is number order. Each kind's tests pin its bytes: a
 //! snapshot that has to change is a break of the format.
 
+pub(crate) mod agreement;
 pub mod applied;
 pub mod arrival;
 #[cfg(test)]

@@ -25,6 +25,8 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         expires_after_ms,
         is_dropped_with_object,
         keeps_deleted_content,
+        by_majority,
+        has_minimum,
     } = rules;
     let range = |IdRange { region, from, to }: &IdRange| RangePb {
         region: region.to_string(),
@@ -46,6 +48,8 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         expires_after_ms: *expires_after_ms,
         is_dropped_with_object: *is_dropped_with_object,
         keeps_deleted_content: *keeps_deleted_content,
+        by_majority: *by_majority,
+        has_minimum: *has_minimum,
     })
 }
 
@@ -62,6 +66,8 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         expires_after_ms,
         is_dropped_with_object,
         keeps_deleted_content,
+        by_majority,
+        has_minimum,
     } = message.unwrap_or_default();
     let range = |RangePb { region, from, to }| {
         Ok(IdRange {
@@ -88,6 +94,8 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         expires_after_ms,
         is_dropped_with_object,
         keeps_deleted_content,
+        by_majority,
+        has_minimum,
     })
 }
 
@@ -172,6 +180,10 @@ pub(super) struct RulesPb {
     is_dropped_with_object: bool,
     #[prost(bool, tag = "11")]
     keeps_deleted_content: bool,
+    #[prost(bool, tag = "12")]
+    by_majority: bool,
+    #[prost(bool, tag = "13")]
+    has_minimum: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -82,6 +82,11 @@ impl Work<'_> {
                     .any(|(_, slot)| awaited.may_know(slot))))
     }
 
+    /// Whether a removed region may still bring writes back.
+    pub(super) fn awaits_anybody(&self) -> bool {
+        self.awaited().is_anybody() || !self.is_every_removal_stable()
+    }
+
     fn is_every_removal_stable(&self) -> bool {
         let mut removals = self
             .catalog

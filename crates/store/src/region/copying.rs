@@ -221,6 +221,7 @@ impl Work<'_> {
         catalog.level = catalog.level.max(wire::known_level(head.level)?);
         catalog.regions = collections::decode_regions(head.regions)?;
         catalog.claims = claims::decode(head.claims)?;
+        catalog.agreement = crate::records::agreement::decode(head.agreement)?;
         catalog.declared_topology = head.topology.map(topology::decode).transpose()?;
         if catalog.declared_topology.is_none() {
             self.direct.delete(Family::Meta, topology::KEY);

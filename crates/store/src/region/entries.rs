@@ -14,6 +14,7 @@ use atoll_core::field;
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::merge::Origin;
 use atoll_core::revisions::Answer;
+use atoll_core::rights::Share;
 use atoll_core::state::ReadState;
 use atoll_core::state::SlotName;
 use atoll_core::text::Notice;
@@ -36,7 +37,8 @@ impl Work<'_> {
     /// The frame of this region's next entry: nothing in it yet.
     pub(super) fn next_entry(&self, now: Timestamp) -> Entry {
         let Applied { vector, time, .. } = &self.next;
-        Entry::next(self.me(), vector, *time, now, self.catalog.level)
+        let origin = self.drafts_as.unwrap_or_else(|| self.me());
+        Entry::next(origin, vector, *time, now, self.catalog.level)
     }
 
     pub(super) fn write(
@@ -94,6 +96,9 @@ impl Work<'_> {
         answers: &mut Vec<Answer>,
     ) -> Result<Entry, Failure<StoreError>> {
         self.may_write(now)?;
+        if self.drafts_as.is_some() || self.catalog.needs_majority(request) {
+            self.check_is_proposed(request)?;
+        }
         if self.catalog.has_homes_for(request) && !request.only_checks() {
             self.check_is_home(request)?;
         }
@@ -124,7 +129,7 @@ impl Work<'_> {
                 request: named.as_deref(),
             };
             let operation = self
-                .originate(origin, intent, &mut index, &extent, answers)
+                .originate(origin, intent, place, &mut index, &extent, answers)
                 .map_err(|failure| failure.of(place, intents.len()))?;
             if !operation.writes.is_empty() {
                 entry.operations.push(if self.tx.has_spilled() {
@@ -148,14 +153,27 @@ impl Work<'_> {
         }
     }
 
-    fn check_is_home(&self, request: &Request) -> Result<(), Failure<StoreError>> {
-        let placement = Placement {
+    fn placement(&self) -> Placement<'_> {
+        Placement {
             catalog: &self.catalog,
             me: self.me(),
             stable: &self.next.stable,
-        };
+        }
+    }
+
+    /// What the majority holds is written in its rounds, and nothing else is.
+    fn check_is_proposed(&self, request: &Request) -> Result<(), Rejection> {
+        if self.placement().is_of_majority(request)? == self.drafts_as.is_some() {
+            return Ok(());
+        }
+        let detail = "the majority has just taken over a collection, or given it back; try again";
+        Err(Refusal::NotInForce.because(detail.into()))
+    }
+
+    fn check_is_home(&self, request: &Request) -> Result<(), Failure<StoreError>> {
         let here = &self.identity.region;
-        match placement
+        match self
+            .placement()
             .within(&self.tx, request)
             .map_err(Failure::State)??
         {
@@ -190,6 +208,7 @@ impl Work<'_> {
         &mut self,
         origin: Origin<'_>,
         intent: &Intent,
+        place: usize,
         index: &mut u32,
         extent: &Extent,
         answers: &mut Vec<Answer>,
@@ -200,7 +219,15 @@ impl Work<'_> {
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
         let mut operation = match lens.spec.data_type {
             DataType::Revisions => self.expand_revisions(entry, intent, extent, answers)?,
-            _ => expand(&self.tx, lens, intent, entry, extent)?,
+            _ if !lens.spec.rules.has_minimum => expand(&self.tx, lens, intent, entry, extent)?,
+            _ if let Some(share) = Share::of(&intent.action) => {
+                self.share(intent, &share).map_err(Failure::State)?
+            }
+            _ => {
+                let mut operation = expand(&self.tx, lens, intent, entry, extent)?;
+                self.keep_minimum(intent, place, origin.request.is_some(), &mut operation)?;
+                operation
+            }
         };
         if lens.spec.keeps_ancestors() {
             let stable = &self.next.stable;
@@ -260,7 +287,9 @@ impl Work<'_> {
                 if entry.member.is_some() {
                     is_removed = self.catalog.regions.is_removed(sender);
                 }
+                let decided = self.agree(&entry);
                 self.conclude(entry, Some(sender), Some(frame.bytes().clone()))?;
+                self.apply_decided(&decided, now)?;
                 merged.applied += 1;
                 if let Some(now) = now.filter(|_| !objections.is_empty()) {
                     self.originate_whole(Entry {

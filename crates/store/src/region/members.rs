@@ -121,7 +121,7 @@ impl Work<'_> {
     }
 
     /// A retired region originates nothing, ever; nor does one that is behind its own past.
-    fn may_speak(&self) -> Result<(), NotChanged> {
+    pub(super) fn may_speak(&self) -> Result<(), NotChanged> {
         if self.is_copying() {
             return Err(NotChanged::Copying);
         }

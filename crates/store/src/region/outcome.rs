@@ -17,6 +17,8 @@ use crate::records::arrival::Arrival;
 pub enum Outcome {
     /// Of each write, in order.
     Written(Vec<Result<Written, Rejection>>),
+    /// A round was proposed to the majority.
+    Proposed(Box<Proposed>),
     /// Of remote entries.
     Merged(Merged),
     /// The collections are as declared now, or why they are not.
@@ -46,6 +48,17 @@ pub struct Written {
     pub tag: Option<u128>,
     /// What became of each edit and order of a collection of type Revisions.
     pub answers: Vec<Answer>,
+}
+
+/// A round, and what its clients are told once it is decided.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proposed {
+    /// Its entry.
+    pub dot: Dot,
+    /// The frame of its first write. A log that has these bytes has all of the round.
+    pub first: Option<Bytes>,
+    /// Of each write, in order. Those that did not fit are missing at the end.
+    pub written: Vec<Result<Written, Rejection>>,
 }
 
 /// What became of remote entries.

@@ -53,6 +53,11 @@ impl Work<'_> {
             PART,
         )?;
         for (key, value) in &part.pairs {
+            if self.may_be_decided(arrival::decode(key, value)?.dot) {
+                return Ok(Outcome::Done);
+            }
+        }
+        for (key, value) in &part.pairs {
             let old = wire::decode_entry(&arrival::decode(key, value)?.frame)?;
             self.return_entry(now, old, &mut forks)?;
         }
@@ -83,7 +88,11 @@ impl Work<'_> {
         damage: &Damage,
         frames: &[Bytes],
     ) -> Result<Outcome, StoreError> {
-        if !self.is_its_turn(retired) {
+        let mut dots = frames
+            .iter()
+            .flat_map(wire::decode_header)
+            .map(|(dot, ..)| dot);
+        if !self.is_its_turn(retired) || dots.any(|dot| self.may_be_decided(dot)) {
             return Ok(Outcome::Unfinished);
         }
         self.tx.set_now(now.millis());
@@ -167,7 +176,9 @@ impl Work<'_> {
         if !(returns || (may_fork && self.is_at_hand(dot)?)) || self.has(&old)? {
             return Ok(());
         }
-        let is_free = self.catalog.regions.is_removed(dot.replica) && !self.next.vector.covers(dot);
+        let is_over =
+            self.catalog.regions.is_removed(dot.replica) || self.is_former_majority(dot.replica);
+        let is_free = is_over && !self.next.vector.covers(dot);
         if !is_free && forks.iter().all(|fork| fork.replica != dot.replica) {
             forks.push(dot);
         }

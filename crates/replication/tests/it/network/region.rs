@@ -139,6 +139,7 @@ impl Region {
             declares: None,
             generated: None,
             drops: None,
+            agrees: None,
         };
         self.log.push(entry.dot, None, encode_entry(&entry));
         self.committed(now_ms);

@@ -1,0 +1,112 @@
+//! Keeps Counters at zero or above ([`atoll_core::rights`]).
+
+use atoll_core::expand::Failure;
+use atoll_core::expiry::Expiry;
+use atoll_core::intent::{Action, Intent, Refusal, Rejection};
+use atoll_core::member::Member;
+use atoll_core::rights::{self, Rights, Share};
+use atoll_core::state::{ReadState, SlotName};
+use atoll_core::{MemberState, Operation, Path, RegionName, SlotWrite, agreement};
+
+use super::Work;
+use crate::error::StoreError;
+
+impl Work<'_> {
+    pub(super) fn share(&self, intent: &Intent, share: &Share) -> Result<Operation, StoreError> {
+        let root = SlotName::root(&intent.collection, &intent.key);
+        let holders = rights::holders(&self.catalog.regions, self.awaits_anybody());
+        let rights = self.rights(&root)?;
+        Ok(root.operation(rights.gifts(&self.identity.region, &holders, &self.sellers(), share)))
+    }
+
+    /// Refuses an operation that takes too much. Rights stand on the sums, so a reset becomes a difference.
+    pub(super) fn keep_minimum(
+        &self,
+        intent: &Intent,
+        place: usize,
+        is_named: bool,
+        operation: &mut Operation,
+    ) -> Result<(), Failure<StoreError>> {
+        let key = intent.key.as_str();
+        let expires = intent.expiry.is_some_and(|it| it != Expiry::Never);
+        if expires || (intent.action == Action::Delete && !operation.writes.is_empty()) {
+            return Err(Rejection::TypeMismatch(format!(
+                "{key:?} has a minimum, so it can neither be deleted nor expire; set it to 0 with {{\"reset\": true}}"
+            ))
+            .into());
+        }
+        let root = operation.slot(&Path::root());
+        let writes = &mut operation.writes;
+        let is_reset = |write: &mut SlotWrite| matches!(write, SlotWrite::Reset { .. });
+        let forgotten = match writes.extract_if(.., is_reset).count() {
+            0 => 0,
+            _ => self.tx.slot(&root).map_err(Failure::State)?.counter.value(),
+        };
+        let Some(delta) = writes.iter_mut().find_map(|write| match write {
+            SlotWrite::Add { delta, .. } => Some(delta),
+            _ => None,
+        }) else {
+            return Ok(());
+        };
+        let change = i128::from(*delta) - forgotten;
+        let too_far =
+            |_| Rejection::InvalidValue("the change is out of the range of 64 bits".into());
+        *delta = change.try_into().map_err(too_far)?;
+        let (me, delta) = (&self.identity.region, *delta);
+        if delta >= 0 {
+            writes.extend(match self.drafts_as {
+                Some(_) => Vec::new(),
+                None if is_named => rights::pooled(me, delta),
+                None => rights::dealt(me, &self.sellers(), delta),
+            });
+            return Ok(());
+        }
+        let rights = self.rights(&root).map_err(Failure::State)?;
+        let spare = match self.drafts_as {
+            None => rights.spare(me),
+            Some(_) => self.spare_for_majority(&rights, intent),
+        };
+        if spare >= -change {
+            return Ok(());
+        }
+        let (here, value) = (spare.max(0), rights.value().max(0));
+        let detail = format!(
+            "{} cannot be taken from {key:?}: {here} left here, and {} elsewhere",
+            -change,
+            (value - here).max(0)
+        );
+        Err(Refusal::BoundReached.of(Some(place), detail).into())
+    }
+
+    /// All, unless a region may be selling that was let go before the majority took over.
+    fn spare_for_majority(&self, rights: &Rights, intent: &Intent) -> i128 {
+        let (members, claims) = (&self.catalog.regions, &self.catalog.claims);
+        let admitted = members
+            .present()
+            .filter(|one| one.state != MemberState::Joining);
+        let admitted = Vec::from_iter(admitted.map(|one| &one.region));
+        let may_sell = |one: &Member| {
+            one.removed_by.is_some()
+                && !admitted.contains(&&one.region)
+                && !claims.majority(one.replica).contains(&intent.collection)
+        };
+        match self.awaits_anybody() && members.members().any(may_sell) {
+            true => rights.within(&admitted),
+            false => rights.value(),
+        }
+    }
+
+    fn sellers(&self) -> Vec<&RegionName> {
+        let members = &self.catalog.regions;
+        let writers = agreement::candidates(members, &self.catalog.claims);
+        writers
+            .filter_map(|replica| members.name(replica))
+            .collect()
+    }
+
+    fn rights(&self, root: &SlotName) -> Result<Rights, StoreError> {
+        let mut slots = self.tx.below(root)?;
+        slots.push((Path::root(), self.tx.slot(root)?));
+        Ok(Rights::of(&slots, &self.catalog.regions))
+    }
+}
