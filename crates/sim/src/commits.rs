@@ -164,6 +164,7 @@ impl World {
                 Outcome::Configured(Ok(()))
                 | Outcome::Changed(Ok(_))
                 | Outcome::Done
+                | Outcome::Proposed(_)
                 | Outcome::Unfinished => {}
             }
         }

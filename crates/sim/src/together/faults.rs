@@ -143,6 +143,14 @@ impl World {
         let (now, catalog) = (self.store.now(), self.store.region(place).catalog());
         let retired = catalog.regions.retired();
         self.store.finish(place, &Upkeep::Return { now, retired })?;
+        // It waits for what the majority may still decide.
+        if self.store.region(place).recovery().is_under_way() {
+            super::workloads::agree_on_all(&mut self.store)?;
+            let now = self.store.now();
+            self.store.finish(place, &Upkeep::Return { now, retired })?;
+        }
+        let recovery = self.store.region(place).recovery();
+        super::equal("comes-to-rest", &false, &recovery.is_under_way())?;
         self.store.finish(place, &Upkeep::Index)?;
         self.store.finish(place, &Upkeep::Revisions { now })?;
         self.change(place, replica, MemberState::Active, 0)?;

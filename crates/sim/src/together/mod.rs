@@ -72,7 +72,7 @@ pub fn simulate(seed: u64, trace: Option<Box<Trace>>) -> Result<Report, Violatio
             .copied()
             .filter(|kind| *kind == first || dice.one_in(5)),
     );
-    kinds.extend(in_turn.get((seed % TURNS) as usize));
+    kinds.extend(in_turn.get(((TURNS - seed % TURNS) % TURNS) as usize));
     let faults = Vec::from_iter(Fault::ALL.into_iter().filter(|_| dice.one_in(2)));
     let workloads = kinds.iter().map(|kind| kind.draw(Dice::new(dice.draw())));
     let workloads = workloads.collect::<Result<_, _>>()?;
@@ -287,6 +287,17 @@ mod tests {
             broken.map(|violation| violation.invariant),
             Some("removal-holds")
         );
+    }
+
+    #[test]
+    fn a_region_that_sells_all_that_it_sees_goes_below_zero() {
+        let play = |seed| {
+            let mut tickets = workloads::rights::Tickets::new(Dice::new(seed))?;
+            tickets.spec.rules.has_minimum = false;
+            World::new(Dice::new(!seed), vec![Box::new(tickets)], Vec::new(), None)?.play()
+        };
+        let broken = (0..200).find_map(|seed| play(seed).err());
+        assert_eq!(broken.map(|it| it.invariant), Some("never-below-zero"));
     }
 
     #[test]

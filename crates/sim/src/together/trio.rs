@@ -1,5 +1,6 @@
 //! Three regions' state machines without links, and entries that arrive when a schedule says so.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -10,8 +11,8 @@ use atoll_core::state::SlotName;
 use atoll_core::text::Notice;
 use atoll_core::view::Answer;
 use atoll_core::{
-    CollectionName, CollectionSpec, Entry, Level, ReplicaId, StoreId, Timestamp, VersionVector,
-    expiry, types, wire,
+    CollectionName, CollectionSpec, Dot, Entry, Level, ReplicaId, StoreId, Timestamp,
+    VersionVector, expiry, types, wire,
 };
 use atoll_store::engine::{Direction, Family, MemoryEngine};
 use atoll_store::{
@@ -34,6 +35,7 @@ pub(super) struct Trio {
     pub(super) report: Report,
     /// All entries, in the order of writing, which is causal.
     entries: Vec<Logged>,
+    pub(super) decided: BTreeMap<Dot, Decided>,
     trace: Option<Box<Trace>>,
 }
 
@@ -51,6 +53,12 @@ pub(super) struct Seat {
     /// Whether it got its state from another region.
     pub(super) has_copied: bool,
     commands: Vec<Command>,
+}
+
+/// A write of the majority.
+pub(super) struct Decided {
+    frame: Bytes,
+    pub(super) at_ms: u64,
 }
 
 struct Logged {
@@ -96,6 +104,7 @@ impl Trio {
             now_ms: 1 << 40,
             report: Report::default(),
             entries: Vec::new(),
+            decided: BTreeMap::new(),
             trace,
         })
     }
@@ -154,15 +163,22 @@ impl Trio {
         intents: Vec<Intent>,
         merged: Vec<atoll_core::merge::Merged>,
     ) -> Result<Result<Written, Rejection>, Violation> {
-        let requests = vec![Request {
-            intents,
-            trace: None,
-            idempotency: None,
-            generates_key: false,
-            is_away: false,
-            merged,
-        }];
-        let now = self.now();
+        self.send(
+            place,
+            Request {
+                merged,
+                ..request(intents)
+            },
+        )
+    }
+
+    /// Any request.
+    pub(super) fn send(
+        &mut self,
+        place: usize,
+        request: Request,
+    ) -> Result<Result<Written, Rejection>, Violation> {
+        let (now, requests) = (self.now(), vec![request]);
         let Outcome::Written(mut all) = self.apply(place, Command::Write { now, requests })? else {
             return Err(Violation::broken("a write has no outcome"));
         };
@@ -175,8 +191,7 @@ impl Trio {
 
     /// Sends so many entries of a region's log, unless the two are cut off from each other.
     pub(super) fn deliver(&mut self, from: usize, to: usize, most: usize) -> Result<(), Violation> {
-        let is_away = |(Away::Cut(away) | Away::LetGo(away))| away == from || away == to;
-        if from == to || self.away.is_some_and(is_away) {
+        if from == to || !self.reaches(from, to) {
             return Ok(());
         }
         let (read, has, mut frames) = (&**self.region(from).engine(), self.applied(to), Vec::new());
@@ -201,6 +216,11 @@ impl Trio {
         .map(drop)
     }
 
+    pub(super) fn reaches(&self, from: usize, to: usize) -> bool {
+        let is_away = |(Away::Cut(away) | Away::LetGo(away))| away == from || away == to;
+        from == to || !self.away.is_some_and(is_away)
+    }
+
     /// All that reach each other get all.
     pub(super) fn settle(&mut self) -> Result<(), Violation> {
         (0..REGIONS * REGIONS).try_for_each(|n| self.deliver(n % REGIONS, n / REGIONS, usize::MAX))
@@ -217,6 +237,8 @@ impl Trio {
             .entries
             .iter()
             .map(|logged| &logged.entry)
+            // No region announces those: apply has to mind them.
+            .filter(|entry| !entry.dot.replica.is_majority())
             .filter(|entry| {
                 !self.applied(place).covers(entry.dot) && vectors().any(|has| has.covers(entry.dot))
             });
@@ -260,12 +282,31 @@ impl Trio {
                 ),
             });
         }
+        for arrival in &group.arrivals {
+            if arrival.dot.replica.is_majority() {
+                self.note_decided(arrival.dot, &arrival.frame)?;
+            }
+        }
         let seat = &mut self.seats[place];
         seat.commands.push(command);
         seat.notices
             .extend(group.texts.into_iter().map(|(_, notice)| notice));
         self.now_ms += 1;
         Ok(group.outcomes.remove(0))
+    }
+
+    /// All regions must decide the same entry under one dot.
+    fn note_decided(&mut self, dot: Dot, frame: &Bytes) -> Result<(), Violation> {
+        if let Some(known) = self.decided.get(&dot) {
+            return equal("one-history", &known.frame, frame);
+        }
+        let (frame, at_ms) = (frame.clone(), self.now_ms);
+        self.entries.push(Logged {
+            entry: wire::decode_entry(&frame).map_err(Violation::broken)?,
+            is_of_client: true,
+        });
+        self.decided.insert(dot, Decided { frame, at_ms });
+        Ok(())
     }
 
     pub(super) fn say(&mut self, line: &str) {
@@ -367,6 +408,18 @@ impl Trio {
         let declared = self.region(place).catalog().collections.values();
         let others = declared.filter(|other| specs.iter().all(|spec| spec.name != other.name));
         others.cloned().collect()
+    }
+}
+
+/// A request that says nothing else.
+pub(super) fn request(intents: Vec<Intent>) -> Request {
+    Request {
+        intents,
+        trace: None,
+        idempotency: None,
+        generates_key: false,
+        is_away: false,
+        merged: Vec::new(),
     }
 }
 

@@ -1,14 +1,18 @@
 //! A workload is the collections that it declares, what its clients do, and what must be true of what they were told.
 
+mod agreeing;
 mod drops;
 pub(super) mod expiry;
+mod majority;
 mod merges;
 mod revisions;
+pub(super) mod rights;
 mod rules;
 mod staying;
 mod texts;
 pub(super) mod users;
 
+pub(super) use self::agreeing::agree_on_all;
 use atoll_core::collection::Rules;
 use atoll_core::{CollectionSpec, DataType, Level, Policy, UpdateDelete};
 
@@ -35,11 +39,15 @@ pub enum Kind {
     Staying,
     /// Users that are given rights and tokens, and removed.
     Users,
+    /// Transfers that a majority decides, and a collection that it takes over and gives back.
+    Majority,
+    /// Counters that stay at zero or above.
+    Rights,
 }
 
 impl Kind {
     /// In the order of their numbers.
-    pub const ALL: [Kind; 8] = [
+    pub const ALL: [Kind; 10] = [
         Kind::Rules,
         Kind::Revisions,
         Kind::Texts,
@@ -48,6 +56,8 @@ impl Kind {
         Kind::Drops,
         Kind::Staying,
         Kind::Users,
+        Kind::Majority,
+        Kind::Rights,
     ];
 
     pub(super) fn draw(self, dice: Dice) -> Result<Box<dyn Workload>, Violation> {
@@ -60,6 +70,8 @@ impl Kind {
             Kind::Drops => Box::new(drops::Drafts::new(dice)?),
             Kind::Staying => Box::new(staying::Logins::new(dice)?),
             Kind::Users => Box::new(users::Users::new(dice)),
+            Kind::Majority => Box::new(majority::Bank::new(dice)?),
+            Kind::Rights => Box::new(rights::Tickets::new(dice)?),
         })
     }
 }
