@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use atoll_api::http::WriteConcern;
 use atoll_client::otlp;
-use atoll_core::intent::Intent;
+use atoll_core::intent::{Intent, Refusal};
 use atoll_core::{RegionName, VersionVector};
 use atoll_store::{Request, Written};
 
@@ -57,6 +57,11 @@ impl Write {
             by: Writer::default(),
         }
     }
+
+    /// Whether it may be sent again when its answer was lost.
+    pub(super) fn can_be_repeated(&self) -> bool {
+        self.request.idempotency.is_some() || self.request.only_checks()
+    }
 }
 
 /// A committed write.
@@ -99,8 +104,13 @@ impl From<Result<Receipt, DataError>> for WriteOutcome {
 impl Data {
     /// Has a write decided where its collections want that.
     pub(super) async fn commit(&self, write: Write) -> Result<Receipt, DataError> {
-        if !self.node().catalog().has_homes_for(&write.request) {
-            return self.commit_here(write).await;
+        let has_homes = || self.node().catalog().has_homes_for(&write.request);
+        if !has_homes() {
+            match self.commit_here(write.clone()).await {
+                // They were declared just before it in the log.
+                Err(error) if error.refusal() == Some(Refusal::NotInForce) && has_homes() => {}
+                committed => return committed,
+            }
         }
         if !write.is_at_home {
             self.check_write(&write.request)?;
@@ -134,7 +144,14 @@ impl Data {
         if self.has_functions_for(&request) {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
         }
-        let written = self.node().write(request).await?;
+        let catalog = self.node().catalog();
+        let written = if catalog.is_held(&request) {
+            Box::pin(self.node().write_by_majority(request, within)).await?
+        } else if catalog.has_minimum_for(&request) {
+            self.write_with_rights(request, within).await?
+        } else {
+            self.node().write(request).await?
+        };
         let seen_by = self.confirm(&written, concern, within).await?;
         Ok(Receipt {
             written,

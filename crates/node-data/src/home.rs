@@ -21,6 +21,13 @@ use super::leader::{CallError, pause_before_retry};
 use super::{Data, DataError, lens};
 use atoll_node_raft::write_error::WriteError;
 
+/// How a write that was sent to another region has ended.
+pub(super) struct Sent {
+    /// In a word, for metrics.
+    outcome: &'static str,
+    pub(super) result: Result<Receipt, DataError>,
+}
+
 impl Data {
     /// Tries until a home has decided the write, that home is away, or the write's time is over.
     pub(super) async fn commit_at_home(&self, mut write: Write) -> Result<Receipt, DataError> {
@@ -33,18 +40,24 @@ impl Data {
                 .cloned()
                 .flatten()
                 .filter(|home| *home != self.node().identity().region);
+            let by_majority = self.node().catalog().is_held(&write.request);
+            if by_majority {
+                write.within = until.saturating_duration_since(Instant::now());
+            }
             let decided = match (home, &other) {
                 (Err(error), _) => Err(error),
                 (Ok(home), None) => Box::pin(self.commit_as_home(write.clone()))
                     .await
                     .map(|receipt| Receipt { home, ..receipt }),
+                (_, Some(leader)) if by_majority => {
+                    Box::pin(self.commit_at_leader(leader, &write)).await
+                }
                 (_, Some(home)) => Box::pin(self.commit_there(home, &write)).await,
             };
             let Err(error) = decided else {
                 return decided;
             };
-            let is_lost =
-                matches!(error, DataError::Unanswered) && write.request.idempotency.is_some();
+            let is_lost = matches!(error, DataError::Unanswered) && write.can_be_repeated();
             may_stand |= is_lost;
             if !is_lost
                 && !matches!(
@@ -58,9 +71,13 @@ impl Data {
                     error
                 });
             }
-            if !other.is_some_and(|home| self.node().is_away(&home))
-                && pause_before_retry(until).await
-            {
+            // Where most regions are, another one takes a silent leader's place.
+            let (error, may_end) = match by_majority.then(|| self.node().check_has_majority()) {
+                Some(Err(minority)) => (minority.into(), false),
+                Some(Ok(())) => (error, true),
+                None => (error, !other.is_some_and(|home| self.node().is_away(&home))),
+            };
+            if may_end && pause_before_retry(until).await {
                 continue;
             }
             if write.request.is_away || !self.may_write_away(&write.request) {
@@ -81,6 +98,10 @@ impl Data {
         within: Duration,
     ) -> Result<(), DataError> {
         let (node, catalog, mut homes) = (self.node(), self.node().catalog(), BTreeSet::new());
+        let mut collections = keys.iter().map(|(collection, _)| collection);
+        if let Some(collection) = collections.find(|name| catalog.is_meant_for_majority(name)) {
+            self.reach_majority(collection, within).await?;
+        }
         let placement = Placement {
             catalog: &catalog,
             me: node.replica(),
@@ -140,8 +161,16 @@ impl Data {
         home: &RegionName,
         write: &Write,
     ) -> Result<Receipt, DataError> {
+        if !write.request.only_checks() {
+            self.node().may_write(&write.request)?;
+        }
+        let Sent { outcome, result } = self.send_there(home, write).await;
+        self.node().metrics.write_sent(home.as_str(), outcome);
+        result
+    }
+
+    pub(super) async fn send_there(&self, home: &RegionName, write: &Write) -> Sent {
         let node = self.node();
-        node.may_write(&write.request)?;
         // It comes after all that was written here, as a write in this region would.
         let mut sent = Write {
             is_at_home: true,
@@ -157,11 +186,12 @@ impl Data {
         } else {
             self.write_at(home, &sent).await
         };
-        let (outcome, result) = match answer {
+        let (outcome, mut result) = match answer {
             Ok(Ok(receipt)) => ("written", Ok(receipt)),
             Err(CallError::Unanswered) | Ok(Err(DataError::Unanswered)) => {
                 ("unknown", Err(DataError::Unanswered))
             }
+            Ok(Err(error @ DataError::Write(WriteError::Undecided))) => ("unknown", Err(error)),
             Ok(Err(error)) if !is_not_ready(&error) => ("refused", Err(error)),
             Ok(Err(error)) => (
                 "away",
@@ -173,14 +203,12 @@ impl Data {
             ),
             Err(_) => ("away", Err(away(home))),
         };
-        node.metrics.write_sent(home.as_str(), outcome);
-        let receipt = result?;
-        // So that a read here sees it without a session. The write stands in any case.
-        let _ = self.reach(&receipt.written.session, write.within).await;
-        Ok(Receipt {
-            home: Some(home.clone()),
-            ..receipt
-        })
+        if let Ok(receipt) = &mut result {
+            // So that a read here sees it without a session. The write stands in any case.
+            let _ = self.reach(&receipt.written.session, write.within).await;
+            receipt.home = Some(home.clone());
+        }
+        Sent { outcome, result }
     }
 
     fn may_write_away(&self, request: &Request) -> bool {

@@ -42,6 +42,7 @@ mod home;
 pub mod home_call;
 pub mod leader;
 mod list;
+mod majority;
 mod merging;
 mod message;
 mod new_conflicts;
@@ -49,6 +50,7 @@ mod process;
 mod read;
 pub mod restore;
 mod revisions;
+mod rights;
 mod session;
 mod texts;
 mod watchers;
@@ -111,6 +113,7 @@ struct Shared {
     folds: Semaphore,
     watchers: watchers::Watchers,
     creating: creating::Creating,
+    asking: rights::Asking,
     users: access::Users,
 }
 
@@ -126,6 +129,7 @@ impl Data {
             home_clients: Mutex::default(),
             functions: functions::Functions::default(),
             creating: creating::Creating::default(),
+            asking: rights::Asking::default(),
             watchers: watchers::Watchers::default(),
             folds: Semaphore::new(FOLDS_AT_ONCE),
         };

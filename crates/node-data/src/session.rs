@@ -17,7 +17,16 @@ impl Data {
         if self.node().published.is_recovering() {
             return Err(DataError::Recovering);
         }
-        let seen = still_counts(&self.node().catalog().regions, seen);
+        let (catalog, has) = (self.node().catalog(), self.node().vector());
+        let current = catalog.agreement.decided.as_ref();
+        // An earlier majority decides nothing more.
+        let is_over = |origin: atoll_core::ReplicaId| {
+            origin.is_majority()
+                && has.get(origin) > 0
+                && current.is_none_or(|it| it.round.scope.origin != origin)
+        };
+        let seen = seen.iter().filter(|(origin, _)| !is_over(*origin));
+        let seen = still_counts(&catalog.regions, &seen.collect());
         let Err(missing) = Box::pin(self.node().reach(&seen, within)).await else {
             return Ok(());
         };

@@ -130,6 +130,7 @@ impl From<WriteError> for Refused {
                 "the region's leader changed while the write was under way; whether it stands is not known: \
                  read it again, or repeat it with the same Idempotency-Key",
             ),
+            WriteError::Undecided => Refused::new(reason, WriteError::Undecided.to_string()),
             WriteError::Overloaded => Refused::new(
                 reason,
                 "more writes are waiting than this node takes on; try again later",

@@ -46,6 +46,12 @@ pub enum WriteError {
     /// The leader changed while the write was under way: it may have been applied.
     #[error("the region's leader changed; the write may have been applied")]
     LeaderLost,
+    /// The write was proposed to the majority, and may still be decided.
+    #[error(
+        "the majority of regions has not decided in time; whether the write stands is not known: read it again with \
+         Atoll-Consistency: home, or repeat it with the same Idempotency-Key"
+    )]
+    Undecided,
     /// Too much is waiting already.
     #[error("too many writes are waiting")]
     Overloaded,
@@ -68,7 +74,9 @@ impl WriteError {
             WriteError::DiskFull(_) => Reason::DiskFull,
             WriteError::Draining => Reason::Draining,
             WriteError::NoLeader => Reason::NoLeader,
-            WriteError::LeaderLost | WriteError::Stopped => Reason::OutcomeUnknown,
+            WriteError::LeaderLost | WriteError::Undecided | WriteError::Stopped => {
+                Reason::OutcomeUnknown
+            }
             WriteError::Overloaded => Reason::Overloaded,
             WriteError::Failed(_) => Reason::StorageFailed,
         }
@@ -98,6 +106,7 @@ pub fn reason_of_rejection(rejection: &Rejection) -> Reason {
             Refusal::SeveralHomes => Reason::SeveralHomes,
             Refusal::RangeUsedUp => Reason::RangeUsedUp,
             Refusal::RegionTooOld => Reason::RegionTooOld,
+            Refusal::BoundReached => Reason::BoundReached,
             Refusal::Damaged => Reason::StorageFailed,
         },
     }

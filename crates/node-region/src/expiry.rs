@@ -109,10 +109,13 @@ impl Sweeper {
         before: u64,
     ) -> Result<Option<(ReplicaId, Vec<Bytes>)>, String> {
         let (catalog, me) = (inner.published.catalog(), inner.replica());
+        let vector = inner.vector();
+        let decided = vector.iter().map(|(origin, _)| origin);
         let origins = catalog
             .regions
             .members()
             .map(|member| member.replica)
+            .chain(decided.filter(|origin| origin.is_majority()))
             .filter(|origin| sweep::responsible(*origin, &catalog.regions) == Some(me));
         let places: Vec<_> = origins
             .map(|origin| {

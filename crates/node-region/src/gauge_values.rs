@@ -12,7 +12,8 @@ use atoll_store::query;
 use crate::link::overview::Measured;
 use crate::node::LocalRegion;
 use atoll_node_host::telemetry::{
-    DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, ObjectivesGauge, OriginLag, TopologyGauge,
+    DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, MajorityGauge, ObjectivesGauge,
+    OriginLag, TopologyGauge,
 };
 use atoll_node_host::tls::NodeTls;
 
@@ -40,6 +41,12 @@ impl LocalRegion {
                 .map(|member| (shown(member.replica), self.vector().get(member.replica)))
                 .collect(),
             level: catalog.level.0,
+            majority: (self.majority_status())
+                .filter(|_| self.group.leads())
+                .map(|status| MajorityGauge {
+                    term: status.term,
+                    is_available: status.available,
+                }),
             damaged: self.damaged_file().is_some(),
             let_go: catalog
                 .regions

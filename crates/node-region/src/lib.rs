@@ -6,6 +6,7 @@
 //! - `retention`: truncates the log; `recovery`: copies the state, and returns what only one region had; `rollback`: old copies
 //! - `backup`: writes the archive, and begins with one; `comparing`: finds and repairs what differs
 //! - `expiry`, `rules`, `revisions`: their upkeep; `pacing`: bounds what attachments take of memory
+//! - `majority`: votes, and has rounds of writes decided
 //! - `level`: raises the store's level; `clock_check`: whether the time can be trusted
 //! - `status`, `gauge_values`: what a node says of itself, `wellbeing`: since when; `overview`: what all say, and what is wrong
 #![allow(
@@ -26,6 +27,7 @@ mod gauge_values;
 pub mod introduction;
 mod level;
 pub mod link;
+pub mod majority;
 pub mod members;
 pub mod node;
 pub mod nodes;

@@ -186,6 +186,7 @@ impl LocalRegion {
             Outcome::Written(_)
             | Outcome::Merged(_)
             | Outcome::Configured(_)
+            | Outcome::Proposed(_)
             | Outcome::Unfinished
             | Outcome::Done => Err(WriteError::Failed("a change had no outcome".into()).into()),
         }

@@ -87,6 +87,8 @@ pub struct LocalRegion {
     /// Ledger rows that nobody has resolved, as counted a moment ago.
     pub open_conflicts: AtomicU64,
     pub broken: Broken,
+    /// Writes that wait for a round of the majority.
+    pub majority: crate::majority::Queue,
     pub ephemeral: Ephemeral,
     /// What was known while this region joins.
     pub joining: Mutex<Joining>,
@@ -156,6 +158,15 @@ impl LocalRegion {
         self.proposer.write(request).await
     }
 
+    /// Commits a request to share rights. A region that takes no writes may hold some.
+    ///
+    /// # Errors
+    /// [`WriteError`].
+    pub async fn share(&self, request: Request) -> Result<Written, WriteError> {
+        self.check_rollback()?;
+        self.proposer.write(request).await
+    }
+
     /// Waits until the entry `dot` is durable in as many regions as `concern` wants. Answers with the regions
     /// known to have it, and whether they are enough.
     pub async fn confirm(
@@ -204,6 +215,7 @@ impl LocalRegion {
             | Outcome::Unfinished
             | Outcome::Done
             | Outcome::Written(_)
+            | Outcome::Proposed(_)
             | Outcome::Changed(_)
             | Outcome::Merged(_) => Ok(()),
         }
@@ -398,7 +410,8 @@ impl LocalRegion {
             reason = "the method itself is not general over the standing's lifetime"
         )]
         let writers = self.standing(|standing| standing.writers())?;
-        Some(self.peers.knowledge().stable(&writers))
+        let stable = self.peers.knowledge().stable(&writers);
+        Some(self.catalog().agreement.bound(&stable))
     }
 
     /// Proposes housekeeping; if it fails, the next round does it.

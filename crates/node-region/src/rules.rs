@@ -102,12 +102,13 @@ impl LocalRegion {
             return Ok(());
         };
         for CollectionSpec { name, rules, .. } in specs {
-            let changes = catalog
-                .collections
-                .get(name)
-                .is_some_and(|now| now.rules.homes != rules.homes);
+            let changes = catalog.collections.get(name).is_some_and(|now| {
+                now.rules.homes != rules.homes || now.rules.by_majority != rules.by_majority
+            });
             let has_begun = catalog.regions.present().any(|member| {
                 catalog.claims.homes(member.replica, name) != catalog.claims.homes(me, name)
+                    || catalog.claims.majority(member.replica).contains(name)
+                        != catalog.claims.majority(me).contains(name)
             });
             if changes && !has_begun {
                 return Err(format!(

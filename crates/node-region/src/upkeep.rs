@@ -62,6 +62,7 @@ impl LocalRegion {
         self.chore("compare", comparing::walk(me()));
         self.chore("repair", comparing::judging::drive(me()));
         self.chore("keep-rules", rules::drive(me()));
+        self.chore("agree", crate::majority::drive(me()));
         self.chore("clear-dropped", crate::dropping::drive(me()));
         self.chore("reclaim-dropped", crate::dropping::reclaim(me()));
         self.chore("keep-revisions", revisions::drive(me()));

@@ -333,6 +333,7 @@ impl Node {
             asking: Asking::default(),
             open_conflicts: AtomicU64::new(0),
             broken: Mutex::default(),
+            majority: atoll_node_region::majority::Queue::default(),
             ephemeral: Ephemeral::default(),
             joining: Mutex::default(),
             closing: CancellationToken::new(),

@@ -92,6 +92,7 @@ fn errors() -> impl Iterator<Item = DataError> {
         WriteError::Draining,
         WriteError::NoLeader,
         WriteError::LeaderLost,
+        WriteError::Undecided,
         WriteError::Overloaded,
         WriteError::Stopped,
         WriteError::Failed(text()),

@@ -108,6 +108,18 @@ pub(super) fn intents(
     seen: u128,
 ) -> serde_json::Result<Vec<Intent>> {
     let mut actions = Vec::new();
+    if lens.spec.rules.has_minimum {
+        let value = then.map_or("0".into(), |then| String::from_utf8_lossy(&then.value.data));
+        return Ok(vec![Intent {
+            collection: lens.spec.name.clone(),
+            key: key.clone(),
+            action: Action::Ops(format!(r#"{{"reset":true,"increment":{value}}}"#).into()),
+            precondition: Some(Precondition::Matches(seen)),
+            context: None,
+            expiry: None,
+            parsed: Parsed::default(),
+        }]);
+    }
     if then.is_none() && lens.spec.rules.has_soft_deletes {
         actions.push(Action::Ops(r#"{"purge":true}"#.into()));
     } else if then.is_none()

@@ -35,6 +35,8 @@ pub struct Gauges {
     pub damaged: bool,
     /// Regions that were let go, and are expected back.
     pub let_go: u64,
+    /// At a leader, in a store that leaves something to the majority.
+    pub majority: Option<MajorityGauge>,
     /// Collection with rules → the rows of its broken constraints, and whether some rule is not in force yet.
     pub rules: Vec<(String, u64, bool)>,
     /// Collection of type Revisions → whether its documents are being indexed.
@@ -85,6 +87,15 @@ pub struct TlsGauge {
     pub certificate_seconds: f64,
     /// Seconds until the first of the trusted CAs is over.
     pub ca_seconds: f64,
+}
+
+/// The agreement among regions.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct MajorityGauge {
+    /// The greatest term.
+    pub term: u64,
+    /// Whether most voters are heard.
+    pub is_available: bool,
 }
 
 /// Whether there is a way between all regions.
@@ -359,6 +370,22 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "{region}",
         "Regions that were let go, and are expected back.",
         |gauges, tell| tell(gauges.let_go, &[]),
+    );
+    gauges.counts(
+        "atoll.agreement.term",
+        "{term}",
+        "The greatest term that a region has voted for.",
+        |gauges, tell| gauges.majority.iter().for_each(|it| tell(it.term, &[])),
+    );
+    gauges.counts(
+        "atoll.agreement.available",
+        "{state}",
+        "Whether the region hears a majority of the voters.",
+        |gauges, tell| {
+            if let Some(majority) = gauges.majority {
+                tell(majority.is_available.into(), &[]);
+            }
+        },
     );
     gauges.counts(
         "atoll.level",

@@ -23,6 +23,8 @@ const MINUTES: [f64; 14] = [
 pub(super) struct Instruments {
     pub(super) conflicts: Counter<u64>,
     pub(super) writes_sent: Counter<u64>,
+    pub(super) rights_asked: Counter<u64>,
+    pub(super) round: Histogram<f64>,
     pub(super) merge_failures: Counter<u64>,
     pub(super) expired: Counter<u64>,
     pub(super) resolution: Histogram<f64>,
@@ -81,6 +83,18 @@ impl Instruments {
                 "atoll.writes.sent",
                 "{write}",
                 "Attempts to have a write decided at its home.",
+            ),
+            rights_asked: counter(
+                meter,
+                "atoll.rights.asked",
+                "{request}",
+                "Requests to other regions for rights to a Counter.",
+            ),
+            round: wait(
+                meter,
+                "atoll.agreement.round",
+                "From proposing a round of writes to the majority's decision.",
+                &SECONDS,
             ),
             merge_failures: counter(
                 meter,

@@ -31,7 +31,8 @@ use atoll_client::otlp::{Counts, Otlp, Outlet};
 use atoll_store::region::NewConflict;
 
 pub use self::gauges::{
-    Gauges, LinkGauge, LogGauge, ObjectivesGauge, Observer, OriginLag, TlsGauge, TopologyGauge,
+    Gauges, LinkGauge, LogGauge, MajorityGauge, ObjectivesGauge, Observer, OriginLag, TlsGauge,
+    TopologyGauge,
 };
 use self::instruments::Instruments;
 pub use self::machine::{DiskGauge, MachineGauge, RaftGauge};
@@ -228,6 +229,24 @@ impl Metrics {
                     KeyValue::new("outcome", outcome),
                 ],
             );
+        }
+    }
+
+    /// Another region was asked for rights: `given`, `none` or `away`.
+    pub fn rights_asked(&self, to: &str, outcome: &'static str) {
+        if let Some((instruments, names)) = self.shown() {
+            let attributes = [
+                KeyValue::new("to", names.shared(to)),
+                KeyValue::new("outcome", outcome),
+            ];
+            instruments.rights_asked.add(1, &attributes);
+        }
+    }
+
+    /// The majority has decided a round of this region's.
+    pub fn round_decided(&self, took: Duration) {
+        if let Some((instruments, _)) = self.shown() {
+            instruments.round.record(took.as_secs_f64(), &[]);
         }
     }
 

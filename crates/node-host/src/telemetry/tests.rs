@@ -56,6 +56,10 @@ fn gauges() -> Gauges {
         returned: 2,
         damaged: false,
         let_go: 1,
+        majority: Some(MajorityGauge {
+            term: 2,
+            is_available: true,
+        }),
         rules: vec![("users".into(), 2, false)],
         indexing: vec![("notes".into(), false)],
         couch_feeds: 3,
@@ -119,6 +123,8 @@ fn used() -> Metrics {
         }
     }));
     metrics.write_sent("us", "written");
+    metrics.rights_asked("us", "given");
+    metrics.round_decided(Duration::from_millis(80));
     metrics.merge_failed("notes");
     metrics.expired(3);
     metrics.access("token", "allowed");

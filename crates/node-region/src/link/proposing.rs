@@ -74,6 +74,7 @@ impl Inbound {
                     | Outcome::Done
                     | Outcome::Written(_)
                     | Outcome::Changed(_)
+                    | Outcome::Proposed(_)
                     | Outcome::Configured(_) => {}
                 }
             }

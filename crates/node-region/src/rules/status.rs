@@ -43,6 +43,9 @@ impl LocalRegion {
             return None;
         }
         let homes = catalog.claims.homes(self.replica(), &spec.name);
+        let leader = (catalog.agreement.term())
+            .filter(|_| catalog.agreement.holds(&spec.name) && self.has_majority(catalog))
+            .and_then(|term| catalog.regions.name(term.leader));
         let building = catalog
             .indexes
             .iter()
@@ -70,6 +73,7 @@ impl LocalRegion {
             homes: homes
                 .iter()
                 .flat_map(|homes| &homes.regions)
+                .chain(leader)
                 .map(ToString::to_string)
                 .collect(),
             pending: self
@@ -90,6 +94,9 @@ impl LocalRegion {
 
     /// Why some keys of a collection may have no home now, with the regions that are waited for.
     pub fn unsettled_homes(&self, catalog: &Catalog, spec: &CollectionSpec) -> Option<String> {
+        if let Some(why) = Self::unsettled_majority(catalog, spec) {
+            return Some(why);
+        }
         if !catalog.claims.concern(spec) {
             return None;
         }
@@ -157,10 +164,13 @@ fn is_exact(
         .and_then(|name| catalog.collections.get(name));
     let has_one_decider = match constraint {
         Constraint::Unique => {
-            only_home(spec).is_some() || spec.guarded_field() == Some(&field.path)
+            spec.rules.by_majority
+                || only_home(spec).is_some()
+                || spec.guarded_field() == Some(&field.path)
         }
         Constraint::Reference => {
-            only_home(spec).is_some() && only_home(spec) == target.and_then(only_home)
+            (only_home(spec).is_some() && only_home(spec) == target.and_then(only_home))
+                || (spec.rules.by_majority && target.is_some_and(|it| it.rules.by_majority))
         }
     };
     has_one_decider && field.is_enforced && !spec.rules.writes_when_away

@@ -1,0 +1,92 @@
+//! The writes that wait for the next round.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::{Notify, oneshot};
+
+use atoll_core::intent::{Intent, Refusal};
+use atoll_store::{Request, Written};
+
+use atoll_node_raft::write_error::WriteError;
+
+/// Requests in a round, and their bytes; the last one may go beyond.
+const REQUESTS_MAX: usize = 1024;
+const BYTES_MAX: usize = 512 << 10;
+
+pub(super) type Answer = oneshot::Sender<Result<Written, WriteError>>;
+
+#[derive(Default)]
+pub struct Queue {
+    waiting: Mutex<Waiting>,
+    added: Notify,
+}
+
+#[derive(Default)]
+struct Waiting {
+    /// By their numbers, so that one whose time is over can leave.
+    writes: BTreeMap<u64, (Request, Answer)>,
+    last: u64,
+}
+
+impl Queue {
+    /// Waits for the answer, with at most `most` others.
+    pub(super) async fn write(
+        &self,
+        request: Request,
+        most: usize,
+        within: Duration,
+    ) -> Result<Written, WriteError> {
+        let (answer, answered) = oneshot::channel();
+        let number = {
+            let mut waiting = self.waiting();
+            if waiting.writes.len() >= most {
+                waiting.writes.retain(|_, (_, answer)| !answer.is_closed());
+                return Err(WriteError::Overloaded);
+            }
+            waiting.last += 1;
+            let number = waiting.last;
+            waiting.writes.insert(number, (request, answer));
+            number
+        };
+        self.added.notify_one();
+        match tokio::time::timeout(within, answered).await {
+            Ok(answer) => answer.unwrap_or(Err(WriteError::Stopped)),
+            Err(_) if self.waiting().writes.remove(&number).is_some() => {
+                let detail = "most regions have not answered in time; try again later";
+                Err(Refusal::HomeAway.because(detail.into()).into())
+            }
+            Err(_) => Err(WriteError::Undecided),
+        }
+    }
+
+    pub(super) async fn added(&self) {
+        self.added.notified().await;
+    }
+
+    /// Those of one round, but for those that nobody waits for any more.
+    pub(super) fn take(&self) -> impl Iterator<Item = (Request, Answer)> + use<> {
+        let (mut waiting, mut taken, mut bytes) = (self.waiting(), Vec::new(), 0);
+        while taken.len() < REQUESTS_MAX
+            && bytes < BYTES_MAX
+            && let Some((_, (request, answer))) = waiting.writes.pop_first()
+        {
+            if !answer.is_closed() {
+                bytes += request.intents.iter().map(Intent::size).sum::<usize>();
+                taken.push((request, answer));
+            }
+        }
+        taken.into_iter()
+    }
+
+    pub(super) fn refuse_all(&self, error: &WriteError) {
+        for (_, answer) in std::mem::take(&mut self.waiting().writes).into_values() {
+            let _ = answer.send(Err(error.clone()));
+        }
+    }
+
+    fn waiting(&self) -> MutexGuard<'_, Waiting> {
+        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
