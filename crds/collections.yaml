@@ -241,6 +241,13 @@ spec:
                 x-kubernetes-validations:
                 - message: 'type Range and ranges belong together: write both, or neither'
                   rule: has(self.ranges) == (has(self.type) && self.type == 'Range')
+              min:
+                description: 'Counter: 0 keeps its values from falling below zero, in every region. Default: no minimum.'
+                format: int64
+                maximum: 0.0
+                minimum: 0.0
+                nullable: true
+                type: integer
               name:
                 description: 'The collection''s name in its store, by which clients ask for it. Default: the object''s name. Never changes.'
                 maxLength: 63
@@ -284,6 +291,7 @@ spec:
                     enum:
                     - Anywhere
                     - Home
+                    - Majority
                     nullable: true
                     type: string
                   home:
@@ -347,12 +355,14 @@ spec:
               rule: '!(self.type in [''Counter'', ''Set'']) || !has(self.conflicts) || !(has(self.conflicts.policy) || has(self.conflicts.origins) || has(self.conflicts.updateDelete))'
             - message: 'fields and soft deletes are for Documents: remove them'
               rule: self.type == 'Document' || ((self.type == 'Revisions' || !has(self.fields)) && (!has(self.deletes) || self.deletes == 'Hard'))
-            - message: 'Revisions keep all branches, in every region: remove conflicts, ids, homes and the constraints of fields'
-              rule: self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))
-            - message: 'a Text merges all edits, in every region: remove conflicts, ids and homes'
-              rule: self.type != 'Text' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home'))
+            - message: 'Revisions keep all branches, in every region: remove conflicts, ids, writes and the constraints of fields'
+              rule: self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at != 'Anywhere') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))
+            - message: 'a Text merges all edits, in every region: remove conflicts, ids and writes'
+              rule: self.type != 'Text' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at != 'Anywhere'))
             - message: 'deletedContent is for the type Text: remove it'
               rule: self.type == 'Text' || !has(self.deletedContent)
+            - message: 'min is for Counters that do not expire: remove it'
+              rule: '!has(self.min) || (self.type == ''Counter'' && !has(self.expiresAfter))'
           status:
             default:
               observedGeneration: -1

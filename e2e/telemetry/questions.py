@@ -27,6 +27,10 @@ EXEMPT = {
         ["atoll_constraints_broken", "atoll_rules_pending", "atoll_writes_sent_total", "atoll_merge_failures_total"],
         "no collection here has rules; crates/cli/tests/it/rules reads them from a node",
     ),
+    **dict.fromkeys(
+        ["atoll_agreement_available", "atoll_agreement_term", "atoll_agreement_round_seconds", "atoll_rights_asked_total"],
+        "no collection here is written by a majority, or has a minimum; clients/majority reads them from a node",
+    ),
 }
 
 

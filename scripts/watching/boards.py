@@ -122,6 +122,11 @@ CONFLICTS = Board("atoll-conflicts", "Atoll: Conflicts", "Which collection confl
         Panel("Writes sent home", "A second.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_writes_sent_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} {{outcome}}")], 8),
         Panel("Merge failures", "Reads a second.", "timeseries", "cps", [(f"sum by (collection) (rate(atoll_merge_failures_total{{{C}}}[{WINDOW}])) or on () vector(0)", "{{collection}}")], 8),
     ]),
+    Row("Majority and rights", [
+        Panel("Rounds", "From proposal to decision, p99.", "timeseries", "s", [(quantile(0.99, "atoll_agreement_round_seconds", R, "atoll_region") + " or on () vector(0)", "{{atoll_region}}")], 8),
+        Panel("Term", "Grows with every election.", "timeseries", "short", [(f"max by (atoll_region) (atoll_agreement_term{{{R}}}) or on () vector(0)", "{{atoll_region}}")], 8),
+        Panel("Rights asked for", "A second.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_rights_asked_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} {{outcome}}")], 8),
+    ]),
     Row("Against what is written", [
         Panel("Conflicts for a thousand writes", "In the store.", "timeseries", "short", [(f'1000 * max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}})) / sum(rate(atoll_http_server_request_duration_seconds_count{{{S},http_request_method=~"PUT|POST|PATCH|DELETE"}}[5m]))', "conflicts")], 12),
         Panel("Lag", "What is not seen yet can be conflicted with.", "timeseries", "s", [(f"max by (link_from, link_to) (atoll:link_lag_seconds{{{TO}}})", "{{link_from}} → {{link_to}}")], 12, (), ["Atoll: Replication"]),

@@ -82,6 +82,13 @@ groups:
         annotations:
           summary: 'Writes in region {{ $labels.atoll_region }} do not reach their home {{ $labels.to }}'
           runbook: 'atoll doctor explain AtollHomeAway'
+      - alert: AtollNoMajority
+        expr: 'max by (namespace, atoll_store) (atoll_agreement_available) == 0'
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: 'No region hears a majority: collections that are written by it take no writes'
+          runbook: 'atoll doctor explain AtollNoMajority'
       - alert: AtollMergeFailing
         expr: 'sum by (namespace, atoll_store, collection) (rate(atoll_merge_failures_total[10m])) > 0'
         for: 1m

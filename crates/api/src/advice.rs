@@ -108,7 +108,10 @@ impl Tally {
             &*row.kind,
             "write-write" | "create-create" | "update-delete"
         );
-        if self.spec.rules.homes.is_none() && (is_of_versions || row.kind == "unique") {
+        if self.spec.rules.homes.is_none()
+            && !self.spec.rules.by_majority
+            && (is_of_versions || row.kind == "unique")
+        {
             *self
                 .cures
                 .entry((

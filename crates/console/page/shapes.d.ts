@@ -27,7 +27,7 @@ interface CollectionAdvice { collection: string; conflicts: number; keys: Hot[];
 
 interface Collection {
   name: string; type: string; conflicts?: { policy?: string };
-  rules?: { definition: { fields?: { path: string }[]; expiresAfter?: string } };
+  rules?: { definition: { fields?: { path: string }[]; expiresAfter?: string; writes?: { at?: string } }; homes?: string[] };
 }
 interface Status {
   store: string; region: string; state: string; role: string; version?: string; collections: Collection[];

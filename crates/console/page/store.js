@@ -60,6 +60,8 @@ function figures(regions) {
   const most = (/** @type {(status: Status) => number} */ of) => Math.max(...heard.map(of));
   const archive = most(({ backup }) => (backup ? (backup.ageSeconds ?? Infinity) : -1));
   const figure = (/** @type {string} */ label, /** @type {Child} */ shown) => element("div.card", {}, element("dt", {}, label), element("dd", {}, heard.length > 0 ? shown : "Not known"));
+  const agreed = heard.flatMap(({ collections }) => collections).flatMap(({ rules }) => (rules?.definition.writes?.at === "Majority" ? [rules] : []));
+  const leader = agreed.flatMap(({ homes = [] }) => homes)[0];
   return element(
     "dl.figures",
     {},
@@ -67,6 +69,7 @@ function figures(regions) {
     figure("Greatest lag", isWhole && !isCut ? span(most(({ convergence }) => convergence.lagSeconds ?? 0)) : "Not known"),
     figure("Open conflicts", element("a", { href: at("Conflicts") }, most(({ convergence }) => convergence.openConflicts).toLocaleString("en"))),
     figure("Age of the archive", archive < 0 ? "No archive" : archive === Infinity ? "Not written" : span(archive)),
+    agreed.length > 0 && figure("Majority", leader ? `Led by ${leader}` : "None"),
   );
 }
 

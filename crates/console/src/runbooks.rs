@@ -31,6 +31,7 @@ const PAGES: &[(&str, &str)] = pages![
     "LogNearBound",
     "MajorityLost",
     "MergeFailing",
+    "NoMajority",
     "NodeDown",
     "NotConverged",
     "NotRedundant",

@@ -99,8 +99,8 @@ pub(crate) fn all(
     );
     all.extend(level_rises(observed));
     all.extend(of_pods(declared, observed, now));
-    let passed_over = declared.manifest.passed_over.iter();
-    all.extend(passed_over.map(|what| warning("PassedOver", what.clone(), [what.clone()])));
+    let passed_over = declared.manifest.warnings().into_iter();
+    all.extend(passed_over.map(|what| warning("PassedOver", what.clone(), [what])));
     all
 }
 

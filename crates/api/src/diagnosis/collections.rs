@@ -16,6 +16,7 @@ pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     found.extend(conflicting(world));
     found.extend(broken(world));
     found.extend(homeless(world));
+    found.extend(without_majority(world));
     found
 }
 
@@ -138,6 +139,24 @@ fn homeless(world: &World<'_>) -> Vec<Found> {
         ))
     };
     names.into_iter().map(found).collect()
+}
+
+/// That a region which is cut off hears no majority follows from the cut, and is as declared.
+fn without_majority(world: &World<'_>) -> Option<Found> {
+    let all = world.statuses().flat_map(|status| &status.collections);
+    let all = all.filter_map(|collection| collection.rules.as_ref());
+    let all = Vec::from_iter(all.filter(|rules| rules.is_by_majority()));
+    let first = all
+        .first()
+        .filter(|_| all.iter().all(|rules| rules.lacks_majority()))?;
+    let names = BTreeSet::from_iter(all.iter().map(|rules| rules.definition.name.as_str()));
+    let summary = format!(
+        "no region that answers hears a majority: no writes to {}",
+        named(&Vec::from_iter(names))
+    );
+    let subject = Subject::Collection(first.definition.name.to_string());
+    let found = Found::new(Kind::NoMajority, subject, summary);
+    Some(found.remedy("bring regions back until more than half of them hear each other"))
 }
 
 /// Every region comes to the same rows: the first that has any speaks.

@@ -105,6 +105,7 @@ impl Found {
             | RegionsDiffer
             | HomeAway
             | ChoreFailing
+            | Kind::NoMajority
             | Kind::UsersDiffer => false,
         }
     }

@@ -48,6 +48,8 @@ kinds! {
     RegionLetGo,
     /// No home of a collection is a member: its keys take no writes.
     HomeAway,
+    /// No region hears a majority: what the majority writes takes no writes.
+    NoMajority,
     /// A region's data was put back to an older state: it takes no writes.
     RolledBack,
     /// A region's clock is off: it takes no writes.

@@ -17,6 +17,9 @@ pub struct StatusWithChores {
     /// Whether the store is closed; absent in version 0.2.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access: Option<crate::access::AccessStatus>,
+    /// How the regions agree; absent unless a collection is written by the majority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub majority: Option<super::MajorityStatus>,
 }
 
 /// One task of a node.
@@ -45,6 +48,7 @@ impl StatusWithChores {
             status,
             chores,
             access: None,
+            majority: None,
         }
     }
 }

@@ -71,8 +71,8 @@ pub use reason::{Reason, UnknownReason};
 pub use receipt::Receipt;
 pub use recovery::{RecoveryPhase, RecoveryStatus};
 pub use rules::{
-    ConstraintStatus, DefinitionList, FindQuery, FoundPage, PreviewItem, PreviewPage,
-    PreviewRequest, RulesStatus,
+    ConstraintStatus, DefinitionList, FindQuery, FoundPage, MajorityStatus, PreviewItem,
+    PreviewPage, PreviewRequest, RulesStatus,
 };
 pub use settings::{RegionSettings, RetentionStatus};
 pub use settling::{Place, Question, SettleRequest, Settled, Skipped};

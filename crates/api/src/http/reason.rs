@@ -131,6 +131,8 @@ reasons! {
     SeveralHomes = 409, "The keys have different homes";
     /// The region has given out all of its numbers.
     RangeUsedUp = 409, "The region has no number left";
+    /// A Counter would fall below its minimum, or the rights to that much are in a region that is away.
+    BoundReached = 409, "Not enough is left";
     /// The store has not reached the level that this needs.
     RegionTooOld = 409, "Not all regions can do this yet";
     /// The key's home cannot be reached.
@@ -211,6 +213,7 @@ impl Reason {
             | Reason::StillReferenced
             | Reason::SeveralHomes
             | Reason::RangeUsedUp
+            | Reason::BoundReached
             | Reason::RegionTooOld
             | Reason::BackupUnusable
             | Reason::DiskFull => false,

@@ -15,13 +15,31 @@ pub struct DefinitionList {
     pub collections: Vec<CollectionDefinition>,
 }
 
+/// The agreement among regions, as one of them sees it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct MajorityStatus {
+    /// Whether it hears enough voters.
+    pub available: bool,
+    /// The region that leads, or is being elected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<String>,
+    /// Grows with every election.
+    pub term: u64,
+    /// The regions whose votes count.
+    pub voters: Vec<String>,
+    /// Those of them that it does not hear.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing: Vec<String>,
+}
+
 /// How the rules of a collection stand in one region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RulesStatus {
     /// The collection as it is declared.
     pub definition: CollectionDefinition,
-    /// The regions that are homes now.
+    /// The regions that are homes now. With `Majority`: its leader, while this region hears a majority.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub homes: Vec<String>,
     /// Why not all of it is in force yet.
@@ -33,6 +51,19 @@ pub struct RulesStatus {
 }
 
 impl RulesStatus {
+    /// Whether the collection is declared to be written by the majority.
+    #[must_use]
+    pub fn is_by_majority(&self) -> bool {
+        let writes = self.definition.writes.as_ref();
+        writes.is_some_and(|writes| writes.at == Some(crate::manifest::WritesAt::Majority))
+    }
+
+    /// Whether it is, and this region hears no majority.
+    #[must_use]
+    pub fn lacks_majority(&self) -> bool {
+        self.is_by_majority() && self.pending.is_none() && self.homes.is_empty()
+    }
+
     /// What `pending` says while a collection has homes, and all of them are gone. Other versions compare it: never reword it.
     pub const NO_HOME: &str = "none of its homes is an active member";
 }

@@ -87,6 +87,10 @@ pub struct CollectionSpec {
     /// Text: what becomes of content that editors delete. Default: Remove.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deleted_content: Option<DeletedContent>,
+    /// Counter: 0 keeps its values from falling below zero, in every region. Default: no minimum.
+    #[cfg_attr(feature = "k8s", schemars(range(min = 0, max = 0)))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min: Option<i64>,
 }
 
 /// What becomes of content that editors delete from a text.

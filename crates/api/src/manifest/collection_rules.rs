@@ -29,6 +29,8 @@ pub enum WritesAt {
     Anywhere,
     /// In the home region of their key.
     Home,
+    /// By more than half of the regions.
+    Majority,
 }
 
 /// Which region is the home of a key.

@@ -61,6 +61,8 @@ words! {
         BackedUp,
         /// The store is closed: only what was granted may be done.
         AccessControlled,
+        /// Some region of this cluster hears a majority; there only in a store that has collections written by it.
+        MajorityAvailable,
         /// A backup or a restore is done.
         Complete,
         /// A backup or a restore cannot be done, and is tried no more; there only then.
@@ -103,6 +105,8 @@ words! {
         NodesNotReady,
         /// A region does not answer.
         RegionUnreachable,
+        /// No region hears more than half of the regions.
+        NoMajority,
         /// A next step waits until the regions have converged.
         WaitingForConvergence,
         /// What is declared makes no sense as a whole.

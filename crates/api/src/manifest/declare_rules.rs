@@ -57,6 +57,7 @@ pub(super) fn declare(
         expires_after,
         deletion_policy,
         deleted_content,
+        min,
         ..
     } = definition.clone();
     let mut check = Check {
@@ -68,6 +69,8 @@ pub(super) fn declare(
     let rules = Rules {
         fields: check.fields(definition.field_definitions().unwrap_or_default()),
         writes_when_away: writes.when_away == Some(WhenAway::WriteHere),
+        by_majority: writes.at == Some(WritesAt::Majority),
+        has_minimum: min.is_some(),
         homes: check.homes(writes),
         has_soft_deletes: deletes == Some(Deletes::Soft),
         ids: check.ids(ids.unwrap_or_default()),
@@ -78,12 +81,12 @@ pub(super) fn declare(
         merge: check.merge(conflicts),
     };
     check.refuse_if(
-        data_type == DataType::Revisions && rules.homes.is_some(),
+        data_type == DataType::Revisions && (rules.homes.is_some() || rules.by_majority),
         "writes.at",
         "Revisions are written in every region: remove it",
     );
     check.refuse_if(
-        data_type == DataType::Text && rules.homes.is_some(),
+        data_type == DataType::Text && (rules.homes.is_some() || rules.by_majority),
         "writes.at",
         "a Text is written in every region: remove it",
     );
@@ -102,6 +105,7 @@ pub(super) fn declare(
         "deletedContent",
         "this is for the type Text: remove it",
     );
+    check.minimum(min, expires_after.is_some());
     check.needs_documents(rules.has_soft_deletes, "deletes");
     check.refuse_if(!numbers_stay_at_home(&rules), "ids.type", "a numbered key would be made away from its home: write type Region with home.by Prefix, or home.by Field, or one home, or type UUID");
     (rules, check.faults)
@@ -140,6 +144,26 @@ impl Check<'_> {
             is_given && self.data_type != DataType::Document,
             field,
             &message,
+        );
+    }
+
+    fn minimum(&mut self, min: Option<i64>, expires: bool) {
+        let Some(min) = min else { return };
+        let is_counter = self.data_type == DataType::Counter;
+        self.refuse_if(
+            !is_counter,
+            "min",
+            "this is for the type Counter: remove it",
+        );
+        self.refuse_if(
+            min != 0,
+            "min",
+            "the only minimum is 0: write that, and count from there",
+        );
+        self.refuse_if(
+            expires,
+            "expiresAfter",
+            "a Counter with a minimum does not expire: remove one of the two",
         );
     }
 

@@ -68,6 +68,18 @@ impl StoreManifest {
             .collect()
     }
 
+    /// What counts for nothing, or for less than it seems, in words.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let all = self.collections.iter();
+        let fragile = all.filter(|one| one.rules.by_majority && self.regions.len() == 2);
+        let fragile = fragile.map(|one| {
+            let name = &one.name;
+            format!("{name} is written by the majority, and of two regions that is both: while one is away, it takes no writes; add a third region")
+        });
+        self.passed_over.iter().cloned().chain(fragile).collect()
+    }
+
     /// The collection of that name.
     #[must_use]
     pub fn collection(&self, name: &str) -> Option<&DeclaredCollection> {

@@ -43,6 +43,8 @@ pub struct CollectionDefinition {
     pub deletion_policy: Option<CollectionDeletionPolicy>,
     /// What becomes of content that editors delete.
     pub deleted_content: Option<DeletedContent>,
+    /// What its Counters never fall below.
+    pub min: Option<i64>,
     /// Programs name every part of a [`FieldSpec`], so it cannot get another one.
     typed_fields: Vec<FieldDefinition>,
 }
@@ -70,6 +72,8 @@ struct Written {
     deletion_policy: Option<CollectionDeletionPolicy>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     deleted_content: Option<DeletedContent>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    min: Option<i64>,
 }
 
 impl CollectionDefinition {
@@ -109,6 +113,7 @@ impl From<Written> for CollectionDefinition {
             expires_after: written.expires_after,
             deletion_policy: written.deletion_policy,
             deleted_content: written.deleted_content,
+            min: written.min,
             fields: None,
             typed_fields: Vec::new(),
         };
@@ -129,6 +134,7 @@ impl From<CollectionDefinition> for Written {
             expires_after: definition.expires_after,
             deletion_policy: definition.deletion_policy,
             deleted_content: definition.deleted_content,
+            min: definition.min,
         }
     }
 }
@@ -149,6 +155,7 @@ impl CollectionSpec {
             expires_after,
             deletion_policy,
             deleted_content,
+            min,
         } = self.clone();
         CollectionDefinition::from(Written {
             name,
@@ -161,6 +168,7 @@ impl CollectionSpec {
             expires_after,
             deletion_policy,
             deleted_content,
+            min,
         })
     }
 }
@@ -184,6 +192,7 @@ impl From<CollectionSettings> for CollectionDefinition {
             expires_after: None,
             deletion_policy: None,
             deleted_content: None,
+            min: None,
             typed_fields: Vec::new(),
         }
     }
@@ -210,6 +219,8 @@ impl From<DeclaredCollection> for CollectionDefinition {
             expires_after_ms,
             is_dropped_with_object,
             keeps_deleted_content,
+            by_majority,
+            has_minimum,
         } = rules;
         let built_in = ConflictsSpec::from(conflicts);
         let mut conflicts = ResolutionSpec {
@@ -230,9 +241,14 @@ impl From<DeclaredCollection> for CollectionDefinition {
             name,
             data_type,
             conflicts: (!data_type.merges()).then_some(conflicts),
-            writes: homes.map(|homes| WritesSpec {
-                at: Some(WritesAt::Home),
-                home: Some(home(homes)),
+            min: has_minimum.then_some(0),
+            writes: (by_majority || homes.is_some()).then(|| WritesSpec {
+                at: Some(if by_majority {
+                    WritesAt::Majority
+                } else {
+                    WritesAt::Home
+                }),
+                home: homes.map(home),
                 when_away: writes_when_away.then_some(WhenAway::WriteHere),
             }),
             fields: (!fields.is_empty()).then(|| fields.into_iter().map(Into::into).collect()),

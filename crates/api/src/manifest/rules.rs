@@ -318,20 +318,26 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "Collection",
         path: "spec",
-        rule: "self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))",
-        message: "Revisions keep all branches, in every region: remove conflicts, ids, homes and the constraints of fields",
+        rule: "self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at != 'Anywhere') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))",
+        message: "Revisions keep all branches, in every region: remove conflicts, ids, writes and the constraints of fields",
     },
     Rule {
         kind: "Collection",
         path: "spec",
-        rule: "self.type != 'Text' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at == 'Home'))",
-        message: "a Text merges all edits, in every region: remove conflicts, ids and homes",
+        rule: "self.type != 'Text' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at != 'Anywhere'))",
+        message: "a Text merges all edits, in every region: remove conflicts, ids and writes",
     },
     Rule {
         kind: "Collection",
         path: "spec",
         rule: "self.type == 'Text' || !has(self.deletedContent)",
         message: "deletedContent is for the type Text: remove it",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec",
+        rule: "!has(self.min) || (self.type == 'Counter' && !has(self.expiresAfter))",
+        message: "min is for Counters that do not expire: remove it",
     },
     Rule {
         kind: "Collection",

@@ -139,6 +139,7 @@ const WRITE_REASONS: &[Reason] = &[
     Reason::StillReferenced,
     Reason::SeveralHomes,
     Reason::RangeUsedUp,
+    Reason::BoundReached,
     Reason::RegionTooOld,
     Reason::HomeAway,
     Reason::NotInForce,

@@ -79,7 +79,7 @@ fn definition() -> Shape {
     let writes = object(
         vec![],
         vec![
-            ("at", choice(&["Anywhere", "Home"])),
+            ("at", choice(&["Anywhere", "Home", "Majority"])),
             ("home", home),
             ("whenAway", choice(&["Refuse", "WriteHere"])),
         ],
@@ -116,6 +116,7 @@ fn definition() -> Shape {
         ("expiresAfter", text()),
         ("deletionPolicy", choice(&["Retain", "Delete"])),
         ("deletedContent", choice(&["Remove", "Keep"])),
+        ("min", integer()),
     ];
     (
         "CollectionDefinition",

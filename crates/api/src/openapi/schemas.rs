@@ -338,6 +338,17 @@ fn status() -> Shape {
                 object(vec![("closed", flag()), ("contested", integer())], vec![]),
             ),
             (
+                "majority",
+                object(
+                    vec![
+                        ("available", flag()),
+                        ("term", integer()),
+                        ("voters", list(&text())),
+                    ],
+                    vec![("leader", text()), ("missing", list(&text()))],
+                ),
+            ),
+            (
                 "chores",
                 list(&object(
                     vec![("name", text())],

@@ -349,6 +349,10 @@ fn collection_cases() -> Vec<Case> {
     let conflicts = |value: Value| with(collection(), &[("/spec/conflicts", value)]);
     vec![
         case(
+            "min is for Counters that do not expire",
+            with(collection(), &[("/spec/min", json!(0))]),
+        ),
+        case(
             "deletedContent is for the type Text",
             with(collection(), &[("/spec/deletedContent", json!("Keep"))]),
         ),

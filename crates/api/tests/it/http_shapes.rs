@@ -83,7 +83,7 @@ fn rules() -> RulesStatus {
         "writes": {"at": "Home", "whenAway": "Refuse", "home": {"by": "Field", "separator": "-", "field": "/a", "regions": ["eu"]}},
         "fields": [{"path": "/a", "unique": true, "references": "users", "enforce": false,
             "type": "String", "required": true, "each": true, "then": "/b"}],
-        "deletionPolicy": "Delete", "deletedContent": "Keep",
+        "deletionPolicy": "Delete", "deletedContent": "Keep", "min": 0,
         "ids": {"type": "Range", "ranges": [{"region": "eu", "from": 1, "to": 9}]},
     });
     RulesStatus {

@@ -392,8 +392,11 @@ fn the_admin_list_refuses_fields_that_do_not_exist() {
 #[test]
 fn rules_that_make_no_sense() {
     let cases = [
-        "type: Register, writes: {at: Majority}",
-        "type: Counter, min: 0",
+        "type: Text, writes: {at: Majority}",
+        "type: Register, writes: {at: Majority, whenAway: WriteHere}",
+        "type: Counter, min: 5",
+        "type: Counter, min: 0, expiresAfter: 1h",
+        "type: Set, min: 0",
         "type: Register, writes: {at: Home, home: {regions: [sa]}}",
         "type: Register, writes: {whenAway: WriteHere}",
         "type: Document, writes: {at: Home, home: {by: Field}}",

@@ -332,8 +332,12 @@ fn rules(status: &Status) -> Option<String> {
         .iter()
         .flat_map(|collection| &collection.rules)
         .filter_map(|rules| {
-            let homes =
-                (!rules.homes.is_empty()).then(|| format!("at home in {}", rules.homes.join(", ")));
+            let homes = match (rules.is_by_majority(), rules.homes.join(", ")) {
+                _ if rules.lacks_majority() => Some("no majority".to_owned()),
+                (_, names) if names.is_empty() => None,
+                (true, leader) => Some(format!("by majority, led by {leader}")),
+                (false, homes) => Some(format!("at home in {homes}")),
+            };
             let told: Vec<_> = homes
                 .into_iter()
                 .chain(rules.constraints.iter().map(ToString::to_string))

@@ -6,6 +6,7 @@
 //! - `members`: a region that joins and leaves; `deaths`: what is killed and comes back
 //! - `absence`: a region that is away for longer than the log is kept
 //! - `rules`: constraints, homes and a merge function through a cut; `texts`: a live text through one
+//! - `majority`: writes by a majority, and stock with a minimum, through a cut
 //! - `look`: how the demo looks at a store
 
 mod absence;
@@ -14,6 +15,7 @@ mod countries;
 mod deaths;
 mod figures;
 mod look;
+mod majority;
 mod members;
 mod rules;
 mod store;
@@ -67,6 +69,7 @@ async fn tell(small: bool) -> Result<(), Failure> {
     members::tell(&mut store, files::SAMPLE, &mut claims).await?;
     store.stop().await?;
     Box::pin(rules::tell(&mut claims)).await?;
+    Box::pin(majority::tell(&mut claims)).await?;
     Box::pin(texts::tell(&mut claims)).await?;
     dying(&mut claims).await?;
     Box::pin(absence::tell(&mut claims)).await?;

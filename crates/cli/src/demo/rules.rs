@@ -195,7 +195,11 @@ fn told(rows: &[Conflict]) -> Vec<String> {
 }
 
 /// Writes `collection/key`. Answers why that was refused, if it was.
-async fn put(client: &Client, place: &str, value: &Value) -> Result<Option<Reason>, Failure> {
+pub(super) async fn put(
+    client: &Client,
+    place: &str,
+    value: &Value,
+) -> Result<Option<Reason>, Failure> {
     let (collection, key) = place.split_once('/').unwrap_or_default();
     match client
         .put(

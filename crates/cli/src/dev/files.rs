@@ -38,8 +38,8 @@ pub(crate) fn parsed(files: &[(String, String)]) -> Result<StoreManifest, Failur
         let count = wording::counted(errors.len() as u64, "fault", "faults");
         Failure::usage(format!("the manifests have {count}\n{}", lines.join("\n")))
     })?;
-    for passed_over in &manifest.passed_over {
-        output::note(passed_over);
+    for warning in &manifest.warnings() {
+        output::note(warning);
     }
     Ok(manifest)
 }

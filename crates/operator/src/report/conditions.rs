@@ -132,9 +132,34 @@ pub(super) fn of_store(
         storage(found),
     ]);
     states.extend(connected(found));
+    states.extend(majority_available(found));
     states.extend(super::backups::backed_up(found));
     states.extend(found.observed.access.as_ref().map(access_controlled));
     dated(states, before, store.metadata.generation, found.now)
+}
+
+fn majority_available(found: &Found<'_>) -> Option<ConditionState> {
+    let said = found.observed.answering().flat_map(|(_, said)| &said.rules);
+    let said = Vec::from_iter(said.filter(|rules| rules.is_by_majority()));
+    let (holds, reason, message) = match said.iter().all(|rules| rules.lacks_majority()) {
+        _ if said.is_empty() => return None,
+        true => (
+            Holds::False,
+            ConditionReason::NoMajority,
+            "no region here hears more than half of the regions",
+        ),
+        false => (
+            Holds::True,
+            ConditionReason::AsDeclared,
+            "most regions hear each other",
+        ),
+    };
+    Some(ConditionState::new(
+        ConditionKind::MajorityAvailable,
+        holds,
+        reason,
+        message,
+    ))
 }
 
 fn access_controlled(seen: &crate::observe::AccessSeen) -> ConditionState {
@@ -208,7 +233,7 @@ fn progress(found: &Found<'_>) -> Vec<ConditionState> {
     } else if let Some(why) = unsettled(found) {
         (false, why)
     } else {
-        let passed_over = &found.declared.manifest.passed_over;
+        let passed_over = &found.declared.manifest.warnings();
         let message = ["everything is as declared".to_owned()];
         let message = [&message[..], passed_over].concat().join("; ");
         let reason = ConditionReason::AsDeclared;
