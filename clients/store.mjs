@@ -156,11 +156,14 @@ export async function dev(manifest = "store.yaml", ...flags) {
 
 /**
  * A process for each node, so that one can be killed. `nodes` are named by their region, further ones of a region `eu-1`,
- * `eu-2`. `programs` names those that run another program. The rest goes into each node's file.
+ * `eu-2`. `programs` names those that run another program. `through` gives the address by which other regions reach a node.
+ * The rest goes into each node's file.
  */
-export async function processes({ nodes = REGIONS, topology = "AllToAll", programs = {}, token, ...settings } = {}) {
+export async function processes({ nodes = REGIONS, topology = "AllToAll", programs = {}, through = (server) => server, token, ...settings } = {}) {
   const store = Object.assign(new Store(), { token });
   for (const node of nodes) store.servers[node] = `http://127.0.0.1:${await takePort()}`;
+  const endpoints = {};
+  for (const node of nodes) endpoints[node] = await through(store.servers[node]);
   const regionOf = (node) => node.split("-")[0];
   const nodesOf = (region) => nodes.filter((node) => regionOf(node) === region);
   for (const node of nodes) {
@@ -171,7 +174,7 @@ export async function processes({ nodes = REGIONS, topology = "AllToAll", progra
       ...(own.length > 1 && { node: { name: node, address: store.servers[node] }, nodes: own.map((name) => ({ name, address: store.servers[name] })) }),
       listen: new URL(store.servers[node]).host,
       data: join(store.directory, node),
-      peers: store.regions.filter((peer) => peer !== region).map((peer) => ({ region: peer, endpoints: nodesOf(peer).map((name) => store.servers[name]) })),
+      peers: store.regions.filter((peer) => peer !== region).map((peer) => ({ region: peer, endpoints: nodesOf(peer).map((name) => endpoints[name]) })),
       topology: { type: topology, regions: store.regions, hub: topology === "Star" ? nodes[0] : undefined },
       objectives: { maxClockSkew: "10s" },
       collections: programs[node] ? [] : [{ name: "notes", type: "Revisions" }, { name: "pads", type: "Text" }],
