@@ -52,6 +52,9 @@ control_plane_image() {
     coredns) program="$TOOLS/bin/coredns=/coredns" ;;
     kube-proxy) more=(--program /usr/sbin/nft=/usr/bin/nft) ;;
     esac
+    # conda-forge's programs need no library, but the loader.
+    local loader
+    for loader in /lib*/ld-linux-*.so.?; do more+=(--program "$loader=$loader"); done
     python3 "$here/../../../scripts/image.py" "$1" "$images/$name.tar" --root --program "$program" "${more[@]}" >/dev/null
 }
 
