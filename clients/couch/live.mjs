@@ -10,6 +10,8 @@ import { until } from "../store.mjs";
 
 const [ca, ...services] = process.argv.slice(2);
 const told = { written: 0, reconnects: 0, failures: [] };
+// PouchDB leaves a promise unhandled when a connection is refused at the wrong moment, and retries. Node would end; a browser does not.
+process.on("unhandledRejection", (error) => error.code === "ECONNREFUSED" || told.failures.push(String(error)));
 
 function follow(service) {
   const [servername, address] = service.split("=");

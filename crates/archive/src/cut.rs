@@ -51,8 +51,12 @@ impl Rest {
         }))
     }
 
-    /// Whether one of its entries belongs to a moment by itself. One that was returned belongs to the time of its return.
-    pub(crate) fn is_in_time(&self, entry: &Archived, at_ms: u64) -> bool {
+    /// Whether one of its entries belongs to a moment by itself. One that was returned belongs to the time of its return, and
+    /// one of the majority to that of its decision: `decided` covers those that are in time.
+    pub(crate) fn is_in_time(&self, entry: &Archived, at_ms: u64, decided: &VersionVector) -> bool {
+        if entry.dot.replica.is_majority() {
+            return decided.covers(entry.dot);
+        }
         let Times { time, written, .. } = entry.times;
         let own = entry.times.returns.map_or(written, |_| time).millis();
         own.min(self.segment.written_ms.unwrap_or(u64::MAX)) <= at_ms
@@ -82,6 +86,12 @@ impl Rest {
 }
 
 impl Archived {
+    pub(crate) fn raise_decided(&self, vector: &mut VersionVector) {
+        if let Some(last) = self.times.decides {
+            vector.raise(last);
+        }
+    }
+
     pub(crate) fn raise(&self, vector: &mut VersionVector) {
         vector.raise(self.dot);
         if let Some(returned) = self.times.returns {
@@ -96,6 +106,7 @@ impl Archive {
         &self,
         mut rest: Rest,
         taken: &VersionVector,
+        decided: &VersionVector,
         at_ms: u64,
         last_segment: u64,
     ) -> Result<Cut, ArchiveError> {
@@ -103,14 +114,16 @@ impl Archive {
             vector: taken.clone(),
             last_segment: rest.number,
         };
+        cut.vector.merge(decided);
         let (mut reached, mut first_late) = (taken.clone(), None);
         let mut segments = self.segments(rest.number + 1..=last_segment);
         loop {
             while let Some(entry) = rest.next_entry()? {
                 entry.raise(&mut reached);
-                if rest.is_in_time(&entry, at_ms) {
+                if rest.is_in_time(&entry, at_ms, &cut.vector) {
                     cut.vector.merge(&entry.dependencies);
                     cut.vector.raise(entry.dot);
+                    entry.raise_decided(&mut cut.vector);
                     cut.last_segment = rest.number;
                 } else {
                     first_late.get_or_insert(entry.dot);

@@ -43,6 +43,8 @@ pub struct Replay {
     rest: Rest,
     /// The entries of the steps so far.
     taken: VersionVector,
+    /// The writes that those have decided. They come right after their decision.
+    decided: VersionVector,
     /// Known from the first entry on that is too late.
     cut: Option<Cut>,
     /// The segments so far have all that their region had until then.
@@ -94,6 +96,7 @@ impl Archive {
         Ok(Replay {
             archive: self.clone(),
             taken: vector(&name, &whole.vector)?,
+            decided: VersionVector::new(),
             chunks: self.chunks(whole.chunks.clone()),
             digests: whole.chunks.into(),
             head: Some(whole.head),
@@ -281,20 +284,27 @@ impl Replay {
             if self.taken.covers(entry.dot) {
                 continue;
             }
-            if self.cut.is_none() && !self.rest.is_in_time(&entry, at_ms) {
+            if self.cut.is_none() && !self.rest.is_in_time(&entry, at_ms, &self.decided) {
                 self.rest.segment.frames = before;
                 // Finding the cut may fail, so those before it are a step of their own.
                 if !frames.is_empty() {
                     break;
                 }
                 let rest = self.rest.clone();
-                let cut = (self.archive).cut(rest, &self.taken, at_ms, self.plan.last_segment);
+                let cut = (self.archive).cut(
+                    rest,
+                    &self.taken,
+                    &self.decided,
+                    at_ms,
+                    self.plan.last_segment,
+                );
                 self.cut = Some(cut.await?);
                 continue;
             }
             if (self.cut.as_ref()).is_none_or(|cut| cut.vector.covers(entry.dot)) {
                 frames.extend_from_slice(&self.once(&entry)?);
                 entry.raise(&mut self.taken);
+                entry.raise_decided(&mut self.decided);
             }
         }
         Ok(frames)

@@ -144,15 +144,6 @@ impl Proposal {
             voter == self.dot.replica || safe(voter)
         })
     }
-
-    /// The statement that decides it.
-    #[must_use]
-    pub fn decision(&self) -> Statement {
-        Statement::Decided {
-            proposal: self.dot.seq,
-            last: Dot::new(self.round.scope.origin, self.round.last),
-        }
-    }
 }
 
 impl Agreement {
@@ -194,6 +185,22 @@ impl Agreement {
         self.decided = ended.pop();
         path.reverse();
         path
+    }
+
+    /// The statement that decides a proposal. The first one of a new origin may decide writes of the one before.
+    #[must_use]
+    pub fn decision(&self, own: &Proposal) -> Statement {
+        let before = |one: &&Proposal| {
+            self.pending
+                .iter()
+                .find(|it| Some(it.dot) == one.round.after)
+        };
+        let mut path = std::iter::successors(Some(own), before);
+        let Round { scope, last, .. } = &path.find(|one| one.round.last > 0).unwrap_or(own).round;
+        Statement::Decided {
+            proposal: own.dot.seq,
+            last: Dot::new(scope.origin, *last),
+        }
     }
 
     /// The greatest term that anybody has voted for.

@@ -610,6 +610,7 @@ fn every_shape_is_on_the_wire_as_promised() {
     check("ChangeLine", &with_value);
     let mut whole = StatusWithChores::new(status(), vec![ChoreStatus::default()]);
     whole.access = Some(atoll_api::access::AccessStatus::default());
+    whole.majority = Some(atoll_api::http::MajorityStatus::default());
     check("Status", &whole);
     let key = KeyRef {
         collection: "pages".into(),

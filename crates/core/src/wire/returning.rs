@@ -46,7 +46,7 @@ pub(super) mod pb {
     }
 }
 
-/// Three fields of an entry.
+/// A few fields of an entry.
 #[derive(Clone, PartialEq, Message)]
 struct Stamp {
     #[prost(fixed64, tag = "3")]
@@ -55,6 +55,15 @@ struct Stamp {
     written: Option<u64>,
     #[prost(message, optional, tag = "15")]
     returns: Option<pb::Returned>,
+    #[prost(message, optional, tag = "19")]
+    agrees: Option<Decision>,
+}
+
+/// One field of a statement.
+#[derive(Clone, PartialEq, Message)]
+struct Decision {
+    #[prost(message, optional, tag = "5")]
+    last: Option<super::pb::Dot>,
 }
 
 /// When an entry was written, and whether it returns another.
@@ -66,6 +75,8 @@ pub struct Times {
     pub written: Timestamp,
     /// The dot that it returns.
     pub returns: Option<Dot>,
+    /// The last write of the majority that it decides.
+    pub decides: Option<Dot>,
 }
 
 /// Reads only an entry's time, and the dot that it returns.
@@ -88,6 +99,9 @@ pub fn decode_times(frame: &[u8]) -> Result<Times, BadFrame> {
     Ok(Times {
         time: Timestamp(stamp.time),
         written: Timestamp(stamp.written.unwrap_or(stamp.time)),
+        decides: (stamp.agrees.and_then(|it| it.last))
+            .filter(|last| last.seq > 0)
+            .map(|last| Dot::new(ReplicaId(last.replica), last.seq)),
         returns: (stamp.returns).map(|r| Dot::new(ReplicaId(r.replica), r.seq)),
     })
 }

@@ -128,7 +128,7 @@ impl World {
                         && (is_safe || self.trap == Some(Trap::NewestAnnouncement))
                 })
             };
-            return own.is_accepted(has).then(|| own.decision());
+            return own.is_accepted(has).then(|| agreement.decision(own));
         }
         let mut round = agreement.next_round(me, &self.members, &Claims::default())?;
         match (self.trap, turn) {

@@ -104,13 +104,9 @@ impl Archiving {
             store.report.moments += 1;
             let written = store.written_within(store.applied(0));
             for entry in written.filter(|entry| entry.changes_data()) {
-                let written_ms = returning::written(entry).millis();
-                // A write that waited for the majority at that moment may be in it.
-                let decided = store.decided.get(&entry.dot);
-                let was_waiting = decided.is_some_and(|it| (written_ms..it.at_ms).contains(&at_ms));
-                if !was_waiting
-                    && restored.applied().vector.covers(entry.dot) != (written_ms <= at_ms)
-                {
+                let decided_ms = store.decided.get(&entry.dot).map(|it| it.at_ms);
+                let written_ms = decided_ms.unwrap_or(returning::written(entry).millis());
+                if restored.applied().vector.covers(entry.dot) != (written_ms <= at_ms) {
                     let what = format!("at {at_ms}: {:?} of {written_ms}", entry.dot);
                     return Err(Violation::new("moment-complete", what));
                 }

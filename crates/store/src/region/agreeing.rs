@@ -114,7 +114,7 @@ impl Work<'_> {
             && self.may_agree()
         {
             self.tx.set_now(now.millis());
-            self.state(now, own.decision())?;
+            self.state(now, catalog.agreement.decision(own))?;
         }
         Ok(())
     }

@@ -128,6 +128,33 @@ impl Bank {
         Ok(())
     }
 
+    /// A region takes its declaration back and writes, while the leader proposes to take the collection over.
+    fn change_its_mind(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
+        self.moving.rules.by_majority = false;
+        (0..REGIONS).try_for_each(|place| self.declare(store, place))?;
+        agree_on_all(store)?;
+        let Some(leader) = leader(store, place) else {
+            return Ok(());
+        };
+        self.moving.rules.by_majority = true;
+        for place in (1..=REGIONS).map(|step| (leader + step) % REGIONS) {
+            self.declare(store, place)?;
+            agree(store, place)?;
+            store.deliver(place, leader, usize::MAX)?;
+        }
+        self.moving.rules.by_majority = false;
+        self.declare(store, place)?;
+        agree(store, place)?;
+        if self.dice.one_in(2) {
+            store.settle()?;
+            store.tell_stable(place)?;
+        }
+        self.write_moving(store, place)?;
+        (0..REGIONS).try_for_each(|to| store.deliver(leader, to, usize::MAX))?;
+        agree(store, leader)?;
+        self.write_moving(store, leader)
+    }
+
     /// Leaders answer what they know the end of.
     fn answer(&mut self, store: &mut Trio) -> Result<(), Violation> {
         for round in std::mem::take(&mut self.under_way) {
@@ -200,7 +227,8 @@ impl Workload for Bank {
                     }
                 }
             }
-            2..=4 => agree_on_all(store)?,
+            2 => self.change_its_mind(store, place)?,
+            3 | 4 => agree_on_all(store)?,
             5..=9 => self.write_moving(store, place)?,
             10..=15 => {
                 store.deliver(self.dice.index(REGIONS), place, usize::MAX)?;

@@ -103,10 +103,13 @@ impl Workload for Tickets {
     fn step(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
         let amount = self.dice.between(1, 6);
         let mut request = match self.dice.below(32) {
-            0 if self.spec.rules.has_minimum => {
+            0 | 19 if self.spec.rules.has_minimum => {
                 self.change_who_decides();
                 (0..REGIONS).try_for_each(|place| self.declare(store, place))?;
-                return agree(store, place).map(drop);
+                return match self.dice.one_in(2) {
+                    true => agree_on_all(store),
+                    false => agree(store, place).map(drop),
+                };
             }
             1 | 2 => return agree_on_all(store),
             3..=10 => {
