@@ -85,14 +85,17 @@ up() {
 
 create() { kind create cluster --name "$cluster" --config "$directory/kind.yaml" --kubeconfig "$directory/kubeconfig" --wait 180s; }
 
-# Tests dial Services directly: over the bridge, through the daemon's machine, to the first node's kube-proxy.
+# Tests dial Services and node ports directly: over the bridge, through the daemon's machine, to the first node's kube-proxy.
 lay_way() {
-    local node
+    local node target
     node=$(docker inspect --format '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$cluster-control-plane")
-    nsenter --net --target "$(cat "$STATE/docker/docker.inner")" sh -c \
-        "ip route replace $SERVICES via $node && iptables -I DOCKER-USER -d $SERVICES -j ACCEPT && iptables -I DOCKER-USER -s $node -j ACCEPT"
-    ip -n "$NETWORK" route replace "$SERVICES" via 10.211.0.200
-    ip route replace "$SERVICES" via "$GATEWAY"
+    nsenter --net --target "$(cat "$STATE/docker/docker.inner")" sh -c "ip route replace $SERVICES via $node &&
+        iptables -I DOCKER-USER -d $SERVICES,$node -j ACCEPT && iptables -I DOCKER-USER -s $node -j ACCEPT"
+    for target in "$SERVICES" "$node"; do
+        ip -n "$NETWORK" route replace "$target" via 10.211.0.200
+        ip route replace "$target" via "$GATEWAY"
+    done
+    echo "$node" >"$directory/node"
 }
 
 load() { kind load image-archive "$1" --name "$cluster"; }
@@ -124,6 +127,7 @@ logs() { timeout 120 kind export logs "$1" --name "$cluster" >/dev/null 2>&1 || 
 
 down() {
     kind delete cluster --name "$cluster" --kubeconfig "$directory/kubeconfig" || true
+    [ ! -f "$directory/node" ] || ip route del "$(cat "$directory/node")" 2>/dev/null || true
     rm -rf "$directory"
     ip route del "$SERVICES" 2>/dev/null || true
     [ ! -S "$SOCKET" ] || "$here/kind/docker.sh" stop
