@@ -33,7 +33,7 @@ const [writer, reader] = services.map(follow);
 let isOver = false;
 process.stdin.on("end", () => (isOver = true)).resume();
 const write = () => writer.put({ _id: `note${told.written++}`, folder: "inbox" });
-const arrival = () => until("the other device has all notes", async () => (await reader.info()).doc_count === told.written, 90);
+const arrival = () => until("the other device has all notes", async () => assert.equal((await reader.info()).doc_count, told.written, JSON.stringify(told)), 90);
 
 await write();
 await arrival();

@@ -1,4 +1,4 @@
-//! Gets a write the [rights](atoll_core::rights) that it lacks: from what nobody holds, or from the regions that have most.
+//! Gets a write the [rights] that it lacks: from what nobody holds, or from the regions that have most.
 
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
