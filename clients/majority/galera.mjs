@@ -1,6 +1,6 @@
 // Three copies of MariaDB with Galera, from Debian's packages, that sync every commit and talk through delays.
 import { execFileSync, spawn } from "node:child_process";
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { chmodSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -30,7 +30,7 @@ export async function galera(way) {
   execFileSync("/usr/bin/mariadb-install-db", install.split(" "), { cwd, stdio: "ignore", ...NOBODY });
   for (const copy of [0, 1, 2]) {
     const [own, data] = [await takePort(), join(cwd, String(copy))];
-    if (copy > 0) chmodSync(mkdirSync(data, { recursive: true }), 0o777);
+    execFileSync("mkdir", ["-p", data], NOBODY);
     ports.push(await takePort());
     // Copies reach each other at the address that a connection came from, and the port that it listens on: that is the delay.
     await delayed(way, { host: "127.0.0.2", port: own }, own);
