@@ -160,6 +160,8 @@ test("a store is not closed while a region would not enforce it", { skip: !proce
   store.processes.us.kill("SIGTERM");
   await once(store.processes.us, "exit");
   store.start("us");
+  await store.ready();
+  for (const region of store.regions) await store.call("PATCH", region, "/v1/admin/settings", { rollbackWindow: "0s" });
   store.token = await admit(store, "root", { administration: "Grant" });
   assert.equal(await store.atoll("eu", "access", "close"), "the store is closed in ap, eu and us\n");
   assert.equal((await ask("GET", `${store.servers.us}/v1/status`)).status, 401);

@@ -19,7 +19,7 @@ from writers import load
 
 REGIONS = ["eu", "us", "ap"]
 NODES = 3
-NEWEST = 8
+NEWEST = 9
 # Load goes on for so long after each step: long enough for a level to rise that should not.
 LINGER_SECONDS = 5
 ROW = "| {:<42} | {:>6} | {:>7} | {:>6} | {:>13} | {:<6} | {:>5} | {:>6} |"
