@@ -7,11 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { admit, as, may } from "../access/people.mjs";
 import { REGIONS, ask, processes, until } from "../store.mjs";
-import { COLLECTIONS, HOME, MAJORITY, at, cut, everywhere, key, kill, majority, remove, started } from "./regions.mjs";
+import { COLLECTIONS, HOME, MAJORITY, at, cut, everywhere, key, kill, majority, reason, remove, started } from "./regions.mjs";
 
 const ONE = { increment: 1 };
 const HITS = `${key("hits", "k")}/ops`;
-const reason = ({ status, json }) => `${status} ${json?.reason ?? ""}`.trim();
 
 test("the leader is cut off: the others go on, and an unclear write counts once", async (t) => {
   const store = await started(t);

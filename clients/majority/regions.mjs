@@ -15,6 +15,7 @@ export const HOME = { "atoll-consistency": "home" };
 
 export const key = (collection, name) => `/v1/collections/${collection}/keys/${name}`;
 export const at = (store, region) => (method, path, body, headers) => ask(method, store.servers[region] + path, body, headers);
+export const reason = ({ status, json }) => `${status} ${json?.reason ?? ""}`.trim();
 export const majority = async (store, region) => (await store.call("GET", region, "/v1/status")).majority;
 export const everywhere = (store, path) => Promise.all(store.regions.map((region) => store.call("GET", region, path)));
 

@@ -8,11 +8,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import { REGIONS, ask, dev, until } from "../store.mjs";
-import { at, cut, everywhere, key, kill, started } from "./regions.mjs";
+import { at, cut, everywhere, key, kill, reason, started } from "./regions.mjs";
 
 const CONCERT = key("tickets", "concert");
 const operate = (store, region, operations, headers) => at(store, region)("POST", `${CONCERT}/ops`, operations, headers);
-const reason = ({ status, json }) => `${status} ${json?.reason ?? ""}`.trim();
 
 test("1,000 are sold by three regions, of which one is let go and comes back", async (t) => {
   const store = await started(t);
