@@ -271,6 +271,11 @@ mod tests {
     }
 
     #[test]
+    fn an_objection_that_a_returning_region_has_not_seen_lets_its_key_stay() {
+        assert_eq!(simulate(18_225, None).err(), None);
+    }
+
+    #[test]
     fn a_deleted_field_that_a_returning_region_knew_of_stays_hidden() {
         assert_eq!(simulate(159_746, None).err(), None);
     }

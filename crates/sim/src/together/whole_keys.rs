@@ -1,11 +1,12 @@
 //! Comes back whole: a key that a returning region has written is afterwards what it was there, unless a client of another
 //! region has written it, too. After a delete elsewhere it is that, or absent.
+//! A key that had expired there is back if another region has objected to its expiry meanwhile, which no client has written.
 
 use std::collections::BTreeSet;
 
 use atoll_core::state::SlotName;
 use atoll_core::view::Answer;
-use atoll_core::{DataType, Operation, SlotWrite};
+use atoll_core::{DataType, Operation, SlotWrite, VersionVector, expiry};
 use atoll_store::query;
 
 use super::trio::Trio;
@@ -14,6 +15,7 @@ use crate::Violation;
 /// What a region showed before it gave up its state.
 pub(super) struct Before {
     keys: Vec<Shown>,
+    seen: VersionVector,
     now_ms: u64,
 }
 
@@ -21,6 +23,7 @@ struct Shown {
     root: SlotName,
     answer: Answer,
     is_deleted_elsewhere: bool,
+    has_expired: bool,
 }
 
 impl Before {
@@ -34,8 +37,7 @@ impl Before {
         let mine = store.applied(place);
         let only_in = |has: &_, lacks: &_| {
             let entries = store.written_within(has);
-            let entries =
-                entries.filter(|entry| !atoll_core::VersionVector::covers(lacks, entry.dot));
+            let entries = entries.filter(|entry| !VersionVector::covers(lacks, entry.dot));
             Vec::from_iter(entries.flat_map(|entry| &entry.operations))
         };
         let root = |operation: &&Operation| SlotName::root(&operation.collection, &operation.key);
@@ -65,12 +67,14 @@ impl Before {
                 keys.push(Shown {
                     answer: store.answer(place, &at, store.now_ms)?,
                     is_deleted_elsewhere: !others.is_empty(),
+                    has_expired: expiry::of_key(&slots).is_some_and(|at| at <= store.now_ms),
                     root: at,
                 });
             }
         }
         Ok(Before {
             keys,
+            seen: mine.clone(),
             now_ms: store.now_ms,
         })
     }
@@ -80,8 +84,10 @@ impl Before {
             let after = store.answer(place, &before.root, self.now_ms)?;
             let is_whole = match (&before.answer, &after) {
                 (Answer::One(before), Answer::One(after)) => before == after,
-                (Answer::One(_), Answer::Absent) | (Answer::Absent, Answer::One(_)) => {
+                (Answer::One(_), Answer::Absent) => before.is_deleted_elsewhere,
+                (Answer::Absent, Answer::One(_)) => {
                     before.is_deleted_elsewhere
+                        || (before.has_expired && self.has_objection(store, place, &before.root)?)
                 }
                 (Answer::Absent, Answer::Absent)
                 | (Answer::Several(_), _)
@@ -96,6 +102,24 @@ impl Before {
             }
         }
         Ok(())
+    }
+
+    /// Whether the key has a mark that stays, which the region had not seen.
+    fn has_objection(
+        &self,
+        store: &Trio,
+        place: usize,
+        root: &SlotName,
+    ) -> Result<bool, Violation> {
+        let region = store.region(place);
+        let spec = region.catalog().collections.get(&root.collection);
+        let slots = query::slots(&**region.engine(), &root.collection, &root.key)?;
+        let mut marks = slots
+            .iter()
+            .filter(|(path, _)| path.is_root())
+            .flat_map(|(_, slot)| &slot.siblings);
+        Ok(spec.is_some_and(|spec| expiry::has_marks(spec.data_type))
+            && marks.any(|mark| mark.provenance.expires.is_none() && !self.seen.covers(mark.dot)))
     }
 }
 
