@@ -265,3 +265,31 @@ impl Workload for Bank {
         self.check_never_beside_majority(store)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::super::trio::Away;
+    use super::super::super::{Fault, World};
+    use super::*;
+
+    /// Drawn schedules nearly always elect another leader before the old one is back.
+    #[test]
+    fn what_only_a_returning_leader_knew_as_decided_counts_once() -> Result<(), Violation> {
+        let mut world = World::new(Dice::new(1), Vec::new(), vec![Fault::LettingGo], None)?;
+        world.begin()?;
+        let (mut bank, store) = (Bank::new(Dice::new(2))?, &mut world.store);
+        (0..REGIONS).try_for_each(|place| bank.declare(store, place))?;
+        agree_on_all(store)?;
+        let old = leader(store, 0).expect("a leader is elected");
+        bank.send_transfers(store, old)?;
+        store.settle()?;
+        agree(store, old)?;
+        bank.answer(store)?;
+        assert_eq!(bank.told[0], Some(1));
+        store.away = Some(Away::Cut(old));
+        world.let_happen(old)?;
+        world.end_faults()?;
+        bank.declare(&mut world.store, old)?;
+        bank.check_at_rest(&mut world.store)
+    }
+}

@@ -8,7 +8,7 @@ use atoll_core::{DataType, Level};
 use atoll_dice::Dice;
 use atoll_store::{Request, query};
 
-use super::super::trio::{REGIONS, Trio, equal, intent, request};
+use super::super::trio::{Away, REGIONS, Trio, equal, intent, request};
 use super::agreeing::{agree, agree_on_all, leader, propose};
 use super::{Workload, plain};
 use crate::Violation;
@@ -71,6 +71,37 @@ impl Tickets {
         store.deliver(asked, place, usize::MAX)
     }
 
+    /// Every region, and the majority, sells all that it may. Only then does a right too many show.
+    fn sell_out(&self, store: &mut Trio) -> Result<(), Violation> {
+        let sales = [16, 8, 4, 2, 1].map(|amount| self.ops(format!(r#"{{"decrement":{amount}}}"#)));
+        let sales = sales.into_iter().collect::<Result<Vec<_>, _>>()?;
+        for place in 0..REGIONS {
+            for sale in &sales {
+                store.send(place, sale.clone()).map(drop)?;
+            }
+            propose(store, place, sales.clone())?;
+        }
+        agree_on_all(store)?;
+        (0..REGIONS).try_for_each(|place| self.check(store, place))
+    }
+
+    /// Two regions take one increment, which counts once.
+    fn restock_twice(&self, store: &mut Trio, place: usize) -> Result<(), Violation> {
+        let mut request = self.ops(r#"{"increment":9}"#.into())?;
+        request.idempotency = format!("twice-{}", store.now_ms).parse().ok();
+        Self::send(store, place, request.clone())?;
+        Self::send(store, (place + 1) % REGIONS, request)
+    }
+
+    /// The others leave the Counter to the majority, and the region that they have let go does not learn of it.
+    fn take_over_without(&mut self, store: &mut Trio, away: usize) -> Result<(), Violation> {
+        (self.spec.rules.by_majority, self.spec.rules.homes) = (true, None);
+        for place in (0..REGIONS).filter(|place| *place != away) {
+            self.declare(store, place)?;
+        }
+        agree_on_all(store)
+    }
+
     fn change_who_decides(&mut self) {
         let (rules, way) = (&mut self.spec.rules, self.dice.below(3));
         rules.by_majority = way == 0;
@@ -110,6 +141,13 @@ impl Workload for Tickets {
                     true => agree_on_all(store),
                     false => agree(store, place).map(drop),
                 };
+            }
+            20 | 21 if self.spec.rules.has_minimum => {
+                match store.away {
+                    Some(Away::LetGo(away)) => self.take_over_without(store, away)?,
+                    Some(Away::Cut(_)) | None => self.restock_twice(store, place)?,
+                }
+                return self.sell_out(store);
             }
             1 | 2 => return agree_on_all(store),
             3..=10 => {
