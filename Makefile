@@ -144,7 +144,7 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority BENCH_ARGS="…"
+bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority BENCH_ARGS="…"
 	$(CARGO_RELEASE)
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
@@ -160,8 +160,9 @@ else ifeq ($(PART),live)
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node --expose-gc clients/live/bench.mjs
 else
 	$(PLAIN_CARGO) build $(IN_BENCH) --release
-	"$(CARGO_TARGET_DIR)/bench/release/atoll-bench" $(or $(PART),writes) "atoll=$(CARGO_TARGET_DIR)/release/atoll" \
-		$(if $(AGAINST),"other=$(AGAINST)") $(WITH_PEERS) $(BENCH_ARGS)
+	for part in $(or $(PART),writes $(if $(WITH_PEERS),region large)); do \
+		"$(CARGO_TARGET_DIR)/bench/release/atoll-bench" $$part "atoll=$(CARGO_TARGET_DIR)/release/atoll" \
+		$(if $(AGAINST),"other=$(AGAINST)") $(WITH_PEERS) $(BENCH_ARGS) || exit; done
 endif
 
 # An OCI archive without daemon or registry: the same binary gives the same bytes. `PROFILE=dev` takes the binary of

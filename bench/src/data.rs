@@ -21,8 +21,15 @@ pub(crate) fn value(number: u64) -> String {
     value
 }
 
+/// A JSON object of ten fields, with nine letters each.
+pub(crate) fn document(number: u64) -> String {
+    let letters = value(number);
+    let field = |n: usize| format!(r#""f{n}":"{}""#, &letters[1 + 9 * n..][..9]);
+    format!("{{{}}}", Vec::from_iter((0..10).map(field)).join(","))
+}
+
 /// One step of SplitMix64, a bijection.
-fn scatter(number: u64) -> u64 {
+pub(crate) fn scatter(number: u64) -> u64 {
     let x = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let x = (x ^ (x >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let x = (x ^ (x >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -18,9 +18,9 @@ pub(crate) struct Options {
     /// Atoll programs; the first is compared with each of the others
     #[arg(value_name = "NAME=PATH", value_parser = program, required_unless_present = "peers")]
     pub(crate) programs: Vec<Program>,
-    /// Also measure other databases; without a list, all that sync every copy
+    /// Also measure other databases; without a list, all
     #[arg(long, num_args = 0.., require_equals = true, value_delimiter = ',')]
-    #[arg(default_missing_value = "pglogical,galera,redis,rocksdb")]
+    #[arg(default_missing_value = "pglogical,pglogical-synced,galera,etcd,redis,rocksdb")]
     pub(crate) peers: Vec<Peer>,
     /// Measure only these figures
     #[arg(long, value_name = "FIGURES", value_delimiter = ',')]
@@ -34,7 +34,10 @@ pub(crate) struct Options {
     /// Nodes in each of Atoll's regions: 1 or 3
     #[arg(long, default_value_t = 1)]
     pub(crate) nodes: usize,
-    /// recovery, copies: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
+    /// region: leaders killed in each run
+    #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..))]
+    pub(crate) kills: u32,
+    /// large: keys of the larger node. recovery, copies: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(10_000..))]
     pub(crate) keys: u64,
     /// growth: the larger number of versions and parts; collections are a tenth as many

@@ -181,6 +181,16 @@ pub(crate) fn spread(mut values: Vec<f64>) -> [f64; 3] {
     ]
 }
 
+/// The value that so many of a hundred do not exceed.
+pub(crate) fn percentile(values: &mut [f64], percent: usize) -> f64 {
+    values.sort_by(f64::total_cmp);
+    let rank = (values.len() * percent).div_ceil(100);
+    values
+        .get(rank.saturating_sub(1))
+        .copied()
+        .unwrap_or(f64::NAN)
+}
+
 fn number(value: f64) -> String {
     let decimals = [100.0, 10.0, 1.0]
         .iter()

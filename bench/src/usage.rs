@@ -46,3 +46,14 @@ pub(crate) fn forget_peak(server: &Process) -> Result<f64> {
     fs::write(format!("/proc/{}/clear_refs", server.pid()), "5")?;
     peak_megabytes(std::slice::from_ref(server))
 }
+
+/// Waits until flushes, compactions and checkpoints have ended, for ten minutes at most.
+pub(crate) async fn until_idle(servers: &[Process]) {
+    for _ in 0..1200 {
+        let before = cpu_seconds(servers);
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        if cpu_seconds(servers) - before < 0.1 {
+            return;
+        }
+    }
+}

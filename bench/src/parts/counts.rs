@@ -45,7 +45,7 @@ pub(super) async fn peer(peer: Peer, options: &Options, report: &mut Report) -> 
         return Ok(());
     }
     match peer {
-        Peer::Pglogical | Peer::PglogicalUnsynced => {
+        Peer::Pglogical | Peer::PglogicalSynced => {
             calls(
                 &Pglogical::start(&options.data, peer).await?,
                 options,
@@ -55,7 +55,7 @@ pub(super) async fn peer(peer: Peer, options: &Options, report: &mut Report) -> 
         }
         Peer::Galera => calls(&Galera::start(&options.data).await?, options, report).await,
         Peer::Redis => calls(&Redis::start(&options.data).await?, options, report).await,
-        Peer::Rocksdb => Ok(()),
+        Peer::Etcd | Peer::Rocksdb => Ok(()),
     }
 }
 

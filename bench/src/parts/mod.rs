@@ -4,8 +4,10 @@ mod copies;
 mod couch;
 mod counts;
 mod growth;
+mod large;
 mod reads;
 mod recovery;
+mod region;
 mod rules;
 mod writes;
 
@@ -21,6 +23,10 @@ use crate::systems::Peer;
 pub(crate) enum Part {
     /// Throughput, latency and CPU of durable writes
     Writes,
+    /// One region of three nodes: writes at the leader and through a follower, and failover
+    Region,
+    /// A node with many keys, and its replacement
+    Large,
     /// Reads, changes, documents, conflicts, catch-up, start after kill -9
     Reads,
     /// Time and memory at one and ten times a size
@@ -42,6 +48,8 @@ impl Part {
     pub(crate) fn figures(self) -> Vec<&'static str> {
         match self {
             Self::Writes => writes::FIGURES.into(),
+            Self::Region => region::FIGURES.into(),
+            Self::Large => large::FIGURES.into(),
             Self::Reads => reads::FIGURES.into(),
             Self::Growth => growth::CASES.map(|(name, ..)| name).into(),
             Self::Counts => counts::FIGURES.into(),
@@ -56,8 +64,15 @@ impl Part {
 /// In each run, every system has one turn.
 pub(crate) async fn measure(options: &Options, report: &mut Report) -> Result<()> {
     // Only a server that hangs reaches it.
-    let bound = Duration::from_secs(600) + (options.seconds + options.bound) * 20;
-    for run in 1..=options.runs {
+    let bound = Duration::from_secs(600 + options.keys / 5000 + 10 * u64::from(options.kills))
+        + (options.seconds + options.bound) * 20;
+    // That part makes its runs itself.
+    let runs = if matches!(options.part, Part::Large) {
+        1
+    } else {
+        options.runs
+    };
+    for run in 1..=runs {
         for program in &options.programs {
             report.turn(run, &program.name);
             within(
@@ -87,7 +102,9 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
             report.compare(name, peer.name(), |figure| match options.part {
                 Part::Writes if options.nodes == 1 => writes::goal(figure, peer),
                 Part::Recovery => Some(Goal::AtLeast(0.2)),
+                Part::Region => region::goal(figure),
                 Part::Writes
+                | Part::Large
                 | Part::Reads
                 | Part::Growth
                 | Part::Counts
@@ -98,6 +115,8 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
         }
         match options.part {
             Part::Writes => writes::compare(name, options, report),
+            Part::Region => region::compare(name, report),
+            Part::Large => large::compare(name, report),
             Part::Reads => reads::compare(name, report),
             Part::Growth => growth::compare(name, options, report),
             Part::Recovery => recovery::compare(name, report),
@@ -115,6 +134,8 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
 async fn atoll_turn(program: &Program, options: &Options, report: &mut Report) -> Result<()> {
     match options.part {
         Part::Writes => writes::atoll(program, options, report).await,
+        Part::Region => region::atoll(program, options, report).await,
+        Part::Large => large::atoll(program, options, report).await,
         Part::Reads => reads::atoll(program, options, report).await,
         Part::Growth => growth::atoll(program, options, report).await,
         Part::Recovery => recovery::atoll(program, options, report).await,
@@ -129,7 +150,8 @@ async fn peer_turn(peer: Peer, options: &Options, report: &mut Report) -> Result
     match options.part {
         Part::Writes => writes::peer(peer, options, report).await,
         Part::Reads => reads::peer(peer, options, report).await,
-        Part::Growth | Part::Rules | Part::Couch | Part::Copies => Ok(()),
+        Part::Region => region::peer(peer, options, report).await,
+        Part::Large | Part::Growth | Part::Rules | Part::Couch | Part::Copies => Ok(()),
         Part::Recovery => recovery::peer(peer, options, report).await,
         Part::Counts => counts::peer(peer, options, report).await,
     }

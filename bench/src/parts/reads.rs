@@ -83,7 +83,7 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
 }
 
 pub(super) async fn peer(peer: Peer, options: &Options, report: &mut Report) -> Result<()> {
-    if matches!(peer, Peer::Pglogical | Peer::PglogicalUnsynced)
+    if matches!(peer, Peer::Pglogical | Peer::PglogicalSynced)
         && options.wants_any(&["get", "read", "page"])
     {
         let system = Pglogical::start(&options.data, peer).await?;

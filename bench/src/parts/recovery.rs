@@ -10,7 +10,7 @@ use hyper::Method;
 use crate::http::Http;
 use crate::load::{BATCH_ITEMS, Length, Load};
 use crate::options::{Options, Program};
-use crate::report::{Goal, Report};
+use crate::report::{Goal, Report, percentile};
 use crate::systems::atoll::{Atoll, Shape};
 use crate::systems::{Bulk as _, Connection as _, Peer, System as _, rocksdb};
 use crate::usage::{forget_peak, peak_megabytes};
@@ -126,7 +126,7 @@ pub(super) fn compare(name: &str, report: &mut Report) {
 }
 
 /// Waits for an empty log, and for the compactions that follow.
-async fn rest(source: &mut Http) -> Result<()> {
+pub(super) async fn rest(source: &mut Http) -> Result<()> {
     wait::until("an empty log", async || {
         ensure!(source.json("/v1/status").await?["log"]["entries"] == 0);
         Ok(())
@@ -158,7 +158,7 @@ async fn copied(target: &mut Http) -> Result<f64> {
 }
 
 /// Of about 300 puts a second.
-async fn p99(source: &mut Http, goes_on: impl Fn() -> bool) -> Result<f64> {
+pub(super) async fn p99(source: &mut Http, goes_on: impl Fn() -> bool) -> Result<f64> {
     let mut latencies = Vec::new();
     while goes_on() || latencies.is_empty() {
         let sent = Instant::now();
@@ -166,6 +166,5 @@ async fn p99(source: &mut Http, goes_on: impl Fn() -> bool) -> Result<f64> {
         latencies.push(sent.elapsed().as_secs_f64() * 1e3);
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
-    latencies.sort_by(f64::total_cmp);
-    Ok(latencies[latencies.len() * 99 / 100])
+    Ok(percentile(&mut latencies, 99))
 }

@@ -7,22 +7,38 @@ use anyhow::{Result, ensure};
 use futures_util::future::{try_join, try_join_all};
 use hyper::Method;
 
+use crate::data::document;
 use crate::load::{BATCH_ITEMS, CONNECTIONS, Length, Load, cost, drive};
 use crate::options::{Options, Program};
-use crate::report::{Goal, Report, spread};
+use crate::report::{Goal, Report, percentile, spread};
 use crate::systems::atoll::{Atoll, REGIONS, Shape};
 use crate::systems::atoll_requests::path;
 use crate::systems::galera::Galera;
 use crate::systems::pglogical::Pglogical;
 use crate::systems::redis::Redis;
 use crate::systems::{Connection as _, Peer, System, rocksdb};
+use crate::usage::{cpu_seconds, until_idle};
 
-pub(super) const FIGURES: [&str; 6] = ["one", "visible", "many", "get", "batch", "delete"];
+pub(super) const FIGURES: [&str; 9] = [
+    "one",
+    "visible",
+    "many",
+    "long",
+    "documents",
+    "overwrite",
+    "get",
+    "batch",
+    "delete",
+];
 pub(super) const WRITES: &str = "writes a core-second, 32 connections";
 pub(super) const GETS: &str = "GETs a core-second";
 pub(super) const NOTHING: &str = "empty requests a core-second";
 const DELETES_MAX: u64 = 20_000;
 const LATENCY: &str = "one connection, p50, ms";
+const TAIL: &str = "one connection, p99, ms";
+const NEW: &str = "batches of 100 new keys, items a core-second";
+const OVERWRITTEN: &str = "batches of 100 over 1,000 keys, items a core-second";
+const CONTESTED: &str = "… from all regions at once, so that they conflict";
 const VISIBLE: &str = "visible in another region, p50, ms";
 const BATCHES: &str = "batches of 1,000, items a core-second";
 
@@ -30,6 +46,16 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
     let store = Atoll::start(program, options, Shape::USUAL).await?;
     let mut load = Load::warmed(&store).await?;
     puts(&mut load, options, report).await?;
+    if options.wants("documents") {
+        let cost = load.run(CONNECTIONS, Length::Time(options.seconds), async |to, n| {
+            to.call(Method::PUT, &path("documents", n), document(n))
+                .await
+        });
+        report.add(
+            "Documents of ten fields a core-second",
+            cost.await?.per_core_second(),
+        );
+    }
     if options.wants("get") {
         let length = Length::Time(options.seconds / 2);
         report.add(GETS, load.gets(length).await?.per_core_second());
@@ -53,11 +79,40 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
             cost.per_core_second(),
         );
     }
+    drop(store);
+    if options.wants("overwrite") {
+        overwrites(program, options, report).await?;
+    }
+    Ok(())
+}
+
+/// Each load gets a new store. The first two go to one region. Every value is new.
+async fn overwrites(program: &Program, options: &Options, report: &mut Report) -> Result<()> {
+    const ITEMS: u64 = 100;
+    for (figure, keys, regions) in [
+        (NEW, u64::MAX, 1),
+        (OVERWRITTEN, 1000, 1),
+        (CONTESTED, 1000, REGIONS),
+    ] {
+        let store = &Atoll::start(program, options, Shape::USUAL).await?;
+        let mut writers = try_join_all((0..6).map(|n| store.connect(n % regions))).await?;
+        let batches = drive(
+            &mut writers,
+            Length::Time(options.seconds),
+            async |to, n| to.put_over(n * ITEMS..(n + 1) * ITEMS, keys).await,
+        );
+        report.add(
+            figure,
+            cost(store, batches).await?.per_core_second() * ITEMS as f64,
+        );
+    }
     Ok(())
 }
 
 pub(super) async fn peer(peer: Peer, options: &Options, report: &mut Report) -> Result<()> {
-    report.note(peer.durability());
+    if peer != Peer::Etcd {
+        report.note(peer.durability());
+    }
     match peer {
         Peer::Rocksdb if options.wants("batch") => {
             let copies = (REGIONS * options.nodes) as f64;
@@ -68,9 +123,9 @@ pub(super) async fn peer(peer: Peer, options: &Options, report: &mut Report) -> 
             report.note(&format!("the rate of one copy, divided by {copies}"));
             Ok(())
         }
-        Peer::Rocksdb => Ok(()),
-        _ if !options.wants_any(&["one", "visible", "many"]) => Ok(()),
-        Peer::Pglogical | Peer::PglogicalUnsynced => {
+        Peer::Etcd | Peer::Rocksdb => Ok(()),
+        _ if !options.wants_any(&["one", "visible", "many", "long"]) => Ok(()),
+        Peer::Pglogical | Peer::PglogicalSynced => {
             turn(
                 &Pglogical::start(&options.data, peer).await?,
                 options,
@@ -86,9 +141,10 @@ pub(super) async fn peer(peer: Peer, options: &Options, report: &mut Report) -> 
 /// For Atoll's figure divided by the peer's, with regions of one node.
 pub(super) fn goal(figure: &str, peer: Peer) -> Option<Goal> {
     match (figure, peer) {
-        (WRITES, Peer::Pglogical) => Some(Goal::AtLeast(1.5)),
+        (WRITES, Peer::Pglogical) => Some(Goal::AtLeast(2.0)),
         (WRITES, Peer::Galera) => Some(Goal::AtLeast(4.0)),
-        (LATENCY, Peer::Pglogical) => Some(Goal::AtMost(1.2)),
+        (LATENCY, Peer::Pglogical) => Some(Goal::AtMost(1.1)),
+        (TAIL, Peer::Pglogical) => Some(Goal::AtMost(1.5)),
         (VISIBLE, Peer::Pglogical) => Some(Goal::AtMost(1.1)),
         (BATCHES, Peer::Rocksdb) => Some(Goal::AtLeast(0.4)),
         _ => None,
@@ -98,6 +154,12 @@ pub(super) fn goal(figure: &str, peer: Peer) -> Option<Goal> {
 pub(super) fn compare(name: &str, options: &Options, report: &mut Report) {
     let goal = (options.nodes == 1).then_some(Goal::AtLeast(0.8));
     report.ratio("GETs / empty requests", (GETS, name), (NOTHING, name), goal);
+    report.ratio(
+        "overwrites / new keys",
+        (OVERWRITTEN, name),
+        (NEW, name),
+        goal,
+    );
 }
 
 /// Requests that do nothing, per core-second: what HTTP alone costs.
@@ -122,11 +184,12 @@ async fn puts(
     report: &mut Report,
 ) -> Result<()> {
     if options.wants("one") {
-        let cost = load.puts(1, Length::Time(options.seconds / 2)).await?;
+        let mut cost = load.puts(1, Length::Time(options.seconds / 2)).await?;
         report.add(
             "one connection, CPU a write, ms",
             1e3 / cost.per_core_second(),
         );
+        report.add(TAIL, percentile(&mut cost.latencies_ms, 99));
         report.add(LATENCY, spread(cost.latencies_ms)[1]);
     }
     if options.wants("visible") && load.system.servers().len() > 1 {
@@ -141,6 +204,18 @@ async fn puts(
             .await?;
         report.add(WRITES, cost.per_core_second());
         report.add("writes a second, 32 connections", cost.per_second());
+    }
+    if options.wants("long") {
+        let servers = load.system.servers();
+        let before = cpu_seconds(servers);
+        let cost = load
+            .puts(CONNECTIONS, Length::Time(10 * options.seconds))
+            .await?;
+        until_idle(servers).await;
+        report.add(
+            "writes a core-second, ten times as long and until idle",
+            cost.requests() as f64 / (cpu_seconds(servers) - before),
+        );
     }
     Ok(())
 }

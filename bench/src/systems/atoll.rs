@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, ensure};
 use hyper::Method;
 use serde_json::{Value, json};
 
-use super::{Restart, System};
+use super::{Elects, Restart, System};
 use crate::http::Http;
 use crate::options::{Options, Program};
 use crate::process::Process;
@@ -19,13 +19,15 @@ pub(crate) struct Atoll {
     servers: Vec<Process>,
     /// Node `n` is of region `n % regions`. Those that led at the start come first.
     ports: Vec<u16>,
-    regions: usize,
+    shape: Shape,
     pub(crate) site: Site,
 }
 
 #[derive(Clone, Copy)]
 pub(crate) struct Shape {
     pub(crate) regions: usize,
+    /// In each region, unless `--nodes` decides.
+    pub(crate) nodes: Option<usize>,
     /// Registers `c0`, `c1`, …, beside the collections `pages`, `documents` and `sets`.
     pub(crate) collections: u64,
     /// Node `n` dumps its profiles to `callgrind.n.1`, `callgrind.n.2`, ….
@@ -37,6 +39,7 @@ pub(crate) struct Shape {
 impl Shape {
     pub(crate) const USUAL: Self = Self {
         regions: REGIONS,
+        nodes: None,
         collections: 1,
         callgrind: false,
         connections: None,
@@ -45,31 +48,22 @@ impl Shape {
 
 impl Atoll {
     pub(crate) async fn start(program: &Program, options: &Options, shape: Shape) -> Result<Self> {
+        let nodes = shape.nodes.unwrap_or(options.nodes);
         let mut store = Self {
             servers: Vec::new(),
-            ports: ports(shape.regions * options.nodes)?,
-            regions: shape.regions,
+            ports: Vec::new(),
+            shape,
             site: Site::new(&options.data)?,
         };
-        for node in 0..store.ports.len() {
-            let file = store.site.path(&format!("{node}.yaml"));
-            fs::write(&file, store.node_file(node, shape).to_string())?;
-            let mut command = store.site.command(&program.path, "");
-            if shape.callgrind {
-                let arguments = format!("--tool=callgrind --callgrind-out-file=callgrind.{node}");
-                command = store.site.command("valgrind", &arguments);
-                command.arg(&program.path);
-            }
-            command.args(["node", "--config"]).arg(file);
-            store.servers.push(Process::start(command)?);
-        }
+        store.add_nodes(shape.regions * nodes, program)?;
         for node in 0..store.ports.len() {
             let port = store.ports[node];
             let status = store.servers[node]
-                .ready(async || formed(port, shape.regions, options.nodes).await)
+                .ready(async || formed(port, shape.regions, nodes).await)
                 .await?;
             if status["leads"] == true {
                 store.ports.swap(node, node % shape.regions);
+                store.servers.swap(node, node % shape.regions);
             }
         }
         store
@@ -78,15 +72,39 @@ impl Atoll {
         Ok(store)
     }
 
+    /// Starts them without waiting for them.
+    pub(crate) fn add_nodes(&mut self, count: usize, program: &Program) -> Result<()> {
+        self.ports.extend(ports(count)?);
+        for node in self.servers.len()..self.ports.len() {
+            let file = self.site.path(&format!("{node}.yaml"));
+            fs::write(&file, self.node_file(node).to_string())?;
+            let mut command = self.site.command(&program.path, "");
+            if self.shape.callgrind {
+                let arguments = format!("--tool=callgrind --callgrind-out-file=callgrind.{node}");
+                command = self.site.command("valgrind", &arguments);
+                command.arg(&program.path);
+            }
+            command.args(["node", "--config"]).arg(file);
+            self.servers.push(Process::start(command)?);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn megabytes_on_disk(&self, node: usize) -> Result<f64> {
+        let files = fs::read_dir(self.site.path(&node.to_string()))?;
+        let bytes = files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len()));
+        Ok(bytes.sum::<u64>() as f64 / 1e6)
+    }
+
     pub(crate) fn server(&mut self, node: usize) -> &mut Process {
         &mut self.servers[node]
     }
 
     /// Does `pause` or `resume` to every link.
     pub(crate) async fn links(&self, action: &str) -> Result<()> {
-        for to in 0..self.regions {
+        for to in 0..self.shape.regions {
             let mut target = self.connect(to).await?;
-            for from in (0..self.regions).filter(|from| *from != to) {
+            for from in (0..self.shape.regions).filter(|from| *from != to) {
                 let path = format!("/v1/links/r{from}:r{to}/{action}");
                 target.call(Method::POST, &path, String::new()).await?;
             }
@@ -94,11 +112,12 @@ impl Atoll {
         Ok(())
     }
 
-    fn node_file(&self, node: usize, shape: Shape) -> Value {
-        let region = node % self.regions;
-        let nodes = |region| (region..self.ports.len()).step_by(self.regions);
+    fn node_file(&self, node: usize) -> Value {
+        let shape = self.shape;
+        let region = node % self.shape.regions;
+        let nodes = |region| (region..self.ports.len()).step_by(self.shape.regions);
         let address = |node: usize| format!("http://{HOST}:{}", self.ports[node]);
-        let member = |node| json!({"name": format!("r{region}-{}", node / self.regions), "address": address(node)});
+        let member = |node| json!({"name": format!("r{region}-{}", node / self.shape.regions), "address": address(node)});
         let peer = |peer| json!({"region": format!("r{peer}"), "endpoints": Value::from_iter(nodes(peer).map(address))});
         let named = [
             ("pages", "Register"),
@@ -108,13 +127,13 @@ impl Atoll {
         .map(|(name, kind)| json!({"name": name, "type": kind}));
         let numbered =
             (0..shape.collections).map(|n| json!({"name": format!("c{n}"), "type": "Register"}));
-        let regions = Value::from_iter((0..self.regions).map(|n| format!("r{n}")));
+        let regions = Value::from_iter((0..self.shape.regions).map(|n| format!("r{n}")));
         let mut file = json!({
             "store": {"name": "bench", "id": "5bd1e995cafe0001"},
             "region": format!("r{region}"),
             "listen": format!("{HOST}:{}", self.ports[node]),
             "data": self.site.path(&node.to_string()),
-            "peers": Value::from_iter((0..self.regions).filter(|n| *n != region).map(peer)),
+            "peers": Value::from_iter((0..self.shape.regions).filter(|n| *n != region).map(peer)),
             "topology": {"type": "AllToAll", "regions": regions},
             // All have one clock: on a crowded machine, delay would be taken for skew.
             "objectives": {"maxClockSkew": "60s"},
@@ -123,7 +142,7 @@ impl Atoll {
         if let Some(connections) = shape.connections {
             file["limits"] = json!({"connections": connections});
         }
-        if self.ports.len() > self.regions {
+        if self.ports.len() > self.shape.regions || shape.nodes.is_some() {
             file["node"] = member(node);
             file["nodes"] = nodes(region).map(member).collect();
         }
@@ -152,6 +171,16 @@ impl System for Atoll {
             Ok(())
         })
         .await
+    }
+}
+
+impl Elects for Atoll {
+    fn member(&mut self, copy: usize) -> &mut Process {
+        self.server(copy)
+    }
+
+    async fn leads(&self, copy: usize) -> Result<bool> {
+        Ok(self.connect(copy).await?.json("/v1/status").await?["leads"] == true)
     }
 }
 

@@ -54,12 +54,13 @@ impl Connection for Http {
     }
 }
 
-impl Bulk for Http {
-    async fn put_many(&mut self, numbers: Range<u64>) -> Result<()> {
+impl Http {
+    /// One batch of these values, under keys that repeat after so many.
+    pub(crate) async fn put_over(&mut self, numbers: Range<u64>, keys: u64) -> Result<()> {
         let item = |n| {
             format!(
                 r#"{{"collection":"pages","key":"{}","put":{}}}"#,
-                key(n),
+                key(n % keys),
                 value(n)
             )
         };
@@ -68,6 +69,12 @@ impl Bulk for Http {
             Vec::from_iter(numbers.map(item)).join(",")
         );
         self.call(Method::POST, "/v1/batch", body).await.map(drop)
+    }
+}
+
+impl Bulk for Http {
+    async fn put_many(&mut self, numbers: Range<u64>) -> Result<()> {
+        self.put_over(numbers, u64::MAX).await
     }
 
     async fn read_many(&mut self, numbers: Range<u64>) -> Result<usize> {

@@ -2,6 +2,7 @@
 
 pub(crate) mod atoll;
 pub(crate) mod atoll_requests;
+pub(crate) mod etcd;
 pub(crate) mod galera;
 pub(crate) mod pglogical;
 pub(crate) mod redis;
@@ -10,10 +11,11 @@ pub(crate) mod rocksdb;
 use std::ops::Range;
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use futures_util::future::try_join_all;
 
 use crate::process::Process;
+use crate::wait;
 
 /// Running servers, each with a copy of the data.
 pub(crate) trait System {
@@ -60,13 +62,34 @@ pub(crate) trait Restart {
     fn restart(&mut self) -> Result<()>;
 }
 
+/// Servers of which one leads.
+pub(crate) trait Elects: System {
+    fn member(&mut self, copy: usize) -> &mut Process;
+    async fn leads(&self, copy: usize) -> Result<bool>;
+
+    async fn leader(&self) -> Result<usize> {
+        wait::until("a leader", async || {
+            let leading =
+                try_join_all((0..self.servers().len()).map(|copy| self.leads(copy))).await?;
+            leading
+                .iter()
+                .position(|leads| *leads)
+                .context("nobody leads")
+        })
+        .await
+    }
+}
+
 /// Another database, from Debian's packages.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Peer {
+    /// With its default: what a copy applies is synced later
     Pglogical,
-    /// pglogical's default: what a copy applies is synced later
-    PglogicalUnsynced,
+    /// Every copy syncs what it applies, as in Atoll
+    PglogicalSynced,
     Galera,
+    /// Only in the part `region`
+    Etcd,
     Redis,
     /// Only batches
     Rocksdb,
@@ -76,7 +99,8 @@ impl Peer {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Pglogical => "pglogical",
-            Self::PglogicalUnsynced => "pglogical-unsynced",
+            Self::PglogicalSynced => "pglogical-synced",
+            Self::Etcd => "etcd",
             Self::Galera => "galera",
             Self::Redis => "redis",
             Self::Rocksdb => "rocksdb",
@@ -85,7 +109,7 @@ impl Peer {
 
     pub(crate) fn missing_packages(self) -> Vec<&'static str> {
         let needs: &[_] = match self {
-            Self::Pglogical | Self::PglogicalUnsynced => &[
+            Self::Pglogical | Self::PglogicalSynced => &[
                 ("postgresql-15", pglogical::SERVER),
                 ("postgresql-15-pglogical", pglogical::LIBRARY),
             ],
@@ -93,6 +117,7 @@ impl Peer {
                 ("mariadb-server", galera::SERVER),
                 ("galera-4", galera::LIBRARY),
             ],
+            Self::Etcd => &[("etcd-server", etcd::SERVER)],
             Self::Redis => &[("redis-server", redis::SERVER)],
             Self::Rocksdb => &[("rocksdb-tools", rocksdb::PROGRAM)],
         };
@@ -104,12 +129,13 @@ impl Peer {
     pub(crate) fn durability(self) -> &'static str {
         match self {
             Self::Pglogical => {
-                "--fsync=on --synchronous_commit=on --pglogical.synchronous_commit=on"
-            }
-            Self::PglogicalUnsynced => {
                 "--fsync=on --synchronous_commit=on --pglogical.synchronous_commit=off"
             }
+            Self::PglogicalSynced => {
+                "--fsync=on --synchronous_commit=on --pglogical.synchronous_commit=on"
+            }
             Self::Galera => "--innodb-flush-log-at-trx-commit=1",
+            Self::Etcd => "",
             Self::Redis => "--appendonly yes --appendfsync always",
             Self::Rocksdb => "--sync=1",
         }
