@@ -37,6 +37,8 @@ pub(crate) struct StateMachine {
     published: Arc<Published>,
     flushed: Arc<Mutex<Place>>,
     work: Work,
+    /// Below [`LONG_BYTES`] after a smaller group has proved long, since an attempt that is given up is work done twice.
+    long_bytes: usize,
 }
 
 impl StateMachine {
@@ -59,6 +61,7 @@ impl StateMachine {
             published,
             flushed,
             work,
+            long_bytes: LONG_BYTES,
         })
     }
 
@@ -126,13 +129,15 @@ impl StateMachine {
         bytes: usize,
         raft: Bytes,
     ) -> Result<Group, StoreError> {
-        if bytes < LONG_BYTES
-            && !commands.iter().any(|command| command.stands_alone())
-            && let Some(group) =
-                self.region
-                    .apply_if_short(commands, raft.clone(), self.work.deadline())?
-        {
-            return Ok(group);
+        self.long_bytes = LONG_BYTES.min(self.long_bytes + self.long_bytes / 64 + 64);
+        if bytes < self.long_bytes && !commands.iter().any(|command| command.stands_alone()) {
+            match self
+                .region
+                .apply_if_short(commands, raft.clone(), self.work.deadline())?
+            {
+                Some(group) => return Ok(group),
+                None => self.long_bytes = bytes / 2,
+            }
         }
         self.work.run_here(|| self.region.apply(commands, raft))
     }

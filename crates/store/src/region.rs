@@ -15,7 +15,7 @@ use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId, StoreId, view};
 
 use crate::catalog::{Catalog, by_name};
 use crate::command::{Command, Upkeep};
-use crate::engine::{Batch, Budgeted, Engine, Family, Read};
+use crate::engine::{Batch, Budgeted, Engine, Family, HotRecords, Read};
 use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival;
@@ -61,6 +61,7 @@ pub struct Region {
     recovery: Arc<Recovery>,
     is_alone: bool,
     decoded_max: usize,
+    hot: HotRecords,
 }
 
 /// A group being applied.
@@ -138,6 +139,7 @@ impl Region {
             catalog: Arc::new(catalog),
             is_alone: true,
             decoded_max: DECODED_MAX,
+            hot: HotRecords::default(),
         }))
     }
 
@@ -245,7 +247,9 @@ impl Region {
     }
 
     fn commit(&mut self, prepared: Prepared) -> Result<Group, StoreError> {
-        self.engine.commit_owned(prepared.batch)?;
+        self.hot.note(&prepared.batch);
+        let committed = self.engine.commit_owned(prepared.batch);
+        committed.inspect_err(|_| self.hot.forget())?;
         self.applied = prepared.next;
         self.catalog = prepared.catalog;
         self.retained = prepared.retained;
@@ -259,6 +263,12 @@ impl Region {
         commands: &[C],
         raft: Bytes,
     ) -> Result<Prepared, StoreError> {
+        // Upkeep, such as a repair, is about what the disk has.
+        let hot = self.hot.over(read);
+        let is_upkeep = commands
+            .iter()
+            .any(|command| command.borrow().stands_alone());
+        let read: &dyn Read = if is_upkeep { read } else { &hot };
         let mut work = Work {
             tx: Transaction::new(read, 0),
             read,

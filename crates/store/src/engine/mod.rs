@@ -16,6 +16,7 @@ mod budget;
 #[cfg(test)]
 mod conformance;
 mod error;
+mod hot;
 mod memory;
 mod rocks;
 
@@ -27,6 +28,7 @@ use std::{
 use atoll_core::Level;
 use bytes::Bytes;
 
+pub(crate) use self::hot::HotRecords;
 pub use self::{
     batch::{Batch, Change},
     budget::Budgeted,

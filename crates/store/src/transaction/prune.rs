@@ -65,7 +65,8 @@ impl Transaction<'_> {
         stable: &VersionVector,
     ) -> Result<Pruned, StoreError> {
         let mut pruned = Pruned::default();
-        let ends = self.slots.get_mut().get(&self.base, at)?.history.clone();
+        let slot = self.slots.get_mut().get(&self.base, at)?;
+        let (ends, is_hot) = (slot.history.clone(), slot.is_due);
         if ends
             .iter()
             .all(|end| end.first > stable.get(end.last.replica))
@@ -77,6 +78,19 @@ impl Transaction<'_> {
         for end in &ends {
             let mut list = VecDeque::new();
             let all = (end.first, end.last.seq);
+            // A hot key's oldest version mostly has to stay, which a lookup tells for less than a scan.
+            if is_hot
+                && end.first < end.last.seq
+                && let Some(first) = self.version_in_history(&superseded::key(
+                    key,
+                    end.class,
+                    Dot::new(end.last.replica, end.first),
+                ))?
+                && !is_stable(&first)
+            {
+                oldest.push([first].into());
+                continue;
+            }
             self.history_of(key, end.class, end.last.replica, all, false, &mut |v| {
                 let may_go = is_stable(&v);
                 list.push_back(v);
