@@ -15,6 +15,7 @@ const store = await processes({
     { name: "votes", type: "Counter" },
   ],
 });
+const three = await processes({ nodes: ["ap-0", "ap-1", "ap-2"], collections: [{ name: "pages", type: "Register" }] });
 const { eu, us } = store.servers;
 const keys = (items) => items.map(({ key }) => key);
 const refused = (promise, reason) => assert.rejects(promise, { reason });
@@ -115,6 +116,16 @@ const stories = {
     // This one is made of the sessions of both regions.
     const next = open([us], { session: await goesOn("session") });
     assert.deepEqual(keys(await next("items", ["pages"], { prefix: key })), [key, `${key}!`, `${key}?`]);
+  },
+
+  async "writes find the leader among a region's nodes, and stay there"({ open, key, story }) {
+    const nodes = Object.values(three.servers);
+    const leading = await Promise.all(nodes.map(async (node) => (await (await fetch(`${node}/v1/status`)).json()).leads));
+    const leader = nodes[leading.indexOf(true)];
+    const ways = await Promise.all([...nodes.filter((node) => node !== leader), leader].map((node) => relay(story, node)));
+    const atoll = open([ways.map(({ address }) => address)]);
+    for (let n = 0; n < 6; n++) await atoll("put", ["pages", key, n]);
+    assert.deepEqual(ways.map(({ requests }) => requests), [1, 1, 4]);
   },
 
   async "changes go on in another region, also before the first has come"({ open, key, story }) {

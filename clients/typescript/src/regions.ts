@@ -34,6 +34,8 @@ export interface Server {
   address: string;
   region: number;
   failedAt: number;
+  /** When it last failed, or passed a write to its leader. */
+  leftAt: number;
 }
 
 export interface Call {
@@ -69,7 +71,7 @@ export class Regions {
     if (user !== undefined && token === undefined) throw new TypeError("give the user's password as token");
     if (onMove !== "wait" && onMove !== "continue") throw new TypeError(`onMove is "wait" or "continue", not ${JSON.stringify(onMove)}`);
     this.#servers = (typeof regions === "string" ? [regions] : regions).flatMap((nodes, region) =>
-      [nodes].flat().map((address) => ({ address: address.replace(/\/$/, ""), region, failedAt: -Infinity })),
+      [nodes].flat().map((address) => ({ address: address.replace(/\/$/, ""), region, failedAt: -Infinity, leftAt: -1 })),
     );
     if (this.#servers.length === 0 || !this.#servers.every(({ address }) => /^https?:\/\//.test(address))) {
       throw new TypeError("name at least one region, by addresses that begin with http:// or https://");
@@ -109,15 +111,16 @@ export class Regions {
   }
 
   avoid(server: Server): void {
-    server.failedAt = performance.now();
+    server.failedAt = server.leftAt = performance.now();
   }
 
-  /** The first that has not failed lately, else the one whose failure is oldest. */
+  /** One of the first region that has not failed lately, else the one whose failure is oldest. A leader is never left, so it stays. */
   #choose(region?: number): Server {
     const lately = performance.now() - this.#options.returnAfterMs;
     const failure = (server: Server) => Math.max(server.failedAt, lately);
     const possible = this.#servers.filter((server) => region === undefined || server.region === region);
-    return possible.reduce((best, server) => (failure(server) < failure(best) ? server : best));
+    const order = (a: Server, b: Server) => failure(a) - failure(b) || a.region - b.region || a.leftAt - b.leftAt;
+    return possible.reduce((best, server) => (order(server, best) < 0 ? server : best));
   }
 
   async #attempt(call: Call, server: Server, ms: number): Promise<Answer> {
@@ -140,6 +143,7 @@ export class Regions {
     } finally {
       clearTimeout(timer);
     }
+    if (response.headers.has("atoll-follower")) server.leftAt = performance.now();
     const refusal = response.ok ? undefined : refusalOf(response.status, text, call, server);
     const fresh = response.headers.get("atoll-session");
     // The session of a region that is behind or failing would only make the others wait.

@@ -3,7 +3,6 @@
 //! The time and the dice of a request are arguments. A request is sent again only when that is safe (it was not
 //! sent, it changes nothing, or it carries an idempotency key) and may help (nobody refused it for good).
 
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -14,82 +13,74 @@ use crate::error::ClientError;
 /// The longest pause between two rounds over all servers.
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 
-/// The servers of one region, and which of them to ask first.
+/// How long a server that has failed is passed over, unless the client says.
+pub(crate) const RETURN_AFTER: Duration = Duration::from_secs(30);
+
+/// The servers of a client, and which of them to ask first.
 #[derive(Debug)]
 pub(crate) struct Servers {
     urls: Vec<Url>,
-    preferred: AtomicUsize,
-    /// Set if they are of several regions.
-    ranks: Option<Ranks>,
-}
-
-#[derive(Debug)]
-struct Ranks {
-    /// Which session each server gets.
-    sessions: Vec<usize>,
-    failed: Mutex<Vec<Option<Instant>>>,
+    /// The region of each, in order of preference.
+    regions: Vec<usize>,
     return_after: Duration,
+    left: Mutex<Vec<Left>>,
 }
 
-impl Ranks {
-    fn failed(&self) -> MutexGuard<'_, Vec<Option<Instant>>> {
-        self.failed.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// The first one that has not failed lately; else the one that failed first.
-    fn first(&self) -> usize {
-        let lately = |at: &Option<Instant>| at.filter(|at| at.elapsed() < self.return_after);
-        let failed = self.failed();
-        let places = failed.iter().map(lately).zip(0..);
-        places.min().map_or(0, |(_, place)| place)
-    }
+/// When a server was last left.
+#[derive(Clone, Copy, Debug, Default)]
+struct Left {
+    /// Counts how often any was left.
+    turn: u64,
+    failed: Option<Instant>,
 }
 
 impl Servers {
-    /// At least one.
+    /// At least one, all of one region.
     pub(crate) fn new(urls: Vec<Url>) -> Self {
+        let regions = vec![0; urls.len()];
+        Servers::ranked(urls, regions, RETURN_AFTER)
+    }
+
+    /// Of several regions: one that has failed is asked again after a while.
+    pub(crate) fn ranked(urls: Vec<Url>, regions: Vec<usize>, return_after: Duration) -> Self {
+        let left = Mutex::new(vec![Left::default(); urls.len()]);
         Servers {
             urls,
-            preferred: AtomicUsize::new(0),
-            ranks: None,
+            regions,
+            return_after,
+            left,
         }
     }
 
-    /// In order of preference: one that has failed is asked again after a while.
-    pub(crate) fn ranked(urls: Vec<Url>, sessions: Vec<usize>, return_after: Duration) -> Self {
-        let failed = Mutex::new(vec![None; urls.len()]);
-        Servers {
-            ranks: Some(Ranks {
-                sessions,
-                failed,
-                return_after,
-            }),
-            ..Servers::new(urls)
-        }
-    }
-
-    /// Which of the client's sessions is that of an address.
-    pub(crate) fn session_at(&self, url: &Url) -> usize {
-        let Some(ranks) = &self.ranks else {
+    /// The region of an address.
+    pub(crate) fn region_at(&self, url: &Url) -> usize {
+        if self.regions.last() == Some(&0) {
             return 0;
-        };
+        }
         let place = self
             .urls
             .iter()
             .position(|one| one.origin() == url.origin());
-        ranks.sessions[place.unwrap_or_else(|| self.preferred())]
+        self.regions[place.unwrap_or_else(|| self.preferred())]
     }
 
     pub(crate) fn len(&self) -> usize {
         self.urls.len()
     }
 
-    /// The place of the server that answered last.
+    /// One of the first region that has not failed lately, else the one that failed first. Within a region it is the one that
+    /// was left longest ago, so a leader stays.
     pub(crate) fn preferred(&self) -> usize {
-        match &self.ranks {
-            Some(ranks) => ranks.first(),
-            None => self.preferred.load(Ordering::Relaxed) % self.urls.len(),
-        }
+        let left = self.left();
+        let rank = |place: &usize| {
+            let Left { turn, failed } = left[*place];
+            (
+                failed.filter(|at| at.elapsed() < self.return_after),
+                self.regions[*place],
+                turn,
+            )
+        };
+        (0..self.len()).min_by_key(rank).unwrap_or_default()
     }
 
     pub(crate) fn url(&self, place: usize) -> &Url {
@@ -101,15 +92,20 @@ impl Servers {
         self.url(place).as_str().trim_end_matches('/')
     }
 
-    /// The next request begins with another server, unless somebody has found one already.
+    /// It has failed: the next request begins with another server.
     pub(crate) fn leave(&self, place: usize) {
-        if let Some(ranks) = &self.ranks {
-            ranks.failed()[place] = Some(Instant::now());
-        }
-        let next = (place + 1) % self.urls.len();
-        let _ = self
-            .preferred
-            .compare_exchange(place, next, Ordering::Relaxed, Ordering::Relaxed);
+        self.look_for_leader(place);
+        self.left()[place].failed = Some(Instant::now());
+    }
+
+    /// It is a follower: the next request begins with another server of its region.
+    pub(crate) fn look_for_leader(&self, place: usize) {
+        let mut left = self.left();
+        left[place].turn = 1 + left.iter().map(|left| left.turn).max().unwrap_or_default();
+    }
+
+    fn left(&self) -> MutexGuard<'_, Vec<Left>> {
+        self.left.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// An address below the server at `place`, from one below another server of the region.
@@ -318,6 +314,20 @@ mod tests {
         let pause = |rounds, dice| all.pause_after(rounds, dice).as_millis();
         assert_eq!((pause(1, 0.0), pause(1, 1.0)), (25, 50));
         assert_eq!((pause(40, 0.0), pause(40, 1.0)), (250, 500));
+    }
+
+    #[test]
+    fn the_leader_is_looked_for_within_the_region_and_not_where_it_has_failed() {
+        let urls =
+            ["http://a", "http://b", "http://c", "http://far"].map(|url| url.parse().unwrap());
+        let servers = Servers::ranked(urls.into(), vec![0, 0, 0, 1], RETURN_AFTER);
+        let next = |()| {
+            servers.look_for_leader(servers.preferred());
+            servers.preferred()
+        };
+        assert_eq!([(); 3].map(next), [1, 2, 0]);
+        servers.leave(1);
+        assert_eq!([(); 3].map(next), [2, 0, 2]);
     }
 
     #[test]

@@ -195,7 +195,7 @@ impl Client {
         })
     }
 
-    /// The address of the server that is asked first: the one that answered last.
+    /// The address of the server that is asked first: the one that answered last, unless it passed a write to its leader.
     #[must_use]
     pub fn server(&self) -> &str {
         self.servers.name(self.servers.preferred())
@@ -214,7 +214,9 @@ impl Client {
     }
 
     fn session_at(&self, url: &Url) -> Option<&Session> {
-        self.sessions.get(self.servers.session_at(url))
+        self.sessions
+            .get(self.servers.region_at(url))
+            .or(self.sessions.first())
     }
 
     /// Whatever `path` answers, as text; `path` begins with a slash. For `/metrics` and the like.
@@ -381,6 +383,9 @@ impl Client {
             return Err(too_slow(server, head_timeout).into());
         };
         let response = sent?;
+        if response.headers().contains_key(header::FOLLOWER) {
+            self.servers.look_for_leader(place);
+        }
         if let (Some(session), Some(token)) = (
             self.session_at(self.servers.url(place)),
             text(response.headers(), header::SESSION),

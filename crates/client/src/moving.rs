@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::attempts::Servers;
+use crate::attempts::{RETURN_AFTER, Servers};
 use crate::client::{Client, Settings};
 use crate::error::ClientError;
 use crate::session::Session;
@@ -33,7 +33,7 @@ impl Default for Moving {
     fn default() -> Self {
         Moving {
             on_move: OnMove::Wait,
-            return_after: Duration::from_secs(30),
+            return_after: RETURN_AFTER,
         }
     }
 }
@@ -50,18 +50,19 @@ impl Client {
     ) -> Result<Self, ClientError> {
         let servers = Vec::from_iter(regions.iter().copied().flatten());
         let mut client = Client::of_region(&servers, settings)?;
-        let sessions = regions.iter().enumerate().flat_map(|(place, servers)| {
-            let session = if moving.on_move == OnMove::Wait {
-                0
-            } else {
-                place
-            };
-            std::iter::repeat_n(session, servers.len())
-        });
+        let ranks = regions
+            .iter()
+            .enumerate()
+            .flat_map(|(rank, servers)| std::iter::repeat_n(rank, servers.len()));
         let urls = (0..servers.len()).map(|place| client.servers.url(place).clone());
-        let servers = Servers::ranked(urls.collect(), sessions.collect(), moving.return_after);
+        let servers = Servers::ranked(urls.collect(), ranks.collect(), moving.return_after);
         client.servers = Arc::new(servers);
-        client.sessions = regions.iter().map(|_| Session::default()).collect();
+        let sessions = if moving.on_move == OnMove::Wait {
+            1
+        } else {
+            regions.len()
+        };
+        client.sessions = (0..sessions).map(|_| Session::default()).collect();
         Ok(client)
     }
 }

@@ -11,7 +11,7 @@ use super::other_site::{NOT_ALLOWED, allowed_origin};
 use super::{Protocol, Refused};
 
 const EXPOSED: &str = "etag, location, retry-after, idempotent-replayed, atoll-session, atoll-context, atoll-cursor, \
-                       atoll-dot, atoll-home, atoll-expires-at, atoll-merge-failed";
+                       atoll-dot, atoll-home, atoll-follower, atoll-expires-at, atoll-merge-failed";
 
 /// A page's request for data, or its question whether it may send one.
 pub(super) struct Page {

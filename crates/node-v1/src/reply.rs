@@ -18,6 +18,7 @@ use atoll_node_http::problem::Refused;
 pub(crate) const SESSION: HeaderName = HeaderName::from_static(header::SESSION);
 pub(crate) const CONTEXT: HeaderName = HeaderName::from_static(header::CONTEXT);
 pub(crate) const HOME: HeaderName = HeaderName::from_static(header::HOME);
+pub(crate) const FOLLOWER: HeaderName = HeaderName::from_static(header::FOLLOWER);
 pub(crate) const DOT: HeaderName = HeaderName::from_static(header::DOT);
 pub(crate) const REPLAYED: HeaderName = HeaderName::from_static(header::REPLAYED);
 

@@ -299,12 +299,15 @@ pub(crate) async fn submit_and(
     };
     let outcome = match may_stay {
         Err(error) => Err(error).into(),
-        Ok(()) if was_forwarded => http.data().write_here(write).await.into(),
+        Ok(()) if was_forwarded => Box::pin(http.data().write_here(write)).await.into(),
         Ok(()) => http.data().write(write).await,
     };
     let answered = answer(outcome.result.map_err(Refused::from));
     let mut response = answered.unwrap_or_else(IntoResponse::into_response);
     if let Some(vector) = outcome.leader_vector {
+        response
+            .headers_mut()
+            .insert(reply::FOLLOWER, HeaderValue::from_static("true"));
         response
             .extensions_mut()
             .insert(session::LeaderVector(vector));

@@ -36,6 +36,8 @@ class Server:
     address: str
     region: int
     failed_at: float = float("-inf")
+    left_at: float = float("-inf")
+    """When it last failed, or passed a write to its leader."""
 
 
 @dataclass
@@ -107,13 +109,13 @@ class Regions:
         raise error
 
     def avoid(self, server: Server) -> None:
-        server.failed_at = time.monotonic()
+        server.failed_at = server.left_at = time.monotonic()
 
     def _choose(self, region: int | None) -> Server:
-        """The first that has not failed lately, else the one whose failure is oldest."""
+        """One of the first region that has not failed lately, else the one whose failure is oldest. A leader is never left, so it stays."""
         lately = time.monotonic() - self._return_after
         possible = [server for server in self._servers if region in (None, server.region)]
-        return min(possible, key=lambda server: max(server.failed_at, lately))
+        return min(possible, key=lambda server: (max(server.failed_at, lately), server.region, server.left_at))
 
     def _attempt(self, call: Call, server: Server, seconds: float) -> Answer:
         headers = {"atoll-timeout": f"{int(1000 * min(WAIT_SECONDS, seconds / 2))}ms", **call.headers}
@@ -133,6 +135,8 @@ class Regions:
             is_unsent = isinstance(error, httpx.ConnectError | httpx.ConnectTimeout | httpx.PoolTimeout)
             reason = "OutcomeUnknown" if call.writes and not is_unsent else "Unreachable"
             raise AtollError(reason, f"no answer from {server.address}: {error!r}") from error
+        if "atoll-follower" in response.headers:
+            server.left_at = time.monotonic()
         refusal = None if response.is_success else refusal_of(response, call)
         # The session of a region that is behind or failing would only make the others wait.
         if (new := response.headers.get("atoll-session")) and not (refusal and refusal.reason in ELSEWHERE | LATER | UNKNOWN):

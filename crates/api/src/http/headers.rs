@@ -14,6 +14,8 @@ pub mod header {
     pub const CONSISTENCY: &str = "atoll-consistency";
     /// On answers to writes: the home region that decided it.
     pub const HOME: &str = "atoll-home";
+    /// `true` on answers to writes that the node passed to its region's leader: another node would answer sooner.
+    pub const FOLLOWER: &str = "atoll-follower";
     /// On reads: why the merge function failed, so that the policy `otherwise` is shown.
     pub const MERGE_FAILED: &str = "atoll-merge-failed";
     /// A length of time such as `30m`, or `never`: on writes, how long the key lives.
