@@ -1123,6 +1123,37 @@ spec:
                               maxProperties: 64
                               type: object
                           type: object
+                        rocksdb:
+                          description: What RocksDB takes, in place of what follows from `resources`.
+                          nullable: true
+                          properties:
+                            backgroundJobs:
+                              description: Flushes and compactions at once. Needs nodes of 0.3.0.
+                              format: uint8
+                              maximum: 255.0
+                              minimum: 1.0
+                              nullable: true
+                              type: integer
+                            bufferSize:
+                              description: All write buffers.
+                              maxLength: 40
+                              nullable: true
+                              pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                              type: string
+                            cacheSize:
+                              description: The block cache, with indexes and filters.
+                              maxLength: 40
+                              nullable: true
+                              pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                              type: string
+                            openFiles:
+                              description: Files that stay open. Needs nodes of 0.3.0.
+                              format: uint16
+                              maximum: 65535.0
+                              minimum: 1.0
+                              nullable: true
+                              type: integer
+                          type: object
                         service:
                           description: The Service for clients.
                           nullable: true
@@ -2282,6 +2313,37 @@ spec:
                           x-kubernetes-int-or-string: true
                         maxProperties: 64
                         type: object
+                    type: object
+                  rocksdb:
+                    description: What RocksDB takes, in place of what follows from `resources`.
+                    nullable: true
+                    properties:
+                      backgroundJobs:
+                        description: Flushes and compactions at once. Needs nodes of 0.3.0.
+                        format: uint8
+                        maximum: 255.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
+                      bufferSize:
+                        description: All write buffers.
+                        maxLength: 40
+                        nullable: true
+                        pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                        type: string
+                      cacheSize:
+                        description: The block cache, with indexes and filters.
+                        maxLength: 40
+                        nullable: true
+                        pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                        type: string
+                      openFiles:
+                        description: Files that stay open. Needs nodes of 0.3.0.
+                        format: uint16
+                        maximum: 65535.0
+                        minimum: 1.0
+                        nullable: true
+                        type: integer
                     type: object
                   service:
                     description: The Service for clients.

@@ -1700,6 +1700,39 @@ spec:
                               maxProperties: 64
                               type: object
                           type: object
+                        rocksdb:
+                          description: What RocksDB takes, in place of what follows
+                            from `resources`.
+                          nullable: true
+                          properties:
+                            backgroundJobs:
+                              description: Flushes and compactions at once. Needs
+                                nodes of 0.3.0.
+                              format: uint8
+                              maximum: 255
+                              minimum: 1
+                              nullable: true
+                              type: integer
+                            bufferSize:
+                              description: All write buffers.
+                              maxLength: 40
+                              nullable: true
+                              pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                              type: string
+                            cacheSize:
+                              description: The block cache, with indexes and filters.
+                              maxLength: 40
+                              nullable: true
+                              pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                              type: string
+                            openFiles:
+                              description: Files that stay open. Needs nodes of 0.3.0.
+                              format: uint16
+                              maximum: 65535
+                              minimum: 1
+                              nullable: true
+                              type: integer
+                          type: object
                         service:
                           description: The Service for clients.
                           nullable: true
@@ -2897,6 +2930,39 @@ spec:
                           x-kubernetes-int-or-string: true
                         maxProperties: 64
                         type: object
+                    type: object
+                  rocksdb:
+                    description: What RocksDB takes, in place of what follows from
+                      `resources`.
+                    nullable: true
+                    properties:
+                      backgroundJobs:
+                        description: Flushes and compactions at once. Needs nodes
+                          of 0.3.0.
+                        format: uint8
+                        maximum: 255
+                        minimum: 1
+                        nullable: true
+                        type: integer
+                      bufferSize:
+                        description: All write buffers.
+                        maxLength: 40
+                        nullable: true
+                        pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                        type: string
+                      cacheSize:
+                        description: The block cache, with indexes and filters.
+                        maxLength: 40
+                        nullable: true
+                        pattern: ^[0-9]+(\.[0-9]{1,9})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                        type: string
+                      openFiles:
+                        description: Files that stay open. Needs nodes of 0.3.0.
+                        format: uint16
+                        maximum: 65535
+                        minimum: 1
+                        nullable: true
+                        type: integer
                     type: object
                   service:
                     description: The Service for clients.

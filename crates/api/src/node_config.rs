@@ -9,6 +9,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
+use std::num::{NonZeroU8, NonZeroU16};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -214,7 +215,7 @@ pub struct IdempotencyConfig {
     pub max_keys: u64,
 }
 
-/// Bounds of what clients may do.
+/// Bounds of what clients and the storage may do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Limits {
@@ -222,16 +223,27 @@ pub struct Limits {
     pub connections: usize,
     /// Writes waiting to be proposed.
     pub pending_writes: usize,
+    /// Flushes and compactions at once; absent: by the CPUs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub background_jobs: Option<NonZeroU8>,
+    /// Files that the storage keeps open; absent: by the limit of the process.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub open_files: Option<NonZeroU16>,
 }
 
-/// How much memory the storage may take.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// The variable that says how much memory a node plans with, such as `4Gi`.
+pub const MEMORY_VARIABLE: &str = "ATOLL_MEMORY";
+
+/// How much memory the storage may take. What is absent follows from the pod or machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct MemoryConfig {
     /// Bytes of the block cache.
-    pub cache_bytes: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cache_bytes: Option<usize>,
     /// Bytes of all write buffers.
-    pub buffer_bytes: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub buffer_bytes: Option<usize>,
 }
 
 /// Faults for tests.
@@ -298,15 +310,8 @@ impl Default for Limits {
         Limits {
             connections: 4096,
             pending_writes: 8192,
-        }
-    }
-}
-
-impl Default for MemoryConfig {
-    fn default() -> Self {
-        MemoryConfig {
-            cache_bytes: 32 << 20,
-            buffer_bytes: 32 << 20,
+            background_jobs: None,
+            open_files: None,
         }
     }
 }

@@ -3,7 +3,7 @@
 //! - [`surroundings`]: network, disk, wall clock and threads, which a simulator replaces; [`clock`]: the time
 //! - [`tasks`] end with the node; [`chores`] are those that it needs for as long as it runs
 //! - [`config`]: what it is told; [`tls`]: certificates, who is taken, and who was not; [`telemetry`]: the instruments
-//! - [`subscribers`]: who listens to what; [`limits`]: what the storage can do at best
+//! - [`subscribers`]: who listens to what; [`limits`]: what the storage can do at best; [`sizing`]: what it takes
 #![allow(
     missing_docs,
     reason = "what is public here is for the other crates of a node"
@@ -13,6 +13,7 @@ pub mod chores;
 pub mod clock;
 pub mod config;
 pub mod limits;
+pub mod sizing;
 pub mod subscribers;
 pub mod surroundings;
 pub mod tasks;

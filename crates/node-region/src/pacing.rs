@@ -4,12 +4,13 @@
 use std::sync::Arc;
 
 use atoll_core::revisions::CHUNK_BYTES;
+use atoll_node_host::sizing;
 
 use crate::node::LocalRegion;
 
 /// A chunk is in Raft's log, in the log of entries and in its slot.
 const COPIES: usize = 3;
-/// Chunks are flushed once they take a fifth of the write buffers.
+/// Chunks are flushed once they take a fifth of the write buffers: of the declared ones, or else of the least.
 const SHARE_OF_BUFFERS: usize = 5;
 
 impl LocalRegion {
@@ -25,6 +26,7 @@ impl LocalRegion {
         self.config
             .memory
             .buffer_bytes
+            .unwrap_or(sizing::LEAST_BYTES)
             .div_ceil(SHARE_OF_BUFFERS * COPIES * CHUNK_BYTES)
             .max(1)
     }

@@ -14,7 +14,7 @@ use atoll_api::manifest::RegionName;
 use atoll_client::NodeClient;
 use atoll_node_data::Data;
 use atoll_store::damage::{self, SetAside, Spare};
-use atoll_store::engine::{Engine, Memory, OpenError, RocksEngine, Settings};
+use atoll_store::engine::{Engine, OpenError, RocksEngine};
 use atoll_store::log::LogReader;
 use atoll_store::{Region, StoreError};
 
@@ -25,6 +25,7 @@ use atoll_node_access::Door;
 use atoll_node_data::{functions, restore};
 use atoll_node_host::clock::Clock;
 use atoll_node_host::config::NodeConfig;
+use atoll_node_host::sizing;
 use atoll_node_host::surroundings::{Listener, Surroundings};
 use atoll_node_host::tasks::Tasks;
 use atoll_node_host::tls::{self, NodeTls};
@@ -449,10 +450,7 @@ async fn open_engine(
     if let Some(engine) = &surroundings.engine {
         return Ok((Arc::clone(engine), Vec::new()));
     }
-    let settings = Settings {
-        memory: Memory::new(config.memory.cache_bytes, config.memory.buffer_bytes),
-        ..Settings::default()
-    };
+    let settings = sizing::settings(config).map_err(StartError::Config)?;
     let failed = |error: std::io::Error| StartError::Data {
         data: config.data.clone(),
         problem: error.to_string(),

@@ -112,7 +112,8 @@ pub use status::{
     CollectionStatus, GeoStoreStatus, RegionState, RegionStatus, ReplicationLinkStatus,
 };
 pub use template::{
-    LogFormat, LogTemplate, NodeTemplate, ServiceTemplate, ServiceType, StorageTemplate,
+    LogFormat, LogTemplate, NodeTemplate, RocksdbTemplate, ServiceTemplate, ServiceType,
+    StorageTemplate,
 };
 pub use time_span::{InvalidTimeSpan, TimeSpan};
 pub use tls::{ClientTls, SecretRef, TlsMode, TlsSpec};

@@ -1,8 +1,9 @@
 //! What a region's nodes look like: the store's template, and a region's differences.
 //!
-//! Without Kubernetes only `storage` means something; the rest is carried along unread.
+//! Without Kubernetes only `storage` and `rocksdb` mean something; the rest is carried along unread.
 
 use std::collections::BTreeMap;
+use std::num::{NonZeroU8, NonZeroU16};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -42,6 +43,9 @@ pub struct NodeTemplate {
         schemars(with = "Option<k8s_openapi::api::core::v1::ResourceRequirements>")
     )]
     pub resources: Option<Value>,
+    /// What RocksDB takes, in place of what follows from `resources`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rocksdb: Option<RocksdbTemplate>,
     /// Labels of the machines that pods may run on, besides `kubernetes.io/os: linux`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node_selector: Option<BTreeMap<String, String>>,
@@ -157,6 +161,25 @@ pub enum ServiceType {
     LoadBalancer,
 }
 
+/// What a node's RocksDB takes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct RocksdbTemplate {
+    /// The block cache, with indexes and filters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cache_size: Option<ByteSize>,
+    /// All write buffers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub buffer_size: Option<ByteSize>,
+    /// Flushes and compactions at once. Needs nodes of 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub background_jobs: Option<NonZeroU8>,
+    /// Files that stay open. Needs nodes of 0.3.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open_files: Option<NonZeroU16>,
+}
+
 /// A node's log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
@@ -211,6 +234,7 @@ impl NodeTemplate {
             image_pull_policy,
             image_pull_secrets,
             resources,
+            rocksdb,
             node_selector,
             priority_class_name,
             affinity,
@@ -230,6 +254,7 @@ impl NodeTemplate {
         NodeTemplate {
             labels: merged(self.labels.as_ref(), labels.as_ref(), by_name),
             service: service.as_ref().or(self.service.as_ref()).cloned(),
+            rocksdb: rocksdb.or(self.rocksdb),
             log: log.as_ref().or(self.log.as_ref()).cloned(),
             env: env.as_ref().or(self.env.as_ref()).cloned(),
             volumes: volumes.as_ref().or(self.volumes.as_ref()).cloned(),

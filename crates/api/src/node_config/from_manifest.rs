@@ -7,7 +7,7 @@ use super::{
     AskAfter, ConflictRetention, IdempotencyConfig, Limits, LogRetentionConfig, MemoryConfig,
     NodeConfig, ObjectivesConfig, OtlpConfig, StoreConfig, TelemetryConfig, TopologyConfig,
 };
-use crate::manifest::{RegionName, RestoreFromSpec, Role, StoreManifest, TelemetrySpec};
+use crate::manifest::{ByteSize, RegionName, RestoreFromSpec, Role, StoreManifest, TelemetrySpec};
 
 impl NodeConfig {
     /// The file of a node of `region`, with the manifest's topology and settings.
@@ -21,7 +21,12 @@ impl NodeConfig {
         listen: SocketAddr,
         data: PathBuf,
     ) -> NodeConfig {
-        let role = manifest.region(region.as_str()).map(|region| region.role);
+        let declared = manifest.region(region.as_str());
+        let role = declared.map(|region| region.role);
+        let rocksdb = declared
+            .and_then(|region| region.template.rocksdb)
+            .unwrap_or_default();
+        let bytes = |size: ByteSize| usize::try_from(size.as_bytes()).unwrap_or(usize::MAX);
         let first = manifest
             .regions
             .iter()
@@ -66,8 +71,15 @@ impl NodeConfig {
             telemetry: telemetry(&manifest.telemetry),
             idempotency: IdempotencyConfig::default(),
             ask_after: AskAfter::default(),
-            limits: Limits::default(),
-            memory: MemoryConfig::default(),
+            limits: Limits {
+                background_jobs: rocksdb.background_jobs,
+                open_files: rocksdb.open_files,
+                ..Limits::default()
+            },
+            memory: MemoryConfig {
+                cache_bytes: rocksdb.cache_size.map(bytes),
+                buffer_bytes: rocksdb.buffer_size.map(bytes),
+            },
             testing: None,
         }
     }

@@ -1,6 +1,7 @@
 //! What a template adds to a pod, and what new regions get by default.
 
 use atoll_api::manifest::LogFormat;
+use atoll_api::node_config::MEMORY_VARIABLE;
 use serde_json::{Value, json};
 
 use super::Parts;
@@ -21,10 +22,18 @@ pub(super) fn add_to(pod: &mut Value, parts: &Parts<'_>) {
         .map(|level| json!({ "name": "ATOLL_LOG", "value": level }));
     let format = (log.format == Some(LogFormat::Json))
         .then(|| json!({ "name": "ATOLL_LOG_FORMAT", "value": "json" }));
+    // A node finds its limit by itself, but not its request. Older regions would restart for the variable.
+    let request = template
+        .resources
+        .as_ref()
+        .and_then(|resources| resources.pointer("/requests/memory"));
+    let memory = (request.is_some() && parts.plan.has_defaults).then(|| {
+        json!({ "name": MEMORY_VARIABLE, "valueFrom": { "resourceFieldRef": { "resource": "requests.memory", "divisor": "1" } } })
+    });
     extend(
         &mut container["env"],
         "name",
-        Some(level.into_iter().chain(format).collect()),
+        Some(memory.into_iter().chain(level).chain(format).collect()),
     );
     extend(&mut container["env"], "name", template.env.clone());
     if parts.plan.has_defaults {

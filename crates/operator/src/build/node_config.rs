@@ -49,13 +49,17 @@ pub(super) fn of(parts: &Parts<'_>, ordinal: u8) -> NodeConfig {
 /// What takes a restart to change. Its text is hashed, so any change of its form restarts all pods.
 pub(super) fn settings_of(parts: &Parts<'_>) -> Value {
     let config = of_region(parts);
-    json!({
+    let mut settings = json!({
         "failoverAfter": config.failover_after,
         "objectives": config.objectives,
         "conflictRetention": config.conflict_retention,
         "logRetention": config.log_retention,
         "telemetry": config.telemetry,
-    })
+    });
+    if let Some(rocksdb) = parts.region.template.rocksdb {
+        settings["rocksdb"] = json!(rocksdb);
+    }
+    settings
 }
 
 /// What the manifest decides for all nodes of the region.

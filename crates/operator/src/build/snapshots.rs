@@ -360,6 +360,30 @@ fn a_template_adds_variables_volumes_and_a_service() {
 }
 
 #[test]
+fn a_node_is_told_its_request_and_restarts_for_another_cache() {
+    let requesting = pod(
+        &with("resources: { requests: { memory: 4Gi } }"),
+        PodDefaults::default(),
+    );
+    let variables = requesting["containers"][0]["env"].to_string();
+    assert!(variables.contains("ATOLL_MEMORY") && variables.contains("requests.memory"));
+    let [small, large] = ["1Mi", "1Gi"].map(|size| {
+        with(&format!(
+            "rocksdb: {{ cacheSize: {size}, backgroundJobs: 3 }}"
+        ))
+    });
+    let files = text(&small, &["ConfigMap"]);
+    assert!(
+        files.contains("cacheBytes: 1048576") && files.contains("backgroundJobs: 3"),
+        "{files}"
+    );
+    assert_ne!(
+        text(&small, &["StatefulSet"]),
+        text(&large, &["StatefulSet"])
+    );
+}
+
+#[test]
 fn only_new_regions_get_default_requests() {
     let declared = declared(THREE);
     let mut plan = plan(&declared, &Observed::default());

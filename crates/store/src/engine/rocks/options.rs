@@ -1,9 +1,9 @@
 //! How RocksDB is set up, and why. What is not set here is RocksDB's default.
 
 use rocksdb::{
-    BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, DBRecoveryMode,
-    DEFAULT_COLUMN_FAMILY_NAME, DataBlockIndexType, LogLevel, LruCacheOptions, Options,
-    ReadOptions, WriteBufferManager, WriteOptions,
+    BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType,
+    DBRecoveryMode, DEFAULT_COLUMN_FAMILY_NAME, DataBlockIndexType, LogLevel, LruCacheOptions,
+    Options, ReadOptions, WriteBufferManager, WriteOptions,
 };
 
 use super::super::Family;
@@ -21,6 +21,8 @@ pub struct Settings {
     pub reserve_bytes: u64,
     /// Files that RocksDB keeps open.
     pub open_files: u16,
+    /// Flushes and compactions at once.
+    pub background_jobs: u8,
     /// Whether table files are known to be damaged: they are opened when they are read, and never compacted.
     pub salvages: bool,
 }
@@ -31,6 +33,7 @@ impl Default for Settings {
             memory: Memory::default(),
             reserve_bytes: 256 << 20,
             open_files: 256,
+            background_jobs: 2,
             salvages: false,
         }
     }
@@ -52,8 +55,8 @@ impl Memory {
     pub fn new(cache_bytes: usize, buffer_bytes: usize) -> Self {
         let mut cache = LruCacheOptions::default();
         cache.set_capacity(cache_bytes);
-        // RocksDB's 64 shards would be too small each for one large index.
-        cache.set_num_shard_bits(3);
+        // Of a small cache, each of RocksDB's 64 shards would hold no long value.
+        cache.set_num_shard_bits(if cache_bytes < 1 << 30 { 3 } else { 6 });
         Self {
             cache: Cache::new_lru_cache_opts(&cache),
             // No stalls: one engine's writers would wait for another's flush. A family's own bound stalls them.
@@ -91,7 +94,7 @@ pub(super) fn database(settings: &Settings, create: bool) -> Options {
     options.set_paranoid_checks(!settings.salvages);
 
     options.set_write_buffer_manager(&settings.memory.buffers);
-    options.set_max_background_jobs(2);
+    options.set_max_background_jobs(settings.background_jobs.into());
     options.set_max_open_files(settings.open_files.into());
     options.set_skip_stats_update_on_db_open(true);
     // Writes files back as they grow, so that a flush does not end in one long fsync.
@@ -201,13 +204,17 @@ fn of_family(settings: &Settings, family: Family) -> Options {
             }
         }
     }
-    if family == Family::State {
-        // A long value gets a block of its own, so its neighbours are read without it. The crate has no setter for this.
-        let own_blocks =
-            options.get_options_from_string("block_based_table_factory={block_size_deviation=99}");
-        return own_blocks.expect("RocksDB knows the option");
-    }
+    // The crate has no setters for these.
+    let more = match family {
+        // A long value gets a block of its own, so its neighbours are read without it.
+        Family::State => "block_based_table_factory={block_size_deviation=99}",
+        // Each file of the last level would be written once more, only to clear its sequence numbers. Most are gone in a day.
+        Family::Log | Family::Arrival => "bottommost_file_compaction_delay=86400",
+        Family::Raft | Family::Meta | Family::History | Family::Ledger => return options,
+    };
     options
+        .get_options_from_string(more)
+        .expect("RocksDB knows the option")
 }
 
 fn table(settings: &Settings, family: Family) -> BlockBasedOptions {
@@ -217,11 +224,17 @@ fn table(settings: &Settings, family: Family) -> BlockBasedOptions {
     // Else indexes and filters would be outside the bound.
     table.set_cache_index_and_filter_blocks(true);
     table.set_pin_l0_filter_and_index_blocks_in_cache(true);
+    // In parts of one block: where they outgrow the cache, a lookup would read a file's whole index and filter.
+    table.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
+    table.set_pin_top_level_index_and_filter(true);
     if is_asked_in_vain(family) {
+        table.set_partition_filters(true);
         table.set_bloom_filter(10.0, false);
         table.set_optimize_filters_for_memory(true);
     }
     if family == Family::State {
+        // A lookup that misses the cache reads and unpacks a whole block.
+        table.set_block_size(4 << 10);
         // A lookup finds its place in a block by hash and passes over three records at most, each a cache miss.
         table.set_data_block_index_type(DataBlockIndexType::BinaryAndHash);
         table.set_block_restart_interval(4);
