@@ -148,7 +148,7 @@ impl Data {
         let written = if catalog.is_held(&request) {
             Box::pin(self.node().write_by_majority(request, within)).await?
         } else if catalog.has_minimum_for(&request) {
-            self.write_with_rights(request, within).await?
+            Box::pin(self.write_with_rights(request, within)).await?
         } else {
             self.node().write(request).await?
         };

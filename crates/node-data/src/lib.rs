@@ -85,6 +85,7 @@ use atoll_node_access::{Actor, Proof};
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::rounds::Rounds;
 pub use atoll_node_raft::write_error::{WriteError, reason_of_rejection};
+use atoll_node_raft::write_stream::WriteStreams;
 use atoll_node_region::node::LocalRegion;
 
 /// Reads at once that may be as long as an answer; others wait.
@@ -108,6 +109,7 @@ struct Shared {
     read_index: Rounds<Result<u64, CallError>>,
     /// The last leader that lacked the calls of followers.
     outdated: Mutex<Option<Leader>>,
+    write_streams: WriteStreams,
     home_clients: home_call::Clients,
     functions: functions::Functions,
     folds: Semaphore,
@@ -121,6 +123,7 @@ impl Data {
     pub fn new(node: Arc<LocalRegion>) -> Data {
         let shared = Shared {
             users: access::Users::new(&node),
+            write_streams: WriteStreams::new(node.region_nodes.clone(), node.identity.clone()),
             node,
             reads: Semaphore::new(READS_MAX),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),

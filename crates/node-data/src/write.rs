@@ -81,8 +81,16 @@ impl Data {
 
     async fn send(&self, leader: &Leader, write: &Write) -> Result<WriteOutcome, CallError> {
         let within = ANSWER_WITHIN + write.within * WAITS;
-        let answer = self.call(leader, WRITE_PATH, message::encode_write(write), within);
-        message::decode_outcome(answer.await?, write).ok_or(CallError::Unanswered)
+        let message = message::encode_write(write);
+        let answer = match self.0.write_streams.send(leader, &message) {
+            Some(outcome) => match tokio::time::timeout(within, outcome).await {
+                Ok(Ok(outcome)) if outcome.is_empty() => return Err(CallError::NotTaken),
+                Ok(Ok(outcome)) => outcome,
+                Ok(Err(_)) | Err(_) => return Err(CallError::Unanswered),
+            },
+            None => Box::pin(self.call(leader, WRITE_PATH, message, within)).await?,
+        };
+        message::decode_outcome(answer, write).ok_or(CallError::Unanswered)
     }
 
     /// The leader's answer to a write that a follower sent; `None` when the message cannot be read.

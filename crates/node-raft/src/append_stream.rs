@@ -1,4 +1,4 @@
-//! Appends and their answers by turns in one HTTP/2 stream, each behind its length (4 bytes, big-endian).
+//! Appends and their answers by turns in one HTTP/2 stream.
 //!
 //! The messages are those of the call `append`, without the cost of a request each. Whatever goes wrong ends the stream.
 //! The leader then makes that call, which names the error, and which a follower of the first release understands.
@@ -7,17 +7,17 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use axum::body::Body;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use http::{HeaderMap, StatusCode};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use tokio_util::codec::{Decoder as _, Encoder as _, LengthDelimitedCodec};
 use tokio_util::sync::CancellationToken;
 
 use atoll_client::{NodeAnswer, NodeClient};
 
 use super::Group;
+use super::frames::{Frames, frame};
 use super::network::MESSAGE_BYTES_MAX;
 use super::serve;
 
@@ -45,8 +45,8 @@ impl AppendStream {
         message: Bytes,
     ) -> Option<Self> {
         let (messages, mut queued) = mpsc::channel(1);
-        let (mut frames, opened) = (Frames::new(), Instant::now());
-        messages.try_send(frames.frame(message)?).ok()?;
+        let (frames, opened) = (Frames::new(MESSAGE_BYTES_MAX), Instant::now());
+        messages.try_send(frame(&message)).ok()?;
         let body = stream::poll_fn(move |cx| queued.poll_recv(cx)).map(Ok::<_, Infallible>);
         let answers = client
             .stream(address, PATH, envelope, body, USED_FOR)
@@ -65,16 +65,16 @@ impl AppendStream {
     }
 
     /// Sends the next message, once the last one was answered.
-    pub(super) fn send(mut self, message: Bytes) -> Option<Self> {
-        self.messages.try_send(self.frames.frame(message)?).ok()?;
+    pub(super) fn send(self, message: &[u8]) -> Option<Self> {
+        self.messages.try_send(frame(message)).ok()?;
         Some(self)
     }
 
     /// Takes the stream along: if the wait is given up, the answer cannot be taken for that of a later message.
     pub(super) async fn answer(mut self) -> Option<(Bytes, Self)> {
         loop {
-            let chunk = self.answers.next().await?.ok()?;
-            if let Some(answer) = self.frames.push(&chunk).ok()? {
+            self.frames.push(&self.answers.next().await?.ok()?);
+            if let Some(answer) = self.frames.pop().ok()? {
                 return Some((answer, self));
             }
         }
@@ -88,20 +88,28 @@ pub fn answer(
     messages: Body,
     stopping: CancellationToken,
 ) -> Body {
-    let state = (group, full_disk, messages.into_data_stream(), Frames::new());
+    let held = group.streams.hold();
+    let state = (
+        group,
+        full_disk,
+        messages.into_data_stream(),
+        Frames::new(MESSAGE_BYTES_MAX),
+        held,
+    );
     let answers = stream::unfold(
         state,
-        |(group, full_disk, mut messages, mut frames)| async move {
+        |(group, full_disk, mut messages, mut frames, held)| async move {
             let message = loop {
                 let chunk = tokio::time::timeout(IDLE_AFTER, messages.next()).await;
-                if let Some(message) = frames.push(&chunk.ok()??.ok()?).ok()? {
+                frames.push(&chunk.ok()??.ok()?);
+                if let Some(message) = frames.pop().ok()? {
                     break message;
                 }
             };
             let answer = serve::append(&group, full_disk(), message).await;
             Some((
-                frames.frame(answer.ok()?)?,
-                (group, full_disk, messages, frames),
+                frame(&answer.ok()?),
+                (group, full_disk, messages, frames, held),
             ))
         },
     );
@@ -110,37 +118,4 @@ pub fn answer(
             .take_until(stopping.cancelled_owned())
             .map(Ok::<_, Infallible>),
     )
-}
-
-struct Frames {
-    codec: LengthDelimitedCodec,
-    received: BytesMut,
-}
-
-impl Frames {
-    fn new() -> Self {
-        let mut codec = LengthDelimitedCodec::new();
-        codec.set_max_frame_length(MESSAGE_BYTES_MAX);
-        Frames {
-            codec,
-            received: BytesMut::new(),
-        }
-    }
-
-    fn frame(&mut self, message: Bytes) -> Option<Bytes> {
-        let mut frame = BytesMut::new();
-        self.codec.encode(message, &mut frame).ok()?;
-        Some(frame.freeze())
-    }
-
-    /// The message that `chunk` completes. Nothing follows a message before it is answered.
-    fn push(&mut self, chunk: &[u8]) -> std::io::Result<Option<Bytes>> {
-        self.received.extend_from_slice(chunk);
-        let message = self.codec.decode(&mut self.received)?;
-        if message.is_some() {
-            // A follower keeps recent entries, and with them all of the buffer that they lie in.
-            self.received = BytesMut::new();
-        }
-        Ok(message.map(BytesMut::freeze))
-    }
 }

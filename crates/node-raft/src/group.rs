@@ -19,6 +19,7 @@ use super::member::{RegionNode, RegionNodes};
 use super::network::Network;
 use super::recovery::Recovery;
 use super::rounds::Rounds;
+use super::succession::Streams;
 use super::{Proposal, Raft, StateMachine, TypeConfig, log_store};
 use crate::published::Published;
 use crate::write_error::WriteError;
@@ -50,6 +51,7 @@ pub struct Group {
     pub(super) kept: u64,
     /// Bytes of the commands appended since the start.
     pub(super) appended: Arc<AtomicU64>,
+    pub(super) streams: Streams,
     leadership: watch::Receiver<bool>,
     reads: Arc<Rounds<Result<u64, NotCurrent>>>,
 }
@@ -166,6 +168,7 @@ impl Group {
             network,
             kept,
             appended,
+            streams: Streams::default(),
             leadership,
             reads: Arc::default(),
         })

@@ -6,9 +6,10 @@
 //! - `member`: who the nodes are, `changing`: how they change; `group`: this node's part in it, who leads, reads that are
 //!   current; `recovery`: whether it has its state again after a start; `disks`: whether the others have room; `watching`: how it stands
 //! - `log_store`, `state_machine`: what Raft keeps, `syncing`: when it is durable, `purging`: for how long; `codec`: its bytes
-//! - `snapshot`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
+//! - `snapshot`, `progress`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
-//! - `append_stream`, `piggyback`, `rounds`: how they say it with fewer messages
+//! - `append_stream`, `write_stream`, `frames`, `piggyback`, `rounds`: how they say it with fewer messages
+//! - `succession`: who stands when the leader's process is gone
 //! - `proposer` batches writes into commands, `write_error` says why not; `published`: what is known after each commit, with
 //!   its `waiters`, `rates`, `suspects` and `chunks`
 #![allow(
@@ -21,6 +22,7 @@ pub mod changing;
 pub mod chunks;
 mod codec;
 mod disks;
+mod frames;
 pub mod group;
 pub mod levels;
 mod log_store;
@@ -28,6 +30,7 @@ pub mod member;
 mod message;
 pub mod network;
 mod piggyback;
+mod progress;
 pub mod proposer;
 pub mod published;
 pub mod purging;
@@ -39,12 +42,14 @@ pub mod serve;
 mod snapshot;
 pub mod spool;
 mod state_machine;
+pub mod succession;
 pub mod suspects;
 mod syncing;
 mod user_changes;
 mod waiters;
 pub mod watching;
 pub mod write_error;
+pub mod write_stream;
 
 use std::fmt;
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use futures_util::stream::{self, BoxStream, Stream};
+use futures_util::stream::{BoxStream, Stream};
 use http::{HeaderMap, HeaderName, HeaderValue};
 use openraft::AnyError;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -32,6 +32,7 @@ use super::disks::Disks;
 use super::levels::NodeLevels;
 use super::member::RegionNode;
 use super::message::Head;
+use super::progress::{Progress, STALLED_AFTER};
 use super::purging::CatchingUp;
 use super::snapshot::{self, SnapshotData};
 use super::{TypeConfig, message, piggyback};
@@ -50,8 +51,6 @@ pub const MESSAGE_BYTES_MAX: usize = 256 << 20;
 const CALLS_FOR: Duration = Duration::from_secs(5);
 /// What a follower takes of the log in a second, at least; Raft's own limit is a heartbeat, whatever the size.
 const APPENDED_BYTES_PER_SECOND: u32 = 1 << 20;
-/// A whole snapshot is on its way for at most this long.
-pub(super) const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long a node that did not take the state waits for the next. Each costs a flush, during which nothing is applied.
 const SNAPSHOT_PAUSE: Duration = Duration::from_secs(5);
 
@@ -102,6 +101,21 @@ impl Network {
         let members = self.members.get()?.borrow_watched();
         let membership = members.membership_config.membership();
         membership.get_node(&id).cloned()
+    }
+
+    /// A call beside those that Raft makes.
+    pub(super) async fn ask(
+        &self,
+        id: u64,
+        node: &RegionNode,
+        what: &str,
+        body: Bytes,
+        within: Duration,
+    ) -> Result<Bytes, ClientError> {
+        let (address, path) = (self.address_of(node), format!("{PATH}{what}"));
+        self.peers
+            .call(&address, &path, envelope(&self.identity, id), body, within)
+            .await
     }
 
     /// Where this node reaches another one.
@@ -203,7 +217,7 @@ impl Neighbour {
 
     async fn append_in_stream(&mut self, body: Bytes) -> Option<(Bytes, AppendStream)> {
         let stream = match self.appends.take().filter(AppendStream::is_usable) {
-            Some(stream) => stream.send(body),
+            Some(stream) => stream.send(&body),
             None => {
                 let (address, envelope) = (self.address(), self.envelope.clone());
                 Box::pin(AppendStream::open(
@@ -326,9 +340,9 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
             tracing::warn!(node = self.target, address = self.address(), "{why}");
             return Err(Unreachable::new(&AnyError::error(why)).into());
         }
-        if let Some(last) = &snapshot.meta.last_log_id {
-            self.network.catching_up.is_sent(self.target, last.index);
-        }
+        let last = snapshot.meta.last_log_id.map_or(0, |last| last.index);
+        let keep_log = || self.network.catching_up.is_moving(self.target);
+        self.network.catching_up.is_sent(self.target, last);
         let head = Head {
             vote,
             meta: snapshot.meta,
@@ -336,15 +350,18 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
         };
         let head = message::snapshot_head(&head).map_err(|e| unreadable(&e))?;
         let chunks = snapshot::stream(head, snapshot.snapshot).map_err(|e| unreadable(&e))?;
-        let mut chunks = chunks;
-        let body = stream::poll_fn(move |cx| chunks.poll_recv(cx));
+        let (body, progress) = Progress::of(chunks);
         let path = format!("{PATH}snapshot");
         let (address, headers) = (self.address(), self.envelope.clone());
         tracing::info!(node = self.target, address, "a node is sent the state");
         let peers = &self.network.peers;
-        let sending = peers.upload(&address, &path, headers, body, SNAPSHOT_TIMEOUT);
+        let sending = peers.upload(&address, &path, headers, body, Duration::MAX);
         let answer = tokio::select! {
             answer = sending => answer.map_err(|error| self.not_taken(&address, &error))?,
+            () = progress.stalled(keep_log) => {
+                let stalled = ClientError::Timeout { server: address.clone(), timeout: STALLED_AFTER };
+                return Err(self.not_taken(&address, &stalled));
+            }
             closed = cancel => return Err(closed.into()),
         };
         let vote = message::read_vote(answer).map_err(|e| unreadable(&e))?;

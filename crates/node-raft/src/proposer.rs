@@ -133,7 +133,7 @@ async fn next_command(queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
 
 /// The first write wakes the proposer ahead of all other tasks. This lets connections go first for as long as they add
 /// writes, and never waits for one. The first turn only polls the sockets.
-async fn gather(queue: &mpsc::Receiver<Pending>) {
+pub(super) async fn gather<T>(queue: &mpsc::Receiver<T>) {
     tokio::task::yield_now().await;
     for _ in 0..TURNS_MAX {
         let before = queue.len();

@@ -16,12 +16,11 @@ use tokio::time::Instant;
 use atoll_store::engine::{Engine, Family};
 
 use super::group::Group;
-use super::network::SNAPSHOT_TIMEOUT;
 use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
-/// A node that has not moved for so long is not waited for: no state is on its way for longer.
-const MOVES_WITHIN: Duration = SNAPSHOT_TIMEOUT;
+/// A node that has not moved for so long is not waited for.
+const MOVES_WITHIN: Duration = Duration::from_secs(3600);
 
 const BYTES_KEPT: u64 = 64 << 20;
 /// The log is purged in steps of this size.
@@ -145,6 +144,13 @@ impl CatchingUp {
     pub(super) fn is_sent(&self, node: u64, last: u64) {
         let (has, since) = (last, Instant::now());
         self.needs().insert(node, Need { has, since });
+    }
+
+    /// Its state is still on the way.
+    pub(super) fn is_moving(&self, node: u64) {
+        if let Some(need) = self.needs().get_mut(&node) {
+            need.since = Instant::now();
+        }
     }
 
     fn is_empty(&self) -> bool {

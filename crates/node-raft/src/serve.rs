@@ -10,10 +10,10 @@ use openraft::Snapshot;
 
 use atoll_store::engine::Engine;
 
-use super::Group;
 use super::message::{self, Head};
 use super::snapshot::{self, SnapshotData};
 use super::spool::{NotReceived, Spool};
+use super::{Group, succession};
 use atoll_node_host::surroundings::Work;
 
 /// Why a message was not answered.
@@ -67,6 +67,7 @@ pub async fn answer(
             answer.map_err(|error| Unanswered::Refused(error.to_string()))?;
             Bytes::new()
         }
+        succession::CALL => group.judge(&message::read_transfer(body)?).await,
         _ => return Err(Unanswered::Unknown),
     })
 }

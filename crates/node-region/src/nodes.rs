@@ -112,7 +112,9 @@ impl LocalRegion {
 
     /// Makes a node one of the region's, and returns when it has a vote. One whose request breaks off asks again.
     pub async fn admit(&self, applicant: Applicant) -> Result<(), NotChanged> {
-        let late = || NotChanged::Invalid("the node did not catch up; see its log".into());
+        let late = || {
+            NotChanged::Invalid("the node has not caught up within an hour; a copy that is under way goes on, and the node asks again".into())
+        };
         let admitted = tokio::time::timeout(JOIN_WITHIN, self.lead_in(&applicant)).await;
         admitted.unwrap_or_else(|_| Err(late()))
     }

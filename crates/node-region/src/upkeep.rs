@@ -15,7 +15,7 @@ use crate::{
 };
 use atoll_node_host::chores;
 use atoll_node_raft::proposer;
-use atoll_node_raft::purging;
+use atoll_node_raft::{purging, succession};
 
 const DISK_LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 
@@ -44,6 +44,7 @@ impl LocalRegion {
             purging::run(self.group.clone(), Arc::clone(&self.engine)),
         );
         self.chore("propose", proposer::run(group, clock, metrics, waiting));
+        self.chore("watch-leader", succession::run(self.group.clone()));
         self.chore("lead", lead(me(), told));
         if !others.is_empty() {
             self.chore("join-region", nodes::join(me(), others));

@@ -19,9 +19,9 @@ use atoll_node_data::leader::{READ_INDEX_PATH, WRITE_PATH};
 use atoll_node_http::bounds::JSON_DEPTH_MAX;
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json};
-use atoll_node_raft::append_stream;
 use atoll_node_raft::network::{self, MESSAGE_BYTES_MAX};
 use atoll_node_raft::serve::{self, Unanswered};
+use atoll_node_raft::{append_stream, write_stream};
 use atoll_node_region::ephemeral;
 use atoll_node_region::introduction::{self, Introduction};
 use atoll_node_region::nodes::{Applicant, JOIN_PATH, NotChanged};
@@ -33,6 +33,7 @@ pub(crate) fn routes() -> Router<V1> {
         .route(JOIN_PATH, routing::post(join))
         .route(append_stream::PATH, routing::post(appends))
         .route(WRITE_PATH, routing::post(write))
+        .route(write_stream::PATH, routing::post(writes))
         .route(READ_INDEX_PATH, routing::post(read_index))
         .route(ephemeral::PATH, routing::post(exchange))
         .route(&format!("{}{{what}}", network::PATH), message())
@@ -85,6 +86,18 @@ async fn write(http: V1, request: Request) -> Answer {
     let outcome = http.data().serve_write(message.clone()).await;
     let unreadable = || Refused::new(Reason::InvalidValue, "the write cannot be read");
     Ok(Response::new(outcome.ok_or_else(unreadable)?.into()))
+}
+
+/// The same for many. One that was not attempted has an empty outcome.
+async fn writes(http: V1, request: Request) -> Answer {
+    check_envelope(&http, request.headers())?;
+    Ok(Response::new(write_stream::answer(
+        request.into_body(),
+        move |message| {
+            let data = http.data().clone();
+            async move { data.serve_write(message).await.unwrap_or_default() }
+        },
+    )))
 }
 
 async fn read_index(http: V1, request: Request) -> Answer {

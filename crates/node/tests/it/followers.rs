@@ -45,8 +45,8 @@ struct Relay {
 async fn relay(State(relay): State<Arc<Relay>>, request: Request) -> Result<Response, StatusCode> {
     const LOST: StatusCode = StatusCode::BAD_GATEWAY;
     let (parts, body) = request.into_parts();
-    if parts.uri.path() == "/internal/v1/raft-appends" {
-        return Err(StatusCode::NOT_FOUND); // as the first release does: the leader makes calls instead
+    if ["/internal/v1/raft-appends", "/internal/v1/raft-writes"].contains(&parts.uri.path()) {
+        return Err(StatusCode::NOT_FOUND); // as the first release does: nodes make calls instead
     }
     let body = axum::body::to_bytes(body, usize::MAX).await.or(Err(LOST))?;
     let mut path = parts.uri.path_and_query().unwrap().as_str();

@@ -24,6 +24,8 @@ use atoll_client::{Client, Content, ReadOptions, WriteOptions};
 use load::{Load, WRITERS, check, settle};
 use serde_json::json;
 
+const GONE: &str = "the leader's process is gone";
+
 fn collections() -> serde_json::Value {
     json!([{"name": "pages", "type": "Register"}, {"name": "hits", "type": "Counter"}])
 }
@@ -32,7 +34,7 @@ fn collections() -> serde_json::Value {
 async fn a_leader_that_dies_is_replaced_and_nothing_is_lost() {
     let mut nodes = Nodes::start(3, collections(), json!({})).await;
     let load = Load::start(std::slice::from_ref(&nodes));
-    let mut pauses = Vec::new();
+    let (mut pauses, mut has_noticed) = (Vec::new(), false);
     for _ in 0..number("ATOLL_LEADER_KILLS", 4) {
         load.book.more().await;
         let leader = nodes.leader().await;
@@ -49,9 +51,11 @@ async fn a_leader_that_dies_is_replaced_and_nothing_is_lost() {
         })
         .await;
         pauses.push(next - killed);
+        has_noticed |= nodes.nodes.iter().any(|node| node.log().contains(GONE));
         nodes.nodes[leader].start();
         nodes.nodes[leader].ready().await;
     }
+    assert!(has_noticed, "every election waited for the time-out");
     let book = load.end().await;
     check(&nodes.all(), &book).await;
     pauses.sort();
@@ -136,6 +140,19 @@ async fn a_node_that_was_away_too_long_or_lost_its_disk_is_sent_the_state() {
     assert!(holds(&nodes.nodes[away], "b", 100).await);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_of_all_nodes_comes_to_the_leader() {
+    let nodes = Nodes::start(3, collections(), json!({})).await;
+    let leader = nodes.leader().await;
+    let servers = [1, 2, 0].map(|n| nodes.nodes[(leader + n) % 3].client().server().to_owned());
+    let client = Client::of_region(&servers, load::patient()).unwrap();
+    put_many(&client, "a", 9).await;
+    assert_eq!(
+        client.server(),
+        nodes.nodes[nodes.leader().await].client().server()
+    );
+}
+
 async fn put_many(client: &Client, prefix: &str, count: usize) {
     for i in 0..count {
         let (key, value) = (format!("{prefix}{i}"), format!("{i}"));
@@ -192,4 +209,8 @@ async fn a_leader_that_slept_answers_nothing_old() {
             }
         }
     }
+    assert!(
+        nodes.nodes.iter().all(|node| !node.log().contains(GONE)),
+        "a frozen leader was taken for dead"
+    );
 }
