@@ -1708,7 +1708,7 @@ spec:
                             backgroundJobs:
                               description: Flushes and compactions at once. Needs
                                 nodes of 0.3.0.
-                              format: uint8
+                              format: int32
                               maximum: 255
                               minimum: 1
                               nullable: true
@@ -1727,7 +1727,7 @@ spec:
                               type: string
                             openFiles:
                               description: Files that stay open. Needs nodes of 0.3.0.
-                              format: uint16
+                              format: int32
                               maximum: 65535
                               minimum: 1
                               nullable: true
@@ -2939,7 +2939,7 @@ spec:
                       backgroundJobs:
                         description: Flushes and compactions at once. Needs nodes
                           of 0.3.0.
-                        format: uint8
+                        format: int32
                         maximum: 255
                         minimum: 1
                         nullable: true
@@ -2958,7 +2958,7 @@ spec:
                         type: string
                       openFiles:
                         description: Files that stay open. Needs nodes of 0.3.0.
-                        format: uint16
+                        format: int32
                         maximum: 65535
                         minimum: 1
                         nullable: true

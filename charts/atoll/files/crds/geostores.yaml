@@ -1129,7 +1129,7 @@ spec:
                           properties:
                             backgroundJobs:
                               description: Flushes and compactions at once. Needs nodes of 0.3.0.
-                              format: uint8
+                              format: int32
                               maximum: 255.0
                               minimum: 1.0
                               nullable: true
@@ -1148,7 +1148,7 @@ spec:
                               type: string
                             openFiles:
                               description: Files that stay open. Needs nodes of 0.3.0.
-                              format: uint16
+                              format: int32
                               maximum: 65535.0
                               minimum: 1.0
                               nullable: true
@@ -2320,7 +2320,7 @@ spec:
                     properties:
                       backgroundJobs:
                         description: Flushes and compactions at once. Needs nodes of 0.3.0.
-                        format: uint8
+                        format: int32
                         maximum: 255.0
                         minimum: 1.0
                         nullable: true
@@ -2339,7 +2339,7 @@ spec:
                         type: string
                       openFiles:
                         description: Files that stay open. Needs nodes of 0.3.0.
-                        format: uint16
+                        format: int32
                         maximum: 65535.0
                         minimum: 1.0
                         nullable: true

@@ -174,9 +174,11 @@ pub struct RocksdbTemplate {
     pub buffer_size: Option<ByteSize>,
     /// Flushes and compactions at once. Needs nodes of 0.3.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "k8s", schemars(extend("format" = "int32")))]
     pub background_jobs: Option<NonZeroU8>,
     /// Files that stay open. Needs nodes of 0.3.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "k8s", schemars(extend("format" = "int32")))]
     pub open_files: Option<NonZeroU16>,
 }
 
