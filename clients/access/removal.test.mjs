@@ -52,6 +52,11 @@ test("no write that begins after a removal is acknowledged, whoever leads", asyn
     const isKilled = round % KILLED_ONE_IN === 0;
     const end = isKilled && store.processes[leader].kill("SIGKILL") && once(store.processes[leader], "exit");
     const statuses = await Promise.all([...nodes, ...nodes].map((node) => write(token, node)));
+    // Followers that lack the removal may all have passed their writes to the dying leader, and cannot know the outcome.
+    if (isKilled) await until("a follower refuses", async () => {
+      statuses.push(await write(token, nodes.find((node) => node !== leader)));
+      return statuses.at(-1) === 401;
+    });
     assert.ok(!statuses.includes(200) && statuses.includes(401), `round ${round}: ${statuses}`);
     if (isKilled) {
       await end;

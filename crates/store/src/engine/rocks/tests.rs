@@ -237,7 +237,7 @@ fn a_damaged_table_is_a_named_error_when_it_is_read() {
         .filter(|(path, _)| path.extension().is_some_and(|end| end == "sst"))
         .max_by_key(|(_, bytes)| bytes.len())
         .unwrap();
-    bytes[100] ^= 1;
+    bytes[10] ^= 1; // in the first block
     fs::write(&table, bytes).unwrap();
     let rig = RocksRig::on(left);
     match rig.engine().get(Family::State, &[0]) {
