@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs targets of the Makefile side by side: `lanes.py MAKE TARGET...`.
 
-Each lane's output is printed whole when it ends. Then come the lanes' times, and one line that counts all tests.
+Each lane's output is printed whole when it ends. Then come the tests that failed, the lanes' times, and one line that counts all tests.
 """
 
 import re
@@ -15,6 +15,8 @@ from dataclasses import dataclass
 PASSED = re.compile(r"^(?:test result: \w+\. (?=\d+ passed)|ℹ pass )(\d+)", re.MULTILINE)
 FAILED = re.compile(r"^(?:test result: \w+\. \d+ passed; |ℹ fail |ℹ cancelled )(\d+)", re.MULTILINE)
 SKIPPED = re.compile(r"^(?:test result: \w+\. \d+ passed; \d+ failed; |ℹ skipped )(\d+)", re.MULTILINE)
+# How either begins its report of a test that failed, with the first lines of it.
+FAILURE = re.compile(r"^(?:---- .+ stdout ----|test at .+)(?:\n+.+){1,4}", re.MULTILINE)
 
 
 @dataclass(frozen=True)
@@ -42,6 +44,9 @@ def main() -> None:
         for ended in as_completed(running):
             print(ended.result().output, flush=True)
     lanes = [ended.result() for ended in running]
+    for lane in lanes:
+        for failure in FAILURE.findall(lane.output):
+            print(failure[:1000], end="\n\n")
     for lane in lanes:
         verdict = f"FAILED; alone: make {lane.target}" if lane.failures() else "ok"
         print(f"lanes: {lane.target:<14} {lane.seconds:4.0f} s {lane.count(PASSED):5} tests  {verdict}")
