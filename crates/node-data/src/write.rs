@@ -24,6 +24,7 @@ use super::leader::{
 use super::{Data, DataError, lens, message};
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::write_error::WriteError;
+use atoll_node_raft::write_stream::Fate;
 
 impl Data {
     /// Writes, whichever node leads.
@@ -83,10 +84,10 @@ impl Data {
         let within = ANSWER_WITHIN + write.within * WAITS;
         let message = message::encode_write(write);
         let answer = match self.0.write_streams.send(leader, &message) {
-            Some(outcome) => match tokio::time::timeout(within, outcome).await {
-                Ok(Ok(outcome)) if outcome.is_empty() => return Err(CallError::NotTaken),
-                Ok(Ok(outcome)) => outcome,
-                Ok(Err(_)) | Err(_) => return Err(CallError::Unanswered),
+            Some(fate) => match tokio::time::timeout(within, fate).await {
+                Ok(Fate::Answered(outcome)) => outcome,
+                Ok(Fate::NotAttempted) => return Err(CallError::NotTaken),
+                Ok(Fate::Unknown) | Err(_) => return Err(CallError::Unanswered),
             },
             None => Box::pin(self.call(leader, WRITE_PATH, message, within)).await?,
         };

@@ -32,6 +32,28 @@ const USED_FOR: Duration = Duration::from_secs(1);
 const WRITE_BYTES_MAX: usize = 16 << 10;
 /// Of one follower, in all its streams.
 const UNDER_WAY_MAX: usize = 1024;
+/// In place of an outcome, which is never empty.
+const NOT_ATTEMPTED: Bytes = Bytes::new();
+
+/// What became of a write that a stream took.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Fate {
+    Answered(Bytes),
+    /// It had no effect, and may be sent again.
+    NotAttempted,
+    /// It may have been made.
+    Unknown,
+}
+
+impl Fate {
+    async fn of(outcome: oneshot::Receiver<Bytes>) -> Fate {
+        match outcome.await {
+            Ok(outcome) if outcome == NOT_ATTEMPTED => Fate::NotAttempted,
+            Ok(outcome) => Fate::Answered(outcome),
+            Err(_) => Fate::Unknown,
+        }
+    }
+}
 
 /// The follower's end.
 pub struct WriteStreams {
@@ -64,8 +86,12 @@ impl WriteStreams {
         }
     }
 
-    /// `None`: it was not sent. If the outcome never comes, the write may have been made.
-    pub fn send(&self, leader: &Leader, message: &Bytes) -> Option<oneshot::Receiver<Bytes>> {
+    /// `None` if no stream takes it.
+    pub fn send(
+        &self,
+        leader: &Leader,
+        message: &Bytes,
+    ) -> Option<impl Future<Output = Fate> + use<>> {
         if message.len() > WRITE_BYTES_MAX {
             return None;
         }
@@ -81,7 +107,7 @@ impl WriteStreams {
             outcome,
             _room: Arc::clone(&self.room).try_acquire_owned().ok()?,
         };
-        queue.try_send(queued).ok().map(|()| awaited)
+        queue.try_send(queued).ok().map(|()| Fate::of(awaited))
     }
 
     fn open(&self, leader: &Leader) -> Latest {
@@ -104,7 +130,8 @@ impl WriteStreams {
             });
             let (queue, queued) = mpsc::channel(UNDER_WAY_MAX);
             accepted.set(queue).ok()?;
-            carry(queued, until, chunks, outcomes).await
+            carry(queued, until, chunks, outcomes).await;
+            Some(())
         });
         Latest {
             leader: leader.clone(),
@@ -114,13 +141,13 @@ impl WriteStreams {
     }
 }
 
-/// Sends what is queued `until` then, and hands out the outcomes. `None` if the stream broke.
+/// Sends what is queued `until` then, and hands out the outcomes.
 async fn carry(
     mut queue: mpsc::Receiver<Queued>,
     until: Instant,
     chunks: mpsc::Sender<Bytes>,
     outcomes: impl Stream<Item = Bytes>,
-) -> Option<()> {
+) {
     let (outcomes, end) = (
         numbered(outcomes, MESSAGE_BYTES_MAX),
         tokio::time::sleep_until(until),
@@ -132,11 +159,10 @@ async fn carry(
         tokio::select! {
             biased;
             outcome = outcomes.next() => {
-                let Some(Numbered { number, message }) = outcome else {
-                    return sent.is_empty().then_some(());
-                };
+                let Some(Numbered { number, message }) = outcome else { break };
+                let Some(write) = sent.remove(&number) else { break };
                 // Its client may have gone away.
-                let _ = sent.remove(&number)?.outcome.send(message);
+                let _ = write.outcome.send(message);
             }
             () = &mut end, if !queue.is_closed() => queue.close(),
             first = queue.recv(), if chunks.is_some() => {
@@ -151,16 +177,22 @@ async fn carry(
                     frames::put(&mut chunk, &[&number.to_be_bytes(), &queued.message]);
                     sent.insert(number, queued);
                 }
-                chunks.as_ref()?.try_send(chunk.freeze()).ok()?;
+                if chunks.as_ref().is_none_or(|chunks| chunks.try_send(chunk.freeze()).is_err()) {
+                    break;
+                }
             }
         }
     }
+    queue.close();
+    while let Some(unsent) = queue.recv().await {
+        let _ = unsent.outcome.send(NOT_ATTEMPTED);
+    }
 }
 
-/// The leader's end: what `serve` makes of each of the `writes`.
+/// The leader's end: what `serve` makes of each of the `writes`, or `None` if it has not attempted one.
 pub fn answer<F>(writes: Body, serve: impl Fn(Bytes) -> F + Send + 'static) -> Body
 where
-    F: Future<Output = Bytes> + Send + 'static,
+    F: Future<Output = Option<Bytes>> + Send + 'static,
 {
     let chunks = stream::unfold(writes.into_data_stream(), async |mut body| {
         Some((body.next().await?.ok()?, body))
@@ -170,7 +202,7 @@ where
         async move {
             Numbered {
                 number,
-                message: outcome.await,
+                message: outcome.await.unwrap_or(NOT_ATTEMPTED),
             }
         }
     });
@@ -218,7 +250,7 @@ mod tests {
         let body = Body::from_stream(byte_by_byte.map(|byte| Ok::<_, Infallible>(vec![byte])));
         let answers = answer(body, |write| async move {
             tokio::time::sleep(Duration::from_secs(write[0].into())).await;
-            write
+            Some(write)
         });
         let answers = answers.into_data_stream().map(Result::unwrap);
         let answers = answers.take_until(tokio::time::sleep(Duration::from_secs(breaks_after)));
@@ -236,7 +268,7 @@ mod tests {
             Some(began.elapsed().as_secs())
         };
         let all = futures_util::future::join_all(writes.iter().map(&write));
-        let (outcomes, _) = tokio::join!(all, carry(queued, began + USED_FOR, chunks, answers));
+        let (outcomes, ()) = tokio::join!(all, carry(queued, began + USED_FOR, chunks, answers));
         assert!(
             began.elapsed().as_secs() <= (*writes.iter().max().unwrap()).into(),
             "the stream has ended"
@@ -253,5 +285,20 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_stream_that_breaks_leaves_the_open_writes_without_an_outcome() {
         assert_eq!(outcomes(&[9, 0, 3], 5).await, [None, Some(0), Some(3)]);
+    }
+
+    #[tokio::test]
+    async fn a_write_that_is_still_queued_when_its_stream_breaks_may_be_sent_again() {
+        let ((queue, queued), (chunks, mut sent)) = (mpsc::channel(1), mpsc::channel(1));
+        let (outcome, awaited) = oneshot::channel();
+        let write = Queued {
+            message: "write".into(),
+            outcome,
+            _room: Arc::new(Semaphore::new(1)).try_acquire_owned().unwrap(),
+        };
+        queue.try_send(write).unwrap();
+        carry(queued, Instant::now() + USED_FOR, chunks, stream::empty()).await;
+        assert_eq!(Fate::of(awaited).await, Fate::NotAttempted);
+        assert_eq!(sent.recv().await, None);
     }
 }

@@ -88,14 +88,14 @@ async fn write(http: V1, request: Request) -> Answer {
     Ok(Response::new(outcome.ok_or_else(unreadable)?.into()))
 }
 
-/// The same for many. One that was not attempted has an empty outcome.
+/// The same for many.
 async fn writes(http: V1, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     Ok(Response::new(write_stream::answer(
         request.into_body(),
         move |message| {
             let data = http.data().clone();
-            async move { data.serve_write(message).await.unwrap_or_default() }
+            async move { data.serve_write(message).await }
         },
     )))
 }
