@@ -104,8 +104,9 @@ impl Read for MemoryEngine {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        let families = self.read().families.clone();
-        families.scan(family, from, to, direction, visit)
+        let map = Arc::clone(&self.read().families.0[family.ordinal()]);
+        scan(&map, from, to, direction, visit);
+        Ok(())
     }
 
     fn short_scan(
@@ -283,16 +284,7 @@ impl Read for Families {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        if is_empty_range(from, to) {
-            return Ok(());
-        }
-        let range = self.0[family.ordinal()].range::<[u8], _>((from, to));
-        let mut show = |(key, value): (&Bytes, &Bytes)| visit(key, value);
-        // Whether the visitor ended it or the range did makes no difference.
-        let _: ControlFlow<()> = match direction {
-            Direction::Forward => { range }.try_for_each(&mut show),
-            Direction::Backward => range.rev().try_for_each(&mut show),
-        };
+        scan(&self.0[family.ordinal()], from, to, direction, visit);
         Ok(())
     }
 
@@ -306,4 +298,23 @@ impl Read for Families {
     ) -> Result<(), EngineError> {
         self.scan(family, from, to, direction, visit)
     }
+}
+
+fn scan(
+    map: &Map,
+    from: Bound<&[u8]>,
+    to: Bound<&[u8]>,
+    direction: Direction,
+    visit: &mut Visit<'_>,
+) {
+    if is_empty_range(from, to) {
+        return;
+    }
+    let range = map.range::<[u8], _>((from, to));
+    let mut show = |(key, value): (&Bytes, &Bytes)| visit(key, value);
+    // Whether the visitor ended it or the range did makes no difference.
+    let _: ControlFlow<()> = match direction {
+        Direction::Forward => { range }.try_for_each(&mut show),
+        Direction::Backward => range.rev().try_for_each(&mut show),
+    };
 }
