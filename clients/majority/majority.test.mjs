@@ -12,6 +12,8 @@ import { COLLECTIONS, HOME, MAJORITY, at, cut, everywhere, key, kill, majority, 
 const ONE = { increment: 1 };
 const HITS = `${key("hits", "k")}/ops`;
 
+const changes = async (store, region, query) => String((await at(store, region)("GET", `/v1/changes?${query}`)).bytes).split("\n").filter(Boolean).map(JSON.parse);
+
 test("the leader is cut off: the others go on, and an unclear write counts once", async (t) => {
   const store = await started(t);
   const { leader } = await majority(store, "eu");
@@ -38,6 +40,22 @@ test("the leader is cut off: the others go on, and an unclear write counts once"
   assert.deepEqual(await everywhere(store, key("hits", "k")), [2, 2, 2]);
   const metrics = (await Promise.all(others.map((region) => ask("GET", `${store.servers[region]}/metrics`)))).map(({ bytes }) => bytes).join("");
   for (const name of ["agreement_available", "agreement_term", "agreement_round_seconds_count"]) assert.match(metrics, new RegExp(`^atoll_${name}\\{.* [1-9]`, "m"));
+});
+
+test("a feed that moves between a proposal and its decision tells of the write once", async (t) => {
+  const store = await started(t, { failoverAfter: "60s" });
+  const { leader } = await majority(store, "eu");
+  const others = REGIONS.filter((region) => region !== leader);
+  await store.settle();
+  await cut(store, leader, "pause");
+  assert.equal(reason(await at(store, leader)("POST", HITS, ONE, { "atoll-timeout": "1s" })), "503 OutcomeUnknown");
+  await store.call("POST", leader, `${key("plain", "later")}/ops`, ONE);
+  const before = (await changes(store, leader, "")).filter(({ key }) => key !== "start");
+  assert.deepEqual(before.map(({ key }) => key), ["later"]);
+
+  await cut(store, leader, "resume");
+  await until("it is decided", () => store.call("GET", others[0], key("hits", "k")));
+  assert.deepEqual((await changes(store, others[0], `since=${before[0].cursor}`)).map(({ key }) => key), ["k"]);
 });
 
 test("without a majority doctor says so, and the region that stays goes on when the others are removed", async (t) => {
@@ -104,7 +122,7 @@ test("feeds, expiry, archives, import, comparing and users take decided writes l
   await store.call("PUT", "us", key("accounts", "ann"), { balance: 1 });
   await at(store, "ap")("PUT", key("accounts", "guest"), { iban: "DE9" }, { "atoll-expires-after": "1s" });
   await store.settle();
-  const lines = async (region, since = "") => String((await at(store, region)("GET", `/v1/changes?collection=accounts${since}`)).bytes).split("\n").filter(Boolean).map(JSON.parse);
+  const lines = (region, since = "") => changes(store, region, `collection=accounts${since}`);
   const [first] = await lines("us");
   assert.deepEqual([first.key, first.region, (await lines("ap", `&since=${first.cursor}`)).map(({ key }) => key)], ["ann", "(majority)", ["guest"]]);
   await until("the expired key is swept", () => store.call("PUT", "us", key("accounts", "heir"), { iban: "DE9" }));
