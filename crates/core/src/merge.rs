@@ -243,7 +243,8 @@ pub struct Seen {
 /// What a writer with this context has seen in a slot, if only its function can tell.
 #[must_use]
 pub fn seen(slot: &Slot, context: &VersionVector) -> Option<Seen> {
-    if slot.siblings.len() < 2 && slot.siblings.iter().all(|v| context.covers(v.dot)) {
+    let is_unchanged = slot.siblings.iter().all(|v| context.covers(v.dot));
+    if slot.siblings.len() < 2 && is_unchanged {
         return None;
     }
     let live = Vec::from_iter(slot.current());
@@ -261,9 +262,11 @@ pub fn seen(slot: &Slot, context: &VersionVector) -> Option<Seen> {
         value: head.to.clone(),
     };
     let versions = heads.iter().map(side).collect();
-    Some(Seen {
+    let plan = history.bases(&heads).map(|bases| Plan { versions, bases });
+    // The base may have been known at the read. To take the newest for what was shown would make later merges wrong.
+    (plan.is_some() || is_unchanged).then_some(Seen {
         newest: heads.last()?.to.clone(),
-        plan: history.bases(&heads).map(|bases| Plan { versions, bases }),
+        plan,
         point,
     })
 }

@@ -65,13 +65,11 @@ impl Stock {
         let put = Action::Put(Value::json((read.value + more).to_string()));
         let slots = query::slots(&**store.region(place).engine(), &self.spec.name, &self.key)?;
         let seen = (slots.first()).and_then(|(_, slot)| merge::seen(slot, &read.context));
-        let merged = seen.and_then(|seen| {
-            Some(Merged {
-                intent: 0,
-                path: Path::root(),
-                value: Value::json(sum(&seen.plan?).to_string()),
-                point: seen.point,
-            })
+        let merged = seen.map(|seen| Merged {
+            intent: 0,
+            path: Path::root(),
+            value: (seen.plan).map_or(seen.newest, |plan| Value::json(sum(&plan).to_string())),
+            point: seen.point,
         });
         let intent = Intent {
             context: Some(read.context),
@@ -161,4 +159,48 @@ fn sum(plan: &Plan) -> i64 {
 
 fn number(value: &Value) -> i64 {
     serde_json::from_slice(&value.data).unwrap_or(i64::MIN / 1024)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::super::World;
+    use super::*;
+
+    /// All regions write, and one client is held up until its read is about to be forgotten.
+    fn write_late(seed: u64) -> Result<(), Violation> {
+        let mut world = World::new(Dice::new(seed), Vec::new(), Vec::new(), None)?;
+        world.begin()?;
+        let (mut stock, store) = (Stock::new(Dice::new(!seed))?, &mut world.store);
+        (0..REGIONS).try_for_each(|place| stock.declare(store, place))?;
+        stock.begin(store)?;
+        store.settle()?;
+        let read = |stock: &Stock, store: &Trio, place| {
+            let value = stock.shown(store, place)?.expect("the key is there");
+            let context = store.applied(place).clone();
+            Ok::<_, Violation>(Read { value, context })
+        };
+        let busy = |stock: &mut Stock, store: &mut Trio, writes| {
+            for _ in 0..writes {
+                let place = stock.dice.index(REGIONS);
+                stock.write(store, place, read(stock, store, place)?)?;
+                store.deliver(stock.dice.index(REGIONS), place, usize::MAX)?;
+                store.tell_stable(place)?;
+            }
+            store.settle()
+        };
+        busy(&mut stock, store, 10)?;
+        let early = read(&stock, store, 0)?;
+        busy(&mut stock, store, 40 + seed % 16)?;
+        stock.write(store, 0, early)?;
+        stock.check(store, 0)
+    }
+
+    #[test]
+    fn a_write_with_a_forgotten_read_fails_the_merge_and_gives_no_wrong_sum() {
+        let outcomes = (0..160).map(|seed| write_late(seed).err().map(|it| it.invariant));
+        assert_eq!(
+            std::collections::BTreeSet::from_iter(outcomes),
+            [None, Some("base-is-known")].into()
+        );
+    }
 }
