@@ -240,7 +240,8 @@ async fn a_handler_gets_the_open_rows_and_then_each_new_one() {
     );
 }
 
-/// Each region reads, adds one and writes, as fast as it can.
+/// Each region reads, adds one and writes, as fast as it can. However long one is held up between a read and its write,
+/// fewer than the 48 changes arrive that a version keeps.
 #[tokio::test]
 async fn a_function_that_adds_differences_counts_like_a_counter() {
     let source = "const merge = (base, all, at) => at.key + at.path === 'tea/sold' ? all.reduce((n, v) => n + v.value - base, base) : undefined";
@@ -250,9 +251,10 @@ async fn a_function_that_adds_differences_counts_like_a_counter() {
     store
         .play("eu PUT stock/keys/tea {\"sold\": 0}\n settle")
         .await;
-    let sell = async |region: &str| {
-        for _ in 0..40 {
+    let sell = async |region: &str, sales: usize| {
+        for _ in 0..sales {
             let read = store.send(&format!("{region} GET stock/keys/tea")).await;
+            assert_eq!(read.headers().get("atoll-merge-failed"), None);
             let context = read.headers()["atoll-context"].to_str().unwrap().to_owned();
             let sold = read.json::<Value>().await.unwrap()["sold"]
                 .as_i64()
@@ -264,11 +266,16 @@ async fn a_function_that_adds_differences_counts_like_a_counter() {
             store.play(&put).await;
         }
     };
-    for step in ["settle", "cut us", "atoll dev heal"] {
+    for (step, sales) in [
+        ("settle", 20),
+        ("settle\n cut us", 40),
+        ("heal\n cut us", 10),
+        ("atoll dev heal", 10),
+    ] {
         store.play(step).await;
-        tokio::join!(sell("eu"), sell("us"), sell("ap"));
+        tokio::join!(sell("eu", sales), sell("us", sales), sell("ap", sales));
     }
     store
-        .play("settle\n us GET stock/keys/tea => 200 {\"sold\":360}")
+        .play("settle\n us GET stock/keys/tea => 200 {\"sold\":240}")
         .await;
 }
