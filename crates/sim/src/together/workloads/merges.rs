@@ -186,11 +186,14 @@ mod tests {
                 store.deliver(stock.dice.index(REGIONS), place, usize::MAX)?;
                 store.tell_stable(place)?;
             }
-            store.settle()
+            Ok::<_, Violation>(())
         };
         busy(&mut stock, store, 10)?;
+        store.deliver(1, 0, usize::MAX)?;
         let early = read(&stock, store, 0)?;
-        busy(&mut stock, store, 40 + seed % 16)?;
+        store.settle()?;
+        busy(&mut stock, store, 36 + seed % 16)?;
+        store.settle()?;
         stock.write(store, 0, early)?;
         stock.check(store, 0)
     }
