@@ -161,3 +161,37 @@ impl People {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::Value;
+    use atoll_core::intent::Action;
+
+    use super::*;
+    use crate::together::World;
+    use crate::together::trio::intent;
+
+    /// In drawn schedules, regions seldom disagree until both claims are stable.
+    #[test]
+    fn a_home_does_not_write_while_another_claims_its_key() -> Result<(), Violation> {
+        let mut world = World::new(Dice::new(1), Vec::new(), Vec::new(), None)?;
+        world.begin()?;
+        let (mut people, store) = (People::new(Dice::new(2))?, &mut world.store);
+        let mut pages = plain(PAGES, DataType::Register)?;
+        let put = vec![intent(&pages.name, "k", Action::Put(Value::json("1")))?];
+        for (homes, writers) in [([0, 1, 1], [false; 3]), ([1, 1, 1], [false, true, false])] {
+            for (place, home) in homes.into_iter().enumerate() {
+                let (by, regions) = (HomeBy::Key, vec![region_name(home)]);
+                pages.rules.homes = Some(Homes { by, regions });
+                people.manifest = vec![pages.clone()];
+                people.declare(store, place)?;
+            }
+            store.settle()?;
+            (0..REGIONS).try_for_each(|place| store.tell_stable(place))?;
+            for (place, writes) in writers.into_iter().enumerate() {
+                assert_eq!(store.write(place, put.clone())?.is_ok(), writes);
+            }
+        }
+        Ok(())
+    }
+}
