@@ -9,7 +9,7 @@ ROUNDS_MAX = 12
 
 def leader_of(nodes: list[Node]) -> Node:
     def leaders() -> list[Node]:
-        return [node for node in nodes if node.status().get("leads")]
+        return [node for node in nodes if node.status().get("leader") == node.url]
 
     return until("a node leads", leaders)[0]
 
