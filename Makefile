@@ -160,7 +160,7 @@ else ifeq ($(PART),live)
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node --expose-gc clients/live/bench.mjs
 else
 	$(PLAIN_CARGO) build $(IN_BENCH) --release
-	for part in $(or $(PART),writes $(if $(WITH_PEERS),region large)); do \
+	for part in $(or $(PART),writes $(if $(findstring --only,$(BENCH_ARGS)),,$(if $(WITH_PEERS),region large))); do \
 		"$(CARGO_TARGET_DIR)/bench/release/atoll-bench" $$part "atoll=$(CARGO_TARGET_DIR)/release/atoll" \
 		$(if $(AGAINST),"other=$(AGAINST)") $(WITH_PEERS) $(BENCH_ARGS) || exit; done
 endif

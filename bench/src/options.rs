@@ -37,9 +37,18 @@ pub(crate) struct Options {
     /// region: leaders killed in each run
     #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..))]
     pub(crate) kills: u32,
-    /// large: keys of the larger node. recovery, copies: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
+    /// large: keys of the larger node, by default 30,000,000. recovery, copies: keys copied. rules: keys searched. reads: keys before kill -9; reading takes a tenth as many, conflicts and catch-up a hundredth
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(10_000..))]
+    #[arg(default_value_if("part", "large", "30000000"))]
     pub(crate) keys: u64,
+    /// large: what nodes plan with, one size after the other
+    #[arg(
+        long,
+        value_name = "SIZES",
+        value_delimiter = ',',
+        default_value = "1Gi,6Gi"
+    )]
+    pub(crate) memory: Vec<String>,
     /// growth: the larger number of versions and parts; collections are a tenth as many
     #[arg(long, default_value_t = 10_000, value_parser = value_parser!(u64).range(100..=10_000))]
     pub(crate) size: u64,

@@ -79,6 +79,11 @@ impl Process {
         Ok(fs::read_to_string(&self.output)?)
     }
 
+    /// For its next starts.
+    pub(crate) fn set_variable(&mut self, name: &str, value: &str) {
+        self.command.env(name, value);
+    }
+
     pub(crate) fn start_again(&mut self) -> Result<()> {
         self.kill();
         self.child = self.command.spawn()?;

@@ -167,8 +167,7 @@ async fn set(node: &mut Http, settings: &Value) -> Result<()> {
 
 /// Starts a node without its data; answers with the seconds until it has the store's.
 async fn start_empty(store: &mut Atoll, node: usize) -> Result<f64> {
-    store.server(node).kill();
-    fs::remove_dir_all(store.site.path(&node.to_string()))?;
+    store.lose_disk(node)?;
     let began = Instant::now();
     store.server(node).start_again()?;
     wait::until("it to have the data", async || {

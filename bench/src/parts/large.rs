@@ -16,8 +16,9 @@ use crate::load::{BATCH_ITEMS, CONNECTIONS, Length, Load};
 use crate::options::{Options, Program};
 use crate::report::{Goal, Report};
 use crate::systems::atoll::{Atoll, Shape};
-use crate::systems::{Connection as _, System as _};
+use crate::systems::{Bulk as _, Connection as _, System as _};
 use crate::usage::{forget_peak, peak_megabytes, until_idle};
+use crate::wait;
 
 pub(super) const FIGURES: [&str; 2] = ["keys", "replace"];
 const GETS: &str = "random GETs a core-second";
@@ -29,11 +30,19 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
     report.add("filling, s", began.elapsed().as_secs_f64());
     report.add("disk, MB", large.store.megabytes_on_disk(0)?);
     if options.wants("keys") {
-        let small = Filled::with(options.keys / 30, program, options).await?;
-        for run in 1..=options.runs {
-            report.turn(run, &program.name);
-            small.measure("small", options, report).await?;
-            large.measure("large", options, report).await?;
+        let mut small = Filled::with(options.keys / 30, program, options).await?;
+        report.add("disk, small, MB", small.store.megabytes_on_disk(0)?);
+        for memory in &options.memory {
+            try_join(small.warm_with(memory), large.warm_with(memory)).await?;
+            for run in 1..=options.runs {
+                report.turn(run, &program.name);
+                small
+                    .measure(&format!("{memory}, small"), options, report)
+                    .await?;
+                large
+                    .measure(&format!("{memory}, large"), options, report)
+                    .await?;
+            }
         }
     }
     if options.wants("replace") {
@@ -42,8 +51,9 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
     Ok(())
 }
 
-pub(super) fn compare(name: &str, report: &mut Report) {
-    for figure in [GETS, OVERWRITES] {
+pub(super) fn compare(name: &str, options: &Options, report: &mut Report) {
+    let with = |memory| [GETS, OVERWRITES].map(|figure| format!("{figure}, {memory}"));
+    for figure in options.memory.iter().flat_map(with) {
         let [title, large, small] =
             ["large / small", "large", "small"].map(|size| format!("{figure}, {size}"));
         report.ratio(
@@ -74,9 +84,7 @@ impl Filled {
             },
         )
         .await?;
-        let mut load = Load::on(&store).await?;
-        load.batches(Length::Requests(keys.div_ceil(BATCH_ITEMS)))
-            .await?;
+        fill(&store, keys).await?;
         // As if the keys had come long ago.
         let mut node = store.connect(0).await?;
         for changes in ["1s", "1h"] {
@@ -95,6 +103,27 @@ impl Filled {
             keys,
             drawn: Cell::new(0),
         })
+    }
+
+    /// Starts the node anew, and lists all keys: a cache that has served for hours is full.
+    async fn warm_with(&mut self, memory: &str) -> Result<()> {
+        self.store.server(0).set_variable("ATOLL_MEMORY", memory);
+        self.store.server(0).start_again()?;
+        wait::until("the node to be back", async || {
+            self.store.connect(0).await?.get("/readyz").await
+        })
+        .await?;
+        let mut load = Load::on(&self.store).await?;
+        load.keys = self.keys;
+        load.verify().await?;
+        // A listing reads no filter.
+        let reads = Length::Requests(self.keys / 10_000);
+        load.run(CONNECTIONS, reads, async |from, n| {
+            from.read_many(100 * n..100 * (n + 1)).await
+        })
+        .await?;
+        until_idle(self.store.servers()).await;
+        Ok(())
     }
 
     async fn measure(&self, size: &str, options: &Options, report: &mut Report) -> Result<()> {
@@ -119,6 +148,18 @@ impl Filled {
     }
 }
 
+/// Nine tenths come in key order, which spares most compactions. The others are scattered over them, and fill the upper levels.
+async fn fill(store: &Atoll, keys: u64) -> Result<()> {
+    let mut numbers = Vec::from_iter(0..keys);
+    let ordered = numbers.len() / 10 * 9;
+    numbers[..ordered].sort_unstable_by_key(|number| scatter(*number));
+    let mut node = store.connect(0).await?;
+    for batch in numbers.chunks(BATCH_ITEMS.try_into()?) {
+        node.put_over(batch.iter().copied(), keys).await?;
+    }
+    Ok(())
+}
+
 async fn replace(
     store: &mut Atoll,
     program: &Program,
@@ -134,8 +175,7 @@ async fn replace(
         p99(&mut leader, || began.elapsed() < 2 * options.seconds).await?,
     );
 
-    store.server(2).kill();
-    std::fs::remove_dir_all(store.site.path("2"))?;
+    store.lose_disk(2)?;
     let before = forget_peak(&store.servers()[0])?;
     store.server(2).start_again()?;
     let (began, goes_on) = (Instant::now(), Cell::new(true));

@@ -116,7 +116,7 @@ pub(crate) fn compare(options: &Options, report: &mut Report) {
         match options.part {
             Part::Writes => writes::compare(name, options, report),
             Part::Region => region::compare(name, report),
-            Part::Large => large::compare(name, report),
+            Part::Large => large::compare(name, options, report),
             Part::Reads => reads::compare(name, report),
             Part::Growth => growth::compare(name, options, report),
             Part::Recovery => recovery::compare(name, report),

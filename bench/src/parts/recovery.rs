@@ -56,8 +56,7 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
         p99(&mut source, || began.elapsed() < 2 * options.seconds).await?,
     );
 
-    store.server(1).kill();
-    std::fs::remove_dir_all(store.site.path("1"))?;
+    store.lose_disk(1)?;
     let before = forget_peak(&store.servers()[0])?;
     store.server(1).start_again()?;
     let mut target = copies(&store).await?;

@@ -19,8 +19,9 @@ use crate::systems::redis::Redis;
 use crate::systems::{Connection as _, Peer, System, rocksdb};
 use crate::usage::{cpu_seconds, until_idle};
 
-pub(super) const FIGURES: [&str; 9] = [
+pub(super) const FIGURES: [&str; 10] = [
     "one",
+    "alone",
     "visible",
     "many",
     "long",
@@ -80,10 +81,39 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
         );
     }
     drop(store);
+    if options.wants("alone") {
+        alone(program, options, report).await?;
+    }
     if options.wants("overwrite") {
         overwrites(program, options, report).await?;
     }
     Ok(())
+}
+
+/// One region, so that no other shares its cores and its disk.
+async fn alone(program: &Program, options: &Options, report: &mut Report) -> Result<()> {
+    let store = Atoll::start(
+        program,
+        options,
+        Shape {
+            regions: 1,
+            ..Shape::USUAL
+        },
+    )
+    .await?;
+    let mut load = Load::warmed(&store).await?;
+    let mut one = load.puts(1, Length::Time(options.seconds / 2)).await?;
+    for (figure, percent) in [(LATENCY, 50), (TAIL, 99)] {
+        report.add(
+            &format!("one region: {figure}"),
+            percentile(&mut one.latencies_ms, percent),
+        );
+    }
+    let many = load
+        .puts(CONNECTIONS, Length::Time(options.seconds))
+        .await?;
+    report.add(&format!("one region: {WRITES}"), many.per_core_second());
+    load.verify().await
 }
 
 /// Each load gets a new store. The first two go to one region. Every value is new.

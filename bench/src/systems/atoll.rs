@@ -1,6 +1,7 @@
 //! An Atoll store: regions in a mesh, each node a process with default settings.
 
 use std::fs;
+use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, ensure};
 use hyper::Method;
@@ -19,6 +20,7 @@ pub(crate) struct Atoll {
     servers: Vec<Process>,
     /// Node `n` is of region `n % regions`. Those that led at the start come first.
     ports: Vec<u16>,
+    directories: Vec<PathBuf>,
     shape: Shape,
     pub(crate) site: Site,
 }
@@ -52,6 +54,7 @@ impl Atoll {
         let mut store = Self {
             servers: Vec::new(),
             ports: Vec::new(),
+            directories: Vec::new(),
             shape,
             site: Site::new(&options.data)?,
         };
@@ -63,6 +66,7 @@ impl Atoll {
                 .await?;
             if status["leads"] == true {
                 store.ports.swap(node, node % shape.regions);
+                store.directories.swap(node, node % shape.regions);
                 store.servers.swap(node, node % shape.regions);
             }
         }
@@ -76,6 +80,7 @@ impl Atoll {
     pub(crate) fn add_nodes(&mut self, count: usize, program: &Program) -> Result<()> {
         self.ports.extend(ports(count)?);
         for node in self.servers.len()..self.ports.len() {
+            self.directories.push(self.site.path(&node.to_string()));
             let file = self.site.path(&format!("{node}.yaml"));
             fs::write(&file, self.node_file(node).to_string())?;
             let mut command = self.site.command(&program.path, "");
@@ -91,9 +96,15 @@ impl Atoll {
     }
 
     pub(crate) fn megabytes_on_disk(&self, node: usize) -> Result<f64> {
-        let files = fs::read_dir(self.site.path(&node.to_string()))?;
+        let files = fs::read_dir(&self.directories[node])?;
         let bytes = files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len()));
         Ok(bytes.sum::<u64>() as f64 / 1e6)
+    }
+
+    /// Leaves the node stopped.
+    pub(crate) fn lose_disk(&mut self, node: usize) -> Result<()> {
+        self.servers[node].kill();
+        Ok(fs::remove_dir_all(&self.directories[node])?)
     }
 
     pub(crate) fn server(&mut self, node: usize) -> &mut Process {
@@ -132,7 +143,7 @@ impl Atoll {
             "store": {"name": "bench", "id": "5bd1e995cafe0001"},
             "region": format!("r{region}"),
             "listen": format!("{HOST}:{}", self.ports[node]),
-            "data": self.site.path(&node.to_string()),
+            "data": &self.directories[node],
             "peers": Value::from_iter((0..self.shape.regions).filter(|n| *n != region).map(peer)),
             "topology": {"type": "AllToAll", "regions": regions},
             // All have one clock: on a crowded machine, delay would be taken for skew.

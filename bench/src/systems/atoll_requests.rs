@@ -56,7 +56,11 @@ impl Connection for Http {
 
 impl Http {
     /// One batch of these values, under keys that repeat after so many.
-    pub(crate) async fn put_over(&mut self, numbers: Range<u64>, keys: u64) -> Result<()> {
+    pub(crate) async fn put_over(
+        &mut self,
+        numbers: impl Iterator<Item = u64>,
+        keys: u64,
+    ) -> Result<()> {
         let item = |n| {
             format!(
                 r#"{{"collection":"pages","key":"{}","put":{}}}"#,
