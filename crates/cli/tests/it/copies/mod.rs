@@ -27,8 +27,11 @@ fn manifest(field: &str, collections: &[(&str, &str)]) -> String {
     )
 }
 
+/// A millisecond that is over, so that the next write is later.
 fn now() -> String {
-    format!("{:.3}", jiff::Timestamp::now())
+    let now = jiff::Timestamp::now();
+    std::thread::sleep(std::time::Duration::from_millis(2));
+    format!("{now:.3}")
 }
 
 /// The sum of a metric's samples whose lines begin so and contain `label`.
