@@ -103,10 +103,12 @@ impl Rights {
         }
     }
 
-    /// The value without what belongs to others than these regions.
+    /// The value without what others than these regions have, or may inherit as the first of the `holders`.
     #[must_use]
-    pub fn within(&self, regions: &[&RegionName]) -> i128 {
-        let outside = self.0.iter().filter(|(name, _)| !is_among(name, regions));
+    pub fn within(&self, regions: &[&RegionName], holders: &[&RegionName]) -> i128 {
+        let has_heir = holders.first().is_some_and(|heir| regions.contains(heir));
+        let is_within = |name: &str| is_among(name, regions) || (has_heir && name == POOL);
+        let outside = self.0.iter().filter(|(name, _)| !is_within(name));
         self.value() - outside.map(|(_, right)| right.max(&0)).sum::<i128>()
     }
 
@@ -157,6 +159,12 @@ pub fn pooled(region: &RegionName, amount: i64) -> Vec<SlotWrite> {
     let mut gifts = Vec::new();
     give(&mut gifts, region.as_str(), POOL, amount.into());
     gifts
+}
+
+/// Has a region owe what the majority takes. Otherwise it would come out of the pool, which an absent heir may have sold.
+#[must_use]
+pub fn charged(region: &RegionName, delta: i64) -> Vec<SlotWrite> {
+    pooled(region, delta.saturating_neg())
 }
 
 /// The regions that may hold rights, in the order in which their names were first admitted. While removed regions are

@@ -64,7 +64,13 @@ impl Work<'_> {
         let rights = self.rights(&root).map_err(Failure::State)?;
         let spare = match self.drafts_as {
             None => rights.spare(me),
-            Some(_) => self.spare_for_majority(&rights, intent),
+            Some(_) => match self.admitted_while_another_sells(intent) {
+                None => rights.value(),
+                Some(admitted) => {
+                    writes.extend(rights::charged(me, delta));
+                    rights.within(&admitted, &rights::holders(&self.catalog.regions, true))
+                }
+            },
         };
         if spare >= -change {
             return Ok(());
@@ -78,8 +84,8 @@ impl Work<'_> {
         Err(Refusal::BoundReached.of(Some(place), detail).into())
     }
 
-    /// All, unless a region may be selling that was let go before the majority took over.
-    fn spare_for_majority(&self, rights: &Rights, intent: &Intent) -> i128 {
+    /// The admitted regions, if one may be selling that was let go before the majority took over.
+    fn admitted_while_another_sells(&self, intent: &Intent) -> Option<Vec<&RegionName>> {
         let (members, claims) = (&self.catalog.regions, &self.catalog.claims);
         let admitted = members
             .present()
@@ -90,10 +96,7 @@ impl Work<'_> {
                 && !admitted.contains(&&one.region)
                 && !claims.majority(one.replica).contains(&intent.collection)
         };
-        match self.awaits_anybody() && members.members().any(may_sell) {
-            true => rights.within(&admitted),
-            false => rights.value(),
-        }
+        (self.awaits_anybody() && members.members().any(may_sell)).then_some(admitted)
     }
 
     fn sellers(&self) -> Vec<&RegionName> {
