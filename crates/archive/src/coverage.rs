@@ -152,13 +152,21 @@ impl Coverage {
         }
     }
 
-    /// A whole copy of that time does not go on from the entries before it, which end at `before_ms`.
-    pub(crate) fn begin_anew(&mut self, round: &Round, before_ms: u64, time_ms: u64) {
+    /// A whole copy of that time does not go on from the entries before it, which end at `before_ms`. It has further entries of
+    /// the regions in `have_written`.
+    pub(crate) fn begin_anew(
+        &mut self,
+        round: &Round,
+        before_ms: u64,
+        time_ms: u64,
+        have_written: &[String],
+    ) {
         let last_ms = time_ms.saturating_sub(1);
         let mut ends = std::mem::take(&mut self.until);
         // Nothing tells what a region has returned meanwhile, of its own or of one that was away with it.
         let awaited_ms = self.awaited.values().min().copied();
-        for region in round.until.keys() {
+        let were_back = (have_written.iter()).filter(|region| self.awaited.contains_key(*region));
+        for region in round.until.keys().chain(were_back) {
             let until_ms = ends.entry(region.clone()).or_insert(before_ms);
             if self.awaited.contains_key(region) {
                 *until_ms = awaited_ms.unwrap_or(0).min(*until_ms);

@@ -81,7 +81,10 @@ impl Writer {
         let until_ms = self.latest.until_ms;
         // Earlier moments were offered with entries that it may lack.
         copied.id.time_ms = copied.id.time_ms.max(until_ms + 1);
-        (self.latest.coverage).begin_anew(round, until_ms, copied.id.time_ms);
+        let in_copy = crate::archive::vector(layout::LATEST, &copied.whole.vector)?;
+        let further = (in_copy.iter()).filter(|(replica, seq)| *seq > self.archived.get(*replica));
+        let have_written = Vec::from_iter(further.map(|(replica, _)| round.region_of(replica)));
+        (self.latest.coverage).begin_anew(round, until_ms, copied.id.time_ms, &have_written);
         self.latest.until_ms = copied.id.time_ms;
         let segment = Segment {
             from: copied.whole.vector.clone(),
