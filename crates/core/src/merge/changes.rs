@@ -361,10 +361,34 @@ impl History {
         }
         let later = heads.iter().filter(|head| head.seen.covers_all(point));
         let bases = later.filter_map(|head| self.reverted(&head.seen, point));
-        bases.min_by_key(|base| base.reverts.len())
+        let advanced = |head: &&Change| self.advanced(&head.seen.meet(point), point);
+        (bases.min_by_key(|base| base.reverts.len())).or_else(|| heads.iter().find_map(advanced))
     }
 
+    /// From the value at a later point.
     fn reverted(&self, start: &VersionVector, point: &VersionVector) -> Option<Base> {
+        let mut reverts = self.between(start, point)?;
+        let mut value = self.value_at(start)?.clone();
+        if reverts.first().is_some_and(|last| last.to == value) {
+            value = reverts.remove(0).from;
+        }
+        let value = Some(value);
+        Some(Base { value, reverts })
+    }
+
+    /// From the value at an earlier point. To make a change is to take its opposite back.
+    fn advanced(&self, start: &VersionVector, point: &VersionVector) -> Option<Base> {
+        let mut reverts = self.between(point, start)?;
+        reverts.reverse();
+        for Revert { from, to, .. } in &mut reverts {
+            std::mem::swap(from, to);
+        }
+        let value = Some(self.value_at(start)?.clone());
+        Some(Base { value, reverts })
+    }
+
+    /// The changes that `start` has and `point` lacks, newest first.
+    fn between(&self, start: &VersionVector, point: &VersionVector) -> Option<Vec<Revert>> {
         let mut reverts = Vec::new();
         for (replica, mut seq) in start.iter() {
             let least = point.get(replica);
@@ -391,12 +415,7 @@ impl History {
             }
             follows
         });
-        let mut value = self.value_at(start)?.clone();
-        if reverts.first().is_some_and(|last| last.to == value) {
-            value = reverts.remove(0).from;
-        }
-        let value = Some(value);
-        Some(Base { value, reverts })
+        Some(reverts)
     }
 }
 
