@@ -281,6 +281,23 @@ mod tests {
     }
 
     #[test]
+    fn the_majority_does_not_sell_what_an_absent_region_inherits() {
+        for seed in [7408, 40_523, 84_093, 127_678, 147_083, 196_633] {
+            assert_eq!(simulate(seed, None).err(), None, "{seed}");
+        }
+    }
+
+    #[test]
+    fn a_region_that_was_back_between_two_whole_copies_leaves_a_gap() {
+        assert_eq!(simulate(66_660, None).err(), None);
+    }
+
+    #[test]
+    fn a_base_is_found_from_an_earlier_value_where_later_changes_are_forgotten() {
+        assert_eq!(simulate(175_102, None).err(), None);
+    }
+
+    #[test]
     fn a_change_that_replaces_what_it_has_not_read_brings_a_right_back() {
         let play = |seed| {
             let mut users = workloads::users::Users::new(Dice::new(seed));
