@@ -105,10 +105,7 @@ async fn archives(program: &Program, options: &Options, report: &mut Report) -> 
 
 /// By turns, on one node.
 async fn expiry(program: &Program, options: &Options, report: &mut Report) -> Result<()> {
-    let shape = Shape {
-        regions: 1,
-        ..Shape::USUAL
-    };
+    let shape = Shape::ONE_REGION;
     let store = Atoll::start(program, options, shape).await?;
     let mut load = Load::warmed(&store).await?;
     let (mut plain_seconds, mut expiring_seconds) = (0.0, 0.0);

@@ -68,15 +68,7 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
         catch_up(&store, writes, report).await?;
     }
     if options.wants("restart") {
-        let store = Atoll::start(
-            program,
-            options,
-            Shape {
-                regions: 1,
-                ..Shape::USUAL
-            },
-        )
-        .await?;
+        let store = Atoll::start(program, options, Shape::ONE_REGION).await?;
         restarts(store, options, report).await?;
     }
     Ok(())

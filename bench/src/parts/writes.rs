@@ -92,15 +92,7 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
 
 /// One region, so that no other shares its cores and its disk.
 async fn alone(program: &Program, options: &Options, report: &mut Report) -> Result<()> {
-    let store = Atoll::start(
-        program,
-        options,
-        Shape {
-            regions: 1,
-            ..Shape::USUAL
-        },
-    )
-    .await?;
+    let store = Atoll::start(program, options, Shape::ONE_REGION).await?;
     let mut load = Load::warmed(&store).await?;
     let mut one = load.puts(1, Length::Time(options.seconds / 2)).await?;
     for (figure, percent) in [(LATENCY, 50), (TAIL, 99)] {

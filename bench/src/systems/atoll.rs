@@ -46,6 +46,10 @@ impl Shape {
         callgrind: false,
         connections: None,
     };
+    pub(crate) const ONE_REGION: Self = Self {
+        regions: 1,
+        ..Self::USUAL
+    };
 }
 
 impl Atoll {
