@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use prost::Message;
 
 use atoll_api::manifest::Moment;
-use atoll_core::member::Regions;
+use atoll_core::member::{Member, Regions};
 use atoll_core::{Dot, MemberState, RegionName, ReplicaId, Timestamp, VersionVector};
+use atoll_store::Catalog;
 
 /// A hybrid time that is further ahead of a round is that of a wrong clock.
 const AHEAD_MS_MAX: u64 = 60_000;
@@ -31,6 +32,8 @@ pub struct Round {
     pub(crate) members: Regions,
     /// For each region that is a member: up to when its writes are applied.
     until: BTreeMap<String, u64>,
+    /// Those that have proposed what is not known to be decided or void.
+    proposers: Vec<ReplicaId>,
 }
 
 /// A region that is heard is this far behind at most.
@@ -47,6 +50,9 @@ pub(crate) struct Coverage {
     /// Regions that were removed, and may still return what they wrote after this time.
     #[prost(btree_map = "string, uint64", tag = "3")]
     pub(crate) awaited: BTreeMap<String, u64>,
+    /// The replica ids of removed members whose gaps have ended.
+    #[prost(fixed64, repeated, tag = "4")]
+    settled: Vec<u64>,
 }
 
 /// The moments after one time, and up to another, lack writes of a region.
@@ -75,7 +81,8 @@ impl Hearing {
 
     /// The region `me` has applied all that it has acknowledged up to `now`.
     #[must_use]
-    pub fn round(&self, now: Moment, me: ReplicaId, members: &Regions) -> Round {
+    pub fn round(&self, now: Moment, me: ReplicaId, catalog: &Catalog) -> Round {
+        let (members, pending) = (&catalog.regions, &catalog.agreement.pending);
         let until = members.present().map(|member| {
             let heard = self.0.get(&member.region);
             let until_ms = match members.name(me) == Some(&member.region) {
@@ -89,6 +96,7 @@ impl Hearing {
             me,
             members: members.clone(),
             until: until.collect(),
+            proposers: pending.iter().map(|one| one.dot.replica).collect(),
         }
     }
 }
@@ -114,10 +122,9 @@ impl Round {
         name.map_or_else(|| replica.to_string(), ToString::to_string)
     }
 
-    /// The regions that have a member which was removed in its absence.
-    fn removed(&self) -> impl Iterator<Item = &RegionName> {
-        let removed = (self.members.members()).filter(|member| member.removed_by.is_some());
-        removed.map(|member| &member.region)
+    /// The members that were removed in their absence.
+    fn removed(&self) -> impl Iterator<Item = &Member> {
+        (self.members.members()).filter(|member| member.removed_by.is_some())
     }
 
     /// Whether a region has a member that has returned all that it had to.
@@ -130,7 +137,8 @@ impl Round {
 impl Coverage {
     /// The archive has all that the round's region had applied. `before_ms` is the time of the round before it.
     pub(crate) fn advance(&mut self, round: &Round, before_ms: u64) {
-        for region in round.removed() {
+        self.note_removals(round, before_ms);
+        for Member { region, .. } in round.removed() {
             if round.has_joined(region) {
                 self.awaited.remove(region.as_str());
             } else {
@@ -150,6 +158,26 @@ impl Coverage {
             let until_ms = self.until.entry(region.clone()).or_insert(before_ms);
             *until_ms = (*until_ms).max(*heard_ms);
         }
+    }
+
+    /// A removed member may have decided its proposals unheard. Decisions do not return, so its gap lasts until another leader
+    /// has made them. Its region may be back before any round has missed it.
+    fn note_removals(&mut self, round: &Round, before_ms: u64) {
+        for member in round.removed() {
+            if self.settled.contains(&member.replica.0) {
+                continue;
+            }
+            let region = member.region.as_str();
+            let heard_ms = self.until.get(region).copied().unwrap_or(before_ms);
+            self.add_gap(region, heard_ms.min(before_ms), round.now.as_millis());
+        }
+        self.settle(round);
+    }
+
+    fn settle(&mut self, round: &Round) {
+        let removed = round.removed().map(|member| member.replica);
+        let settled = removed.filter(|replica| !round.proposers.contains(replica));
+        self.settled = settled.map(|replica| replica.0).collect();
     }
 
     /// A whole copy of that time does not go on from the entries before it, which end at `before_ms`. It has further entries of
@@ -176,6 +204,7 @@ impl Coverage {
             self.add_gap(&region, until_ms, last_ms);
             self.until.insert(region, last_ms);
         }
+        self.settle(round);
         self.advance(round, last_ms);
     }
 

@@ -143,8 +143,7 @@ impl Shop {
     }
 
     fn round(&self) -> Round {
-        let members = &self.region.catalog().regions;
-        Hearing::default().round(self.now(), self.region.replica(), members)
+        Hearing::default().round(self.now(), self.region.replica(), self.region.catalog())
     }
 
     async fn back_up(&self, writer: &mut Writer, name: &str) {

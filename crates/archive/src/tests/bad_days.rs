@@ -93,7 +93,7 @@ async fn a_moment_is_partial_until_every_region_is_heard() {
     for (on_its_way, lacks) in [(1, &["us"][..]), (0, &[])] {
         let last = atoll_core::Dot::new(us, last.seq + on_its_way);
         hearing.note(&name, shop.now_ms, last, &shop.region.applied().vector);
-        let round = hearing.round(shop.now(), ReplicaId(1), &shop.region.catalog().regions);
+        let round = hearing.round(shop.now(), ReplicaId(1), shop.region.catalog());
         writer.catch_up(&round).await.unwrap();
         assert_eq!(writer.archive.replay(&wanted).await.unwrap().lacks(), lacks);
     }

@@ -94,7 +94,7 @@ impl LocalRegion {
     fn round_at(&self, now: Moment) -> Round {
         self.hear_beats();
         let catalog = self.published.catalog();
-        (self.beats().hearing).round(now, self.replica(), &catalog.regions)
+        (self.beats().hearing).round(now, self.replica(), &catalog)
     }
 
     fn beats(&self) -> MutexGuard<'_, Beats> {

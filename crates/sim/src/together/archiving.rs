@@ -133,8 +133,8 @@ impl Archiving {
                 (writing.hearing).note(&theirs.identity().region, now, last, applied);
             }
         }
-        let (at, members) = (Moment::from_millis(now), &region.catalog().regions);
-        let (round, writer) = (writing.hearing.round(at, me, members), &mut writing.writer);
+        let (at, catalog) = (Moment::from_millis(now), region.catalog());
+        let (round, writer) = (writing.hearing.round(at, me, catalog), &mut writing.writer);
         let name = format!("b{}", self.rounds.len()).parse();
         let name = name.map_err(Violation::broken)?;
         match self.runtime.block_on(writer.back_up(&name, at, &round)) {
@@ -164,7 +164,7 @@ impl Archiving {
         let finish = Command::Upkeep(Upkeep::Restore { attempt: 1, step });
         region.apply(&[finish], Bytes::new())?;
         let (mut writing, now) = (self.resume(&region)?, Moment::from_millis(now_ms));
-        let round = (writing.hearing).round(now, SUCCESSOR, &region.catalog().regions);
+        let round = (writing.hearing).round(now, SUCCESSOR, region.catalog());
         let archived = self.runtime.block_on(writing.writer.catch_up(&round));
         archived.map_err(failed)?;
         let again = self.restore(&Wanted::All)?.map(|again| digest(&again));

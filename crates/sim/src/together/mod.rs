@@ -293,6 +293,13 @@ mod tests {
     }
 
     #[test]
+    fn a_leader_that_decided_unheard_and_was_back_between_two_rounds_leaves_a_gap() {
+        for seed in [129_624, 196_984] {
+            assert_eq!(simulate(seed, None).err(), None, "{seed}");
+        }
+    }
+
+    #[test]
     fn a_base_is_found_from_an_earlier_value_where_later_changes_are_forgotten() {
         assert_eq!(simulate(175_102, None).err(), None);
     }
