@@ -312,29 +312,44 @@ async fn a_node_without_room_for_the_state_waits_for_some() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn writes_are_refused_when_a_majority_has_no_room_for_them() {
     let region = Region::new();
-    let [(_, leader), (one, a), (another, b)] = region.started().await;
+    let nodes = region.started().await;
+    // On a busy machine another node may lead at any look.
+    let write_with = async |full: usize| {
+        let (first, leader) = nodes.iter().find(|(_, node)| leads(node))?;
+        for behind in 0..nodes.len() {
+            let free = if (1..=full).contains(&behind) {
+                0
+            } else {
+                u64::MAX
+            };
+            region.disks[(first + behind) % nodes.len()]
+                .inner
+                .set_free_bytes(free);
+        }
+        Some(write(leader.node()).await)
+    };
     until("a write is taken", async || {
-        write(leader.node()).await.is_ok()
+        matches!(write_with(0).await, Some(Ok(_)))
     })
     .await;
-    for follower in [one, another] {
-        region.disks[follower].inner.set_free_bytes(0);
-    }
-    until("a write is refused", async || {
-        match write(leader.node()).await {
-            Err(WriteError::DiskFull(why)) => {
-                why.contains(&format!("eu-{one}: ")) && why.contains(&format!("eu-{another}: "))
+    until(
+        "a write is refused for both followers",
+        async || match write_with(2).await {
+            Some(Err(WriteError::DiskFull(why))) => {
+                (0..3)
+                    .filter(|node| why.contains(&format!("eu-{node}: ")))
+                    .count()
+                    == 2
             }
             _ => false,
-        }
+        },
+    )
+    .await;
+    until("one follower with room is enough", async || {
+        matches!(write_with(1).await, Some(Ok(_)))
     })
     .await;
-    region.disks[one].inner.set_free_bytes(u64::MAX);
-    until("a write is taken", async || {
-        write(leader.node()).await.is_ok()
-    })
-    .await;
-    for node in [a, b, leader] {
+    for (_, node) in nodes.into_iter().rev() {
         node.stop().await;
     }
 }
