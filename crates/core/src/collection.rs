@@ -27,11 +27,13 @@ pub enum DataType {
     Revisions,
     /// What Yjs shares: texts, maps, arrays and XML that several people edit at once.
     Text,
+    /// Strings, hashes, sets, sorted sets and lists, as Redis has them.
+    Mixed,
 }
 
 impl DataType {
     /// All types, in their stored order.
-    pub const ALL: [DataType; 7] = [
+    pub const ALL: [DataType; 8] = [
         DataType::Register,
         DataType::Document,
         DataType::Counter,
@@ -39,6 +41,7 @@ impl DataType {
         DataType::Map,
         DataType::Revisions,
         DataType::Text,
+        DataType::Mixed,
     ];
 
     /// The types whose keys are written one by one, by puts, patches and operations.
@@ -49,6 +52,12 @@ impl DataType {
         DataType::Set,
         DataType::Map,
     ];
+
+    /// Whether a key is just its slots, so that it can be checked, and can expire.
+    #[must_use]
+    pub const fn has_plain_keys(self) -> bool {
+        !matches!(self, DataType::Revisions | DataType::Text)
+    }
 
     /// The name used in manifests and the stored form.
     #[must_use]
@@ -61,6 +70,7 @@ impl DataType {
             DataType::Map => "Map",
             DataType::Revisions => "Revisions",
             DataType::Text => "Text",
+            DataType::Mixed => "Mixed",
         }
     }
 
@@ -75,6 +85,7 @@ impl DataType {
             | DataType::Map => Level::FIRST,
             DataType::Revisions => Level::FIFTH,
             DataType::Text => Level::SIXTH,
+            DataType::Mixed => Level::MIXED,
         }
     }
 

@@ -88,7 +88,7 @@ pub fn has_marks(data_type: DataType) -> bool {
 /// # Errors
 /// [`Rejection::TypeMismatch`].
 pub fn check_type(data_type: DataType) -> Result<(), Rejection> {
-    if DataType::OF_KEYS.contains(&data_type) {
+    if data_type.has_plain_keys() {
         return Ok(());
     }
     Err(Rejection::TypeMismatch(format!(

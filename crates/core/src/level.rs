@@ -51,6 +51,8 @@ impl Level {
     pub const ACCESS: Level = Level::NINTH;
     /// Writes by a majority, and Counters with a minimum.
     pub const MAJORITY: Level = Level::NINTH;
+    /// Collections of type Mixed, and Redis' commands.
+    pub const MIXED: Level = Level::NINTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::NINTH;
 

@@ -19,6 +19,11 @@ impl Path {
         Path(Bytes::new())
     }
 
+    /// From an encoded form that is known to be one.
+    pub(crate) const fn from_static(encoded: &'static [u8]) -> Self {
+        Path(Bytes::from_static(encoded))
+    }
+
     /// The path of `segment` below this one.
     #[must_use]
     pub fn child(&self, segment: &[u8]) -> Path {

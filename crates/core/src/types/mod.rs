@@ -7,6 +7,7 @@ mod document;
 mod element;
 mod fields;
 mod map;
+pub mod mixed;
 mod parse;
 mod register;
 mod revisions;
@@ -48,6 +49,7 @@ macro_rules! with_rules {
             DataType::Map => { type $T = map::Map; $body }
             DataType::Revisions => { type $T = revisions::Revisions; $body }
             DataType::Text => { type $T = text::Text; $body }
+            DataType::Mixed => { type $T = mixed::Mixed; $body }
         }
     };
 }
@@ -85,7 +87,7 @@ impl Action {
     /// The [`Rejection`] that applying it would end in.
     pub fn check(&self, data_type: DataType) -> Result<Parsed, Rejection> {
         match self {
-            Action::Check | Action::Touch if !DataType::OF_KEYS.contains(&data_type) => {
+            Action::Check | Action::Touch if !data_type.has_plain_keys() => {
                 return Err(parse::mismatch(self, data_type, "its own protocol"));
             }
             Action::Delete | Action::Check | Action::Touch => return Ok(Parsed::default()),

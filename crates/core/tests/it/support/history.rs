@@ -254,7 +254,9 @@ fn change(data_type: DataType, n: u64, what: usize, detail: usize) -> Action {
     let text = |value: serde_json::Value| value.to_string().into_bytes().into();
     let value = |slot: u64| 10_000 + 10 * n + slot;
     match data_type {
-        DataType::Revisions | DataType::Text => unreachable!("pieces have laws of their own"),
+        DataType::Revisions | DataType::Text | DataType::Mixed => {
+            unreachable!("they have tests of their own")
+        }
         DataType::Register => match what % 4 {
             0 => Action::Delete,
             _ => Action::Put(Value::json(value(0).to_string())),

@@ -33,7 +33,9 @@ impl Model {
             DataType::Counter => Model::Counter(None),
             DataType::Set => Model::Set(BTreeMap::new()),
             DataType::Map => Model::Map(BTreeMap::new()),
-            DataType::Revisions | DataType::Text => unreachable!("pieces have laws of their own"),
+            DataType::Revisions | DataType::Text | DataType::Mixed => {
+                unreachable!("they have tests of their own")
+            }
         }
     }
 

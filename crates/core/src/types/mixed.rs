@@ -1,0 +1,92 @@
+//! Mixed: each key is what Redis' commands have made it. See docs/develop/redis.md.
+//!
+//! A [`Batch`] of calls runs on a [`Draft`], which reads through [`Keyspace`] and ends in one intent for each changed key.
+
+mod batch;
+mod commands;
+mod draft;
+mod element;
+mod fault;
+pub mod glob;
+pub mod index;
+mod key;
+pub mod names;
+pub mod numbers;
+mod position;
+mod reply;
+mod stored;
+mod typed;
+mod whole;
+
+use super::rules::Rules;
+use crate::intent::{Action, Rejection};
+use crate::state::ReadState;
+use crate::view::{Answer, Lens};
+use crate::writer::{Keyed, Writes};
+use crate::{Path, Slot, SlotWrite};
+
+pub use self::batch::{Batch, Call, Scope, Watched};
+pub use self::commands::{COMMANDS, Command, Effect, Keys};
+pub use self::draft::Draft;
+pub use self::element::{Kind, VALUE_BYTES_MAX};
+pub use self::fault::{Fault, Outcome};
+pub use self::reply::{Protocol, Reply};
+pub use self::stored::{Keyspace, Span};
+
+pub(super) struct Mixed;
+
+pub(super) enum Change {
+    /// By HTTP, an import or a restore.
+    Whole(whole::Whole),
+    /// What a draft has come to. It is made in apply, and has no text.
+    Drafted(Vec<SlotWrite>),
+}
+
+impl Rules for Mixed {
+    type Change = Change;
+
+    const IS_ONE_SLOT: bool = false;
+    const MERGES: bool = true;
+    const PUTS_JSON: bool = true;
+
+    fn parse(action: &Action) -> Result<Change, Rejection> {
+        match action {
+            Action::Put(value) => whole::Whole::parse(&value.data).map(Change::Whole),
+            _ => Err(Rejection::TypeMismatch(
+                "a Mixed key is changed by Redis' commands, or replaced by a PUT".into(),
+            )),
+        }
+    }
+
+    fn change<S: ReadState>(keyed: &Keyed<'_, S>, change: &Change) -> Writes<S> {
+        match change {
+            Change::Whole(whole) => whole::replace(keyed, Some(whole)),
+            Change::Drafted(writes) => Ok(writes.clone()),
+        }
+    }
+
+    fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
+        whole::replace(keyed, None)
+    }
+
+    fn touch<S: ReadState>(_: &Keyed<'_, S>) -> Writes<S> {
+        Ok(vec![SlotWrite::Mark { path: Path::root() }])
+    }
+
+    fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {
+        (slots.iter()).any(|(path, slot)| Kind::of(path).is_some() && element::is_live(slot))
+    }
+
+    fn answer(_: &Lens<'_>, slots: &[(Path, Slot)]) -> Answer {
+        whole::Whole::of(slots).map_or(Answer::Absent, |whole| Answer::One(whole.json()))
+    }
+
+    fn field(path: &Path) -> String {
+        match Kind::of(path) {
+            None | Some(Kind::String) => String::new(),
+            Some(_) => {
+                (Path::root().child(names::text(&element::id_in(path)).as_bytes())).pointer()
+            }
+        }
+    }
+}

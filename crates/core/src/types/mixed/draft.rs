@@ -1,0 +1,275 @@
+//! Commands that run on one instant of the state, and see what those before them did. Nothing is written here.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::rc::Rc;
+
+use bytes::Bytes;
+
+use super::element::{Element, Kind};
+use super::fault::{WRONG_TYPE, demand};
+use super::key::KeyDraft;
+use super::stored::{MixedKey, Stored};
+use super::typed::TypedKey;
+use super::{Call, Fault, Keyspace, Outcome, Reply, Scope, Span, Watched, index, position};
+use crate::intent::{Intent, Rejection};
+use crate::state::SlotName;
+use crate::{DataType, Key};
+
+/// The keys that some commands have read and changed.
+pub struct Draft<'a> {
+    pub(super) space: &'a dyn Keyspace,
+    pub(super) scope: &'a Scope,
+    pub(super) now_ms: u64,
+    pub(super) effort: Rc<Effort>,
+    keys: BTreeMap<SlotName, Box<KeyDraft<'a>>>,
+    drawn: u64,
+}
+
+/// Bounds the time and memory of a draft, alike on every node.
+#[derive(Default)]
+pub(super) struct Effort {
+    spent: Cell<usize>,
+    /// Of the command at hand.
+    pub(super) has_written: Cell<bool>,
+}
+
+/// In about the bytes that they hold, or that take as long.
+impl Effort {
+    const MAX: usize = 256 << 20;
+    const ROW: usize = 32;
+    const READ: usize = 128;
+    const WRITE: usize = 512;
+    const KEY: usize = 1024;
+
+    pub(super) fn pass(&self, rows: usize) -> Outcome<()> {
+        self.spend(rows.saturating_mul(Effort::ROW))
+    }
+
+    /// What is read is held a second time in the answer.
+    pub(super) fn read(&self, bytes: usize) -> Outcome<()> {
+        self.spend(Effort::READ + 2 * bytes)
+    }
+
+    pub(super) fn write(&self, bytes: usize) -> Outcome<()> {
+        self.spend(Effort::WRITE + bytes)
+    }
+
+    pub(super) fn spend(&self, more: usize) -> Outcome<()> {
+        self.spent.set(self.spent.get().saturating_add(more));
+        if self.spent.get() <= Effort::MAX {
+            return Ok(());
+        }
+        let problem = "one command, transaction or script reads about a million elements or 128 MiB at most; work in parts, by ranges or SCAN";
+        Err(Rejection::TooLarge(problem.into()).into())
+    }
+}
+
+impl<'a> Draft<'a> {
+    /// One that has done nothing yet. Keys that have expired by `now_ms` are absent.
+    #[must_use]
+    pub fn new(space: &'a dyn Keyspace, scope: &'a Scope, now_ms: u64) -> Self {
+        Draft {
+            space,
+            scope,
+            now_ms,
+            effort: Rc::default(),
+            keys: BTreeMap::new(),
+            drawn: 0,
+        }
+    }
+
+    /// Runs a command. Its own error is a reply.
+    ///
+    /// # Errors
+    /// When the draft is of no use any more.
+    pub fn run(&mut self, call: &Call) -> Outcome<Reply> {
+        self.drawn = call.seed;
+        self.effort.has_written.set(false);
+        match call.command.run(self, &call.arguments) {
+            Err(Fault::Error(error)) if self.effort.has_written.get() => {
+                let (_code, why) = error.split_once(' ').unwrap_or_default();
+                Err(Rejection::InvalidValue(why.to_owned()).into())
+            }
+            Err(Fault::Error(error)) => Ok(Reply::Error(error)),
+            outcome => outcome,
+        }
+    }
+
+    /// Whether the command that ran last has changed something.
+    #[must_use]
+    pub fn has_written(&self) -> bool {
+        self.effort.has_written.get()
+    }
+
+    /// Whether all these keys were as they had been when the draft began.
+    ///
+    /// # Errors
+    /// When one cannot be read.
+    pub fn finds_unchanged(&mut self, watched: &[Watched]) -> Outcome<bool> {
+        for Watched { root, tag } in watched {
+            if self.at(root.clone())?.tag() != *tag {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// All keys that it has read, as they were.
+    #[must_use]
+    pub fn seen(&self) -> Vec<Watched> {
+        self.keys
+            .iter()
+            .map(|(root, key)| Watched {
+                root: root.clone(),
+                tag: key.tag(),
+            })
+            .collect()
+    }
+
+    /// What makes the state as the draft has it. They hold only for that very state.
+    ///
+    /// # Errors
+    /// When it cannot be read, or a typed collection cannot hold a value.
+    pub fn into_intents(self) -> Outcome<Vec<Intent>> {
+        let mut intents = Vec::new();
+        for key in self.keys.into_values() {
+            intents.extend(key.into_intents()?);
+        }
+        Ok(intents)
+    }
+
+    /// A key as what it is.
+    pub(super) fn any(&mut self, name: &Bytes) -> Outcome<&mut KeyDraft<'a>> {
+        self.at(self.scope.locate(name)?)
+    }
+
+    /// A key that is of this kind, or absent.
+    pub(super) fn open(&mut self, name: &Bytes, kind: Kind) -> Outcome<&mut KeyDraft<'a>> {
+        let key = self.any(name)?;
+        demand(
+            key.can_be(kind) && key.shown().is_none_or(|shown| shown == kind),
+            WRONG_TYPE,
+        )?;
+        key.kind = kind;
+        Ok(key)
+    }
+
+    /// Puts these elements in the place of whatever a key is, and of its expiry. Those of a list get new positions.
+    pub(super) fn replace(
+        &mut self,
+        name: &Bytes,
+        kind: Kind,
+        elements: Vec<Element>,
+    ) -> Outcome<&mut KeyDraft<'a>> {
+        let mut positions = (kind == Kind::List).then(|| position::all(self.draw()));
+        let key = self.any(name)?;
+        demand(key.can_be(kind), WRONG_TYPE)?;
+        if kind != Kind::String || key.kind != kind || elements.is_empty() {
+            key.clear();
+        }
+        key.kind = kind;
+        for Element { name, value } in elements {
+            key.put(
+                &positions.as_mut().and_then(Iterator::next).unwrap_or(name),
+                value,
+            )?;
+        }
+        key.expire(None);
+        Ok(key)
+    }
+
+    pub(super) fn at(&mut self, root: SlotName) -> Outcome<&mut KeyDraft<'a>> {
+        let key = match self.keys.entry(root) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => {
+                let key = read(self.space, place.key().clone(), &self.effort, self.now_ms)?;
+                self.effort.spend(Effort::KEY + key.held_bytes())?;
+                place.insert(Box::new(key))
+            }
+        };
+        key.kind = key.shown().unwrap_or(Kind::String);
+        Ok(key)
+    }
+
+    /// What a key of the database is, without keeping it.
+    pub(super) fn kind_of(&self, key: &Key) -> Outcome<Option<Kind>> {
+        let root = SlotName::root(&self.scope.database, key);
+        self.effort.read(key.as_bytes().len())?;
+        Ok(match self.keys.get(&root) {
+            Some(known) => known.shown(),
+            None => read(self.space, root, &self.effort, self.now_ms)?.shown(),
+        })
+    }
+
+    /// The rows of the database's keys, each a spread and a key. Some of the keys may be absent.
+    pub(super) fn key_rows(&self, span: &Span) -> Outcome<Vec<Bytes>> {
+        let database = self.listed()?;
+        let mut rows = self.space.rows(database, index::KEYS, span)?;
+        self.effort.pass(rows.len() + self.keys.len())?;
+        let own = self.keys.keys().filter(|root| root.collection == *database);
+        let own =
+            own.map(|root| Bytes::from(index::summary_key(&root.key)).slice(index::KEYS.len()..));
+        rows.extend(span.among(&own.collect()));
+        span.sort(&mut rows);
+        Ok(rows)
+    }
+
+    pub(super) fn key_count(&self) -> Outcome<usize> {
+        let database = self.listed()?;
+        let stored = index::head(
+            &self
+                .space
+                .record(database, index::COUNT)?
+                .unwrap_or_default(),
+        );
+        let own = self
+            .keys
+            .iter()
+            .filter(|(root, _)| root.collection == *database);
+        self.effort.pass(self.keys.len())?;
+        Ok(usize::try_from(stored)
+            .unwrap_or(usize::MAX)
+            .saturating_add_signed(own.map(|(_, key)| key.growth()).sum()))
+    }
+
+    /// Whether no prefix gives a name to another collection.
+    pub(super) fn is_in_database(&self, name: &[u8]) -> bool {
+        self.scope.prefix_of(name).is_none()
+    }
+
+    /// The database, if it has an index of its keys.
+    pub(super) fn listed(&self) -> Outcome<&'a crate::CollectionName> {
+        let is_mixed = self.space.lens(&self.scope.database)?.spec.data_type == DataType::Mixed;
+        demand(
+            is_mixed,
+            "WRONGTYPE this database is no collection of type Mixed; list its keys by HTTP",
+        )?;
+        Ok(&self.scope.database)
+    }
+
+    /// The next number of the command's seed.
+    pub(super) fn draw(&mut self) -> u64 {
+        self.drawn = index::hash(&self.drawn.to_be_bytes());
+        self.drawn
+    }
+
+    pub(super) fn draw_below(&mut self, bound: usize) -> usize {
+        usize::try_from(self.draw() % bound as u64).unwrap_or(0)
+    }
+}
+
+fn read<'a>(
+    space: &'a dyn Keyspace,
+    root: SlotName,
+    effort: &Rc<Effort>,
+    now_ms: u64,
+) -> Outcome<KeyDraft<'a>> {
+    let lens = space.lens(&root.collection)?;
+    let stored: Box<dyn Stored> = match lens.spec.data_type {
+        DataType::Mixed => Box::new(MixedKey::read(space, root)?),
+        _ => Box::new(TypedKey::read(space, lens, root)?),
+    };
+    Ok(KeyDraft::new(stored, Rc::clone(effort), now_ms))
+}

@@ -1,0 +1,227 @@
+//! One slot of a Mixed key: a string, a field, a member or a list's element.
+
+use std::sync::{Arc, LazyLock};
+
+use bytes::{Buf as _, Bytes};
+use twox_hash::XxHash3_128;
+
+use super::{Reply, numbers};
+use crate::path::read_segment;
+use crate::{Content, Path, Slot, SlotWrite, Value};
+
+/// The longest value.
+pub const VALUE_BYTES_MAX: usize = 8 << 20;
+/// A longer name does not fit into a path. It lies before the value, and the path has its beginning and a digest.
+const NAME_BYTES_MAX: usize = 1024;
+/// Begins every path below the root. It is no UTF-8, so no field of another type has it.
+const SIGN: u8 = 0xFF;
+
+static TEXT: LazyLock<Arc<str>> = LazyLock::new(|| "text/plain".into());
+pub(super) static BYTES: LazyLock<Arc<str>> = LazyLock::new(|| "application/octet-stream".into());
+
+/// What a key holds. One that regions have made several at once shows the first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Kind {
+    /// One element without a name.
+    String,
+    /// Names with values.
+    Hash,
+    /// Names alone.
+    Set,
+    /// Names with scores.
+    SortedSet,
+    /// Values, named by their positions.
+    List,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Element {
+    pub(super) name: Bytes,
+    pub(super) value: Bytes,
+}
+
+/// What is done to an element, in this order.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Edit {
+    pub(super) name: Bytes,
+    /// Whether what was there goes.
+    pub(super) resets: bool,
+    pub(super) assigned: Option<Bytes>,
+    pub(super) added: Option<i64>,
+}
+
+impl Kind {
+    /// In their stored order.
+    pub const ALL: [Kind; 5] = [
+        Kind::String,
+        Kind::Hash,
+        Kind::Set,
+        Kind::SortedSet,
+        Kind::List,
+    ];
+
+    /// That of a slot; `None` for the root, and for slots of other types.
+    #[must_use]
+    pub fn of(path: &Path) -> Option<Kind> {
+        match path.as_bytes() {
+            [SIGN, digit @ b'0'..=b'9', ..] => Kind::ALL.get(usize::from(digit - b'0')).copied(),
+            _ => None,
+        }
+    }
+
+    /// As `TYPE` says it.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        ["string", "hash", "set", "zset", "list"][self as usize]
+    }
+
+    pub(super) fn path(self, id: &[u8]) -> Path {
+        match self {
+            Kind::String => Path::from_static(&[SIGN, b'0', 0, 1]),
+            _ => Path::root().child(&[&[SIGN, b'0' + self as u8], id].concat()),
+        }
+    }
+}
+
+/// What stands for a name in paths and rows.
+pub(super) fn id(name: &Bytes) -> Bytes {
+    if !is_long(name) {
+        return name.clone();
+    }
+    [
+        &name[..NAME_BYTES_MAX],
+        &XxHash3_128::oneshot(name).to_be_bytes(),
+    ]
+    .concat()
+    .into()
+}
+
+/// Of a name, or of its id.
+pub(super) fn is_long(name: &[u8]) -> bool {
+    name.len() > NAME_BYTES_MAX
+}
+
+pub(super) fn id_in(path: &Path) -> Bytes {
+    let id = path.as_bytes().get(2..).and_then(read_segment);
+    id.map(|(id, _)| id.into()).unwrap_or_default()
+}
+
+pub(super) fn is_live(slot: &Slot) -> bool {
+    slot.has_live_sibling() || slot.counter.is_live()
+}
+
+impl Element {
+    /// The latest value, with all that was counted on top of it.
+    pub(super) fn of(kind: Kind, id: &Bytes, slot: &Slot) -> Option<Element> {
+        let live = slot.siblings.iter().filter(|one| one.content.is_live());
+        let latest = live.max_by_key(|one| (one.written().millis(), one.as_partner().rank()));
+        let mut value = latest.map(|version| match &version.content {
+            Content::Value(value) => value.data.clone(),
+            Content::Object | Content::Tombstone => Bytes::new(),
+        });
+        if slot.counter.is_live() {
+            let base = value.unwrap_or_else(|| "0".into());
+            value = Some(counted(kind, &base, slot.counter.value()).map_or(base, Bytes::from));
+        }
+        let (mut name, mut value) = (id.clone(), value?);
+        if is_long(id) {
+            let length = usize::try_from(value.try_get_u64().ok()?).ok()?;
+            name = value.split_to(length.min(value.len()));
+        }
+        Some(Element { name, value })
+    }
+
+    /// Its name and its value or score.
+    pub(super) fn pair(self, kind: Kind) -> [Reply; 2] {
+        let score = (kind == Kind::SortedSet).then(|| numbers::float(&self.value));
+        [
+            self.name.into(),
+            score.flatten().map_or(self.value.into(), Reply::Double),
+        ]
+    }
+}
+
+pub(super) fn listed(kind: Kind, elements: Vec<Element>, with_values: bool) -> Reply {
+    match with_values {
+        true => Reply::Pairs(
+            elements
+                .into_iter()
+                .flat_map(|one| one.pair(kind))
+                .collect(),
+        ),
+        false => Reply::array(elements.into_iter().map(|one| one.name)),
+    }
+}
+
+/// `None` where another region has set what is no number.
+fn counted(kind: Kind, base: &[u8], sum: i128) -> Option<String> {
+    match (kind, numbers::integer(base)) {
+        (_, Some(base)) => Some((i128::from(base) + sum).to_string()),
+        (Kind::SortedSet, None) => Some(numbers::score_text(numbers::float(base)? + sum as f64)),
+        (_, None) => numbers::decimal_sum(base, sum.to_string().as_bytes()),
+    }
+}
+
+impl Edit {
+    pub(super) fn replacing(name: Bytes, assigned: Option<Bytes>) -> Edit {
+        Edit {
+            name,
+            resets: true,
+            assigned,
+            added: None,
+        }
+    }
+
+    /// A value that may be in conflict leaves a tombstone, or the ledger would depend on the order of arrival.
+    pub(super) fn write(&self, kind: Kind, path: &Path, slot: &Slot, writes: &mut Vec<SlotWrite>) {
+        let is_mark = kind == Kind::Set && !is_long(&self.name);
+        let assign = |content| SlotWrite::Assign {
+            path: path.clone(),
+            content,
+            clear: false,
+            creates: !slot.has_live_sibling(),
+            births: Default::default(),
+            keeps: Default::default(),
+        };
+        let path = || path.clone();
+        if self.resets && slot.counter.is_live() {
+            writes.push(SlotWrite::Reset {
+                path: path(),
+                floors: slot.counter.floors(),
+            });
+        }
+        writes.extend(match &self.assigned {
+            Some(_) if is_mark => Some(SlotWrite::Mark { path: path() }),
+            Some(value) => Some(assign(self.content(value))),
+            None if !(self.resets && slot.has_live_sibling()) => None,
+            None if is_mark || kind == Kind::List => Some(SlotWrite::Drop { path: path() }),
+            None => Some(assign(Content::Tombstone)),
+        });
+        writes.extend(self.added.map(|delta| SlotWrite::Add {
+            path: path(),
+            delta,
+        }));
+    }
+
+    fn content(&self, value: &Bytes) -> Content {
+        let data: Bytes = match is_long(&self.name) {
+            true => [
+                &(self.name.len() as u64).to_be_bytes()[..],
+                &self.name,
+                value,
+            ]
+            .concat()
+            .into(),
+            false => value.clone(),
+        };
+        let media = if str::from_utf8(&data).is_ok() {
+            &TEXT
+        } else {
+            &BYTES
+        };
+        Content::Value(Value {
+            media: Some(Arc::clone(media)),
+            data,
+        })
+    }
+}

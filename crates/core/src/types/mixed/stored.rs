@@ -1,0 +1,293 @@
+//! A key as it was before a draft, and the intents that change it.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use prost::Message as _;
+
+use super::element::{self, Edit, Element, Kind};
+use super::index::{self, Summary};
+use super::{Change, Outcome};
+use crate::expiry::Expiry;
+use crate::intent::{Action, Intent, Parsed, Refusal};
+use crate::state::SlotName;
+use crate::view::Lens;
+use crate::{CollectionName, Path, Slot, SlotWrite};
+
+/// One instant of a region's state. Each function fails with [`Fault::Unreadable`](super::Fault::Unreadable) when the storage does.
+pub trait Keyspace {
+    /// Refuses a collection that is not declared, or whose index is not whole.
+    fn lens(&self, collection: &CollectionName) -> Outcome<Lens<'_>>;
+    /// Empty when there is none.
+    fn slot(&self, at: &SlotName) -> Outcome<Slot>;
+    /// The slots below a key's root.
+    fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>>;
+    /// One record of a collection's [`index`].
+    fn record(&self, collection: &CollectionName, key: &[u8]) -> Outcome<Option<Vec<u8>>>;
+    /// What follows `prefix` in the keys of its records.
+    fn rows(&self, collection: &CollectionName, prefix: &[u8], span: &Span) -> Outcome<Vec<Bytes>>;
+}
+
+/// Some rows.
+#[derive(Debug, Clone)]
+pub struct Span {
+    /// The least one.
+    pub from: Bytes,
+    /// All are less than this.
+    pub to: Bytes,
+    /// Whether the greatest comes first.
+    pub is_backward: bool,
+    /// How many at most.
+    pub count: usize,
+}
+
+impl Span {
+    pub(super) const ALL: Span = Span {
+        from: Bytes::new(),
+        to: index::END,
+        is_backward: false,
+        count: usize::MAX,
+    };
+
+    /// Leaves the first of some of its rows, in its order.
+    pub fn sort(&self, rows: &mut Vec<Bytes>) {
+        rows.sort_by(|a, b| if self.is_backward { b.cmp(a) } else { a.cmp(b) });
+        rows.dedup();
+        rows.truncate(self.count);
+    }
+
+    /// Its rows among those of a set.
+    pub(super) fn among(&self, rows: &std::collections::BTreeSet<Bytes>) -> Vec<Bytes> {
+        let rows = rows
+            .range::<Bytes, _>(&self.from..(&self.to).max(&self.from))
+            .cloned();
+        match self.is_backward {
+            true => rows.rev().take(self.count).collect(),
+            false => rows.take(self.count).collect(),
+        }
+    }
+
+    /// Takes off all up to a row, and answers with that part.
+    pub(super) fn pass(&mut self, row: &Bytes) -> Span {
+        let mut passed = self.clone();
+        if self.is_backward {
+            (passed.from, self.to) = (row.clone(), row.clone());
+        } else {
+            self.from = index::after(row);
+            passed.to = self.from.clone();
+        }
+        passed
+    }
+}
+
+/// All that a draft has done to a key.
+pub(super) struct Edits {
+    /// Whether all that was stored goes.
+    pub(super) is_cleared: bool,
+    pub(super) is_present: bool,
+    /// Set if the write is to say when the key expires.
+    pub(super) expiry: Option<Expiry>,
+    pub(super) elements: Vec<(Kind, Edit)>,
+}
+
+pub(super) trait Stored {
+    /// The only kind that it can be, if its collection says so.
+    fn only_kind(&self) -> Option<Kind> {
+        None
+    }
+    fn expires(&self) -> Option<u64>;
+    /// Of the values that it keeps in memory.
+    fn held_bytes(&self) -> usize;
+    /// It may leave out what a string hides.
+    fn parts(&self) -> &[index::Part];
+    /// Changes with every write that a reader could notice.
+    fn tag(&self) -> u64;
+    fn element(&self, kind: Kind, id: &Bytes) -> Outcome<Option<Element>>;
+    fn rows(&self, kind: Kind, span: &Span) -> Outcome<Vec<Bytes>>;
+    fn intents(&self, edits: Edits) -> Outcome<Vec<Intent>>;
+}
+
+/// Each is a slot write of the entry.
+const REMOVED_MAX: u64 = 1_000_000;
+static ONE_STRING: [index::Part; 1] = [index::Part {
+    length: 1,
+    first: Bytes::new(),
+    last: Bytes::new(),
+}];
+
+/// A key of a Mixed collection.
+pub(super) struct MixedKey<'a> {
+    space: &'a dyn Keyspace,
+    root: SlotName,
+    marks: Slot,
+    string: Slot,
+    /// Not read while there is a string.
+    summary: Option<Summary>,
+}
+
+impl<'a> MixedKey<'a> {
+    pub(super) fn read(space: &'a dyn Keyspace, root: SlotName) -> Outcome<MixedKey<'a>> {
+        let string = space.slot(&root.at(Kind::String.path(b"")))?;
+        let mut key = MixedKey {
+            space,
+            root,
+            marks: Slot::default(),
+            string,
+            summary: None,
+        };
+        if !element::is_live(&key.string) {
+            key.summary = Some(key.read_summary()?);
+        }
+        if !key.parts().is_empty() {
+            key.marks = space.slot(&key.root)?;
+        }
+        Ok(key)
+    }
+
+    fn read_summary(&self) -> Outcome<Summary> {
+        let record = self
+            .space
+            .record(&self.root.collection, &index::summary_key(&self.root.key))?;
+        let summary = Summary::decode(Bytes::from(record.unwrap_or_default()));
+        summary.map_err(|error| {
+            Refusal::Damaged
+                .because(format!("the key's index is damaged: {error}"))
+                .into()
+        })
+    }
+
+    fn removals(&self) -> Outcome<Vec<(Kind, Edit)>> {
+        let summary = self
+            .summary
+            .clone()
+            .map_or_else(|| self.read_summary(), Ok)?;
+        let mut removals = Vec::new();
+        for (kind, part) in Kind::ALL
+            .into_iter()
+            .zip(summary.parts)
+            .filter(|(_, part)| part.length > 0)
+        {
+            if part.length > REMOVED_MAX {
+                let problem = format!(
+                    "one write removes at most {REMOVED_MAX} elements of a key; remove them in parts, or let it expire"
+                );
+                return Err(crate::intent::Rejection::TooLarge(problem).into());
+            }
+            let rows = self.rows(
+                kind,
+                &Span {
+                    to: index::after(&part.last),
+                    from: part.first,
+                    ..Span::ALL
+                },
+            )?;
+            removals.extend(
+                rows.iter()
+                    .map(|row| (kind, Edit::replacing(index::id_in(kind, row), None))),
+            );
+        }
+        Ok(removals)
+    }
+
+    fn write(
+        &self,
+        kind: Kind,
+        path: &Path,
+        edit: &Edit,
+        writes: &mut Vec<SlotWrite>,
+    ) -> Outcome<()> {
+        match kind {
+            Kind::String => edit.write(kind, path, &self.string, writes),
+            _ => edit.write(
+                kind,
+                path,
+                &self.space.slot(&self.root.at(path.clone()))?,
+                writes,
+            ),
+        }
+        Ok(())
+    }
+}
+
+impl Stored for MixedKey<'_> {
+    fn expires(&self) -> Option<u64> {
+        self.marks.expires().map(|expires| expires.at)
+    }
+
+    fn held_bytes(&self) -> usize {
+        self.string
+            .siblings
+            .iter()
+            .map(|one| one.content.value_bytes())
+            .sum()
+    }
+
+    fn parts(&self) -> &[index::Part] {
+        self.summary
+            .as_ref()
+            .map_or(&ONE_STRING, |summary| &summary.parts)
+    }
+
+    fn tag(&self) -> u64 {
+        let elements = self.summary.as_ref().map_or(0, |summary| summary.digest);
+        elements ^ index::digest(b"marks", &self.marks) ^ index::digest(b"", &self.string)
+    }
+
+    fn element(&self, kind: Kind, id: &Bytes) -> Outcome<Option<Element>> {
+        Ok(match kind {
+            Kind::String => Element::of(kind, id, &self.string),
+            _ => Element::of(kind, id, &self.space.slot(&self.root.at(kind.path(id)))?),
+        })
+    }
+
+    fn rows(&self, kind: Kind, span: &Span) -> Outcome<Vec<Bytes>> {
+        match kind {
+            Kind::String => Ok(vec![Bytes::new()]),
+            _ => self.space.rows(
+                &self.root.collection,
+                &index::rows_prefix(&self.root.key, kind),
+                span,
+            ),
+        }
+    }
+
+    fn intents(&self, edits: Edits) -> Outcome<Vec<Intent>> {
+        let (mut writes, mut edited) = (Vec::new(), std::collections::BTreeSet::new());
+        for (kind, mut edit) in edits.elements {
+            let path = kind.path(&element::id(&edit.name));
+            edit.resets |= edits.is_cleared;
+            self.write(kind, &path, &edit, &mut writes)?;
+            edited.extend(edits.is_cleared.then_some(path));
+        }
+        if edits.is_cleared {
+            for (kind, removal) in self.removals()? {
+                let path = kind.path(&removal.name);
+                if !edited.contains(&path) {
+                    self.write(kind, &path, &removal, &mut writes)?;
+                }
+            }
+        }
+        let path = Path::root();
+        writes.extend(match edits.is_present {
+            true => edits.expiry.map(|_| SlotWrite::Mark { path }),
+            false => (!writes.is_empty()).then_some(SlotWrite::Drop { path }),
+        });
+        Ok(vec![Intent {
+            expiry: edits.expiry.or(Some(Expiry::Never)),
+            parsed: Parsed(Some(Arc::new(Change::Drafted(writes)))),
+            ..intent(&self.root, Action::Ops(Bytes::new()))
+        }])
+    }
+}
+
+pub(super) fn intent(root: &SlotName, action: Action) -> Intent {
+    Intent {
+        collection: root.collection.clone(),
+        key: root.key.clone(),
+        action,
+        precondition: None,
+        context: None,
+        expiry: None,
+        parsed: Parsed::default(),
+    }
+}

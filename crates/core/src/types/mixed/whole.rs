@@ -1,0 +1,148 @@
+//! A whole Mixed key as JSON, such as `{"hash": {"name": "Ann"}}`: what HTTP shows and takes.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use serde_json::{Value as Json, json};
+
+use super::element::{self, Edit, Element, Kind};
+use super::{index, names, numbers, position};
+use crate::intent::Rejection;
+use crate::state::ReadState;
+use crate::writer::{Keyed, Writes};
+use crate::{Path, Slot, SlotWrite, Value};
+
+pub(in crate::types) struct Whole {
+    kind: Kind,
+    elements: Vec<Element>,
+}
+
+impl Whole {
+    /// Of slots in path order, which is that of kinds, and of positions.
+    pub(super) fn of(slots: &[(Path, Slot)]) -> Option<Whole> {
+        let live = slots.iter().filter(|(_, slot)| element::is_live(slot));
+        let kind = live.clone().find_map(|(path, _)| Kind::of(path))?;
+        let shown = live.filter(|(path, _)| Kind::of(path) == Some(kind));
+        let elements =
+            shown.filter_map(|(path, slot)| Element::of(kind, &element::id_in(path), slot));
+        Some(Whole {
+            kind,
+            elements: elements.collect(),
+        })
+    }
+
+    pub(super) fn json(&self) -> Value {
+        let names = self.elements.iter().map(|one| names::text(&one.name));
+        let mut values = self.elements.iter().map(|one| names::text(&one.value));
+        let content: Json = match self.kind {
+            Kind::String => values.next().into(),
+            Kind::Hash | Kind::SortedSet => names.zip(values).collect(),
+            Kind::Set => names.collect(),
+            Kind::List => values.collect(),
+        };
+        Value::json(json!({ self.kind.name(): content }).to_string())
+    }
+
+    pub(super) fn parse(text: &[u8]) -> Result<Whole, Rejection> {
+        const SHAPES: &str = r#"a Mixed key is one of {"string": "a"}, {"hash": {"a": "b"}}, {"set": ["a"]}, {"zset": {"a": 1.5}} and {"list": ["a"]}, with at least one element, and none over 8 MiB"#;
+        let whole = serde_json::from_slice(text)
+            .ok()
+            .and_then(|json| Whole::read(&json));
+        whole.ok_or_else(|| Rejection::InvalidValue(SHAPES.into()))
+    }
+
+    fn read(json: &Json) -> Option<Whole> {
+        let (name, content) = json
+            .as_object()
+            .filter(|all| all.len() == 1)?
+            .iter()
+            .next()?;
+        let kind = Kind::ALL.into_iter().find(|kind| kind.name() == name)?;
+        let element = |name: &str, json: &Json| {
+            let (name, value) = (names::bytes(name), scalar(json)?);
+            Some(match kind {
+                Kind::Set => Element {
+                    name: value,
+                    value: Bytes::new(),
+                },
+                Kind::SortedSet => Element {
+                    name,
+                    value: numbers::score_text(numbers::float(&value)?).into(),
+                },
+                Kind::String | Kind::Hash | Kind::List => Element { name, value },
+            })
+        };
+        let elements: Option<Vec<_>> = match kind {
+            Kind::String => element("", content).map(|one| vec![one]),
+            Kind::Hash | Kind::SortedSet => content
+                .as_object()?
+                .iter()
+                .map(|(name, value)| element(name, value))
+                .collect(),
+            Kind::Set | Kind::List => content
+                .as_array()?
+                .iter()
+                .map(|value| element("", value))
+                .collect(),
+        };
+        Some(Whole {
+            kind,
+            elements: elements.filter(|all| !all.is_empty())?,
+        })
+    }
+}
+
+fn scalar(json: &Json) -> Option<Bytes> {
+    match json {
+        Json::String(text) => {
+            Some(names::bytes(text)).filter(|it| it.len() <= super::VALUE_BYTES_MAX)
+        }
+        Json::Number(number) => Some(number.to_string().into()),
+        _ => None,
+    }
+}
+
+/// Removes all that is there, and puts `whole` in its place.
+pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>) -> Writes<S> {
+    let key = &keyed.root.key;
+    if names::key(&names::bytes(key.as_str())).as_ref() != Ok(key) {
+        let problem = "in a Mixed key, U+F77F to U+F7FF stand only for bytes that are no UTF-8";
+        return Err(Rejection::InvalidValue(problem.into()).into());
+    }
+    let stored = BTreeMap::from_iter(keyed.below(&Path::root())?);
+    let removals = stored
+        .keys()
+        .map(|path| (path.clone(), Edit::replacing(element::id_in(path), None)));
+    let mut edits = BTreeMap::from_iter(removals);
+    if let Some(Whole { kind, elements }) = whole {
+        // An earlier PUT of the same entry has other positions: a piece is assigned once.
+        let before = keyed.entry.operations.len() as u64;
+        let drawn = [keyed.entry.dot.replica.0, keyed.entry.time.0, before].map(u64::to_be_bytes);
+        for (one, position) in elements
+            .iter()
+            .zip(position::all(index::hash(drawn.as_flattened())))
+        {
+            let name = if *kind == Kind::List {
+                position
+            } else {
+                one.name.clone()
+            };
+            edits.insert(
+                kind.path(&element::id(&name)),
+                Edit::replacing(name, Some(one.value.clone())),
+            );
+        }
+    }
+    let (mut writes, empty) = (Vec::new(), Slot::default());
+    for (path, edit) in &edits {
+        if let Some(kind) = Kind::of(path) {
+            edit.write(kind, path, stored.get(path).unwrap_or(&empty), &mut writes);
+        }
+    }
+    let path = Path::root();
+    writes.extend(match whole {
+        Some(_) => Some(SlotWrite::Mark { path }),
+        None => (!writes.is_empty()).then_some(SlotWrite::Drop { path }),
+    });
+    Ok(writes)
+}
