@@ -140,7 +140,21 @@ impl Catalog {
                 indexes.push(index(constrained, is_guarded));
             }
         }
+        let mixed = self
+            .collections
+            .values()
+            .filter(|spec| spec.data_type == DataType::Mixed);
+        indexes.extend(mixed.map(|spec| Index {
+            collection: spec.name.clone(),
+            field: Field::default(),
+            is_guarded: false,
+            building: None,
+        }));
         indexes
+    }
+
+    pub(crate) fn mixed_index(&self, collection: &CollectionName) -> Option<&Index> {
+        (self.indexes.iter()).find(|index| index.is_mixed() && index.collection == *collection)
     }
 
     /// The collections of type Revisions. Their fields are in [their own index](crate::revisions).

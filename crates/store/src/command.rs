@@ -189,7 +189,7 @@ impl Command {
     }
 
     pub(crate) fn declares_rules(&self) -> bool {
-        matches!(self, Command::Configure { collections } if collections.iter().any(|spec| !spec.rules.is_empty()))
+        matches!(self, Command::Configure { collections } if collections.iter().any(|spec| !spec.rules.is_empty() || spec.data_type == DataType::Mixed))
     }
 
     /// How many entries with data it may add.

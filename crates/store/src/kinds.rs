@@ -1,5 +1,6 @@
 //! How the keys of a type lie in the state, where that differs from a key being its slots.
 
+mod mixed;
 mod revisions;
 mod texts;
 
@@ -106,6 +107,7 @@ pub fn of(data_type: DataType) -> &'static dyn Kind {
         | DataType::Map => &Keys,
         DataType::Revisions => &revisions::Revisions,
         DataType::Text => &texts::Texts,
+        DataType::Mixed => &mixed::Mixed,
     }
 }
 

@@ -26,6 +26,7 @@ pub mod kinds;
 pub mod listing;
 pub mod log;
 pub mod lookup;
+pub mod mixed;
 mod part;
 pub mod placement;
 pub mod query;

@@ -39,6 +39,7 @@ mod idempotency;
 mod indexing;
 mod members;
 mod minimum;
+mod mixed;
 mod outcome;
 mod repairing;
 mod restoring;

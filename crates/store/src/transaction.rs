@@ -11,6 +11,7 @@ mod forgotten;
 mod idempotency;
 mod index;
 mod ledger_values;
+mod mixed;
 mod prune;
 mod records;
 mod resolution;
@@ -36,6 +37,7 @@ use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
 pub(crate) use self::index::Review;
+pub(crate) use self::mixed::Moved;
 pub(crate) use self::slots::Damage;
 pub(crate) use self::spill::DECODED_MAX;
 use crate::engine::{Batch, Direction, Family, Read};
@@ -64,6 +66,7 @@ pub(crate) struct Transaction<'a> {
     due: due::Due,
     forgotten: forgotten::Collections,
     records: records::Records,
+    pub(crate) mixed: mixed::Before,
     undo: Vec<Undo>,
     /// Versions with a conflict that this group replaced, and how many of them before the entry at hand.
     replaced: Vec<(SlotName, Superseded)>,
@@ -104,6 +107,7 @@ impl<'a> Transaction<'a> {
             due: due::Due::default(),
             forgotten: forgotten::Collections::default(),
             records: records::Records::default(),
+            mixed: BTreeMap::new(),
             undo: Vec::new(),
             replaced: Vec::new(),
             replaced_before: 0,
@@ -133,6 +137,7 @@ impl<'a> Transaction<'a> {
     /// Starts an entry: what follows can be rolled back.
     pub(crate) fn begin(&mut self) {
         self.undo.clear();
+        self.mixed.clear();
         self.before_entry = None;
         self.values.fresh.clear();
         self.replaced_before = self.replaced.len();
@@ -458,6 +463,7 @@ impl WriteState for Transaction<'_> {
     }
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
+        self.note_mixed(at);
         self.undo
             .push(Undo::Slot(self.slots.get_mut().put(at, slot)));
     }

@@ -4,6 +4,8 @@
 //! - `v` · value · that of the second field, if there is one · key → since when the key holds the value (8)
 //! - `t` · time (8) · id (16) → the constraint (1) that a value breaks, and the value as JSON
 //! - `i` · id (16) → that time (8)
+//!
+//! A Mixed collection has one index, of the root, with [records of its own](atoll_core::types::mixed::index).
 
 use bytes::Bytes;
 use prost::Message;
@@ -55,9 +57,22 @@ impl Index {
         let keys = self.building.as_ref().map_or(0, |building| building.keys);
         format!(
             "the index of {} in {} is being built, and has {keys} keys so far; try again",
-            self.field.path.pointer(),
+            if self.is_mixed() {
+                "the keys".to_owned()
+            } else {
+                self.field.path.pointer()
+            },
             self.collection
         )
+    }
+
+    pub(crate) fn is_mixed(&self) -> bool {
+        self.field.path.is_root()
+    }
+
+    /// Whether its walk has passed a slot. Counts must take each slot once, so writes leave the others to the walk.
+    pub(crate) fn has_reached(&self, at: &SlotName) -> bool {
+        (self.building.as_ref()).is_none_or(|building| super::slot_key::encode(at) < building.next)
     }
 
     /// The field's slot in one key.
@@ -96,7 +111,7 @@ impl Index {
         self.key(&[b"i", &id.0.to_be_bytes()])
     }
 
-    fn key(&self, parts: &[&[u8]]) -> Vec<u8> {
+    pub(crate) fn key(&self, parts: &[&[u8]]) -> Vec<u8> {
         let mut key = Vec::with_capacity(128);
         for part in [b"field/", self.collection.as_str().as_bytes(), &[0]] {
             key.extend_from_slice(part);

@@ -18,6 +18,7 @@ use atoll_core::rights::Share;
 use atoll_core::state::ReadState;
 use atoll_core::state::SlotName;
 use atoll_core::text::Notice;
+use atoll_core::types::mixed::Batch;
 use atoll_core::wire::{self, EntryFrame};
 use atoll_core::{
     DataType, Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge,
@@ -52,7 +53,8 @@ impl Work<'_> {
         };
         let (damage_met, mut answers) = (self.tx.damage().times, Vec::new());
         self.tx.begin();
-        let mut drafted = self.draft(now, request, &mut answers);
+        let mut replies = Vec::new();
+        let mut drafted = self.draft(now, request, &mut answers, &mut replies);
         if self.tx.damage().times > damage_met && !matches!(drafted, Err(Failure::State(_))) {
             drafted = Err(Refusal::Damaged.because("a record of the key is damaged here, and is about to be repaired; try again, or write to another region".into()).into());
         }
@@ -85,6 +87,7 @@ impl Work<'_> {
             count,
             tag,
             answers,
+            replies,
         }))
     }
 
@@ -94,6 +97,7 @@ impl Work<'_> {
         now: Timestamp,
         request: &Request,
         answers: &mut Vec<Answer>,
+        replies: &mut Vec<Bytes>,
     ) -> Result<Entry, Failure<StoreError>> {
         self.may_write(now)?;
         if self.drafts_as.is_some() || self.catalog.needs_majority(request) {
@@ -102,7 +106,12 @@ impl Work<'_> {
         if self.catalog.has_homes_for(request) && !request.only_checks() {
             self.check_is_home(request)?;
         }
-        let mut intents = Cow::from(&request.intents);
+        let mut intents = match Batch::of(&request.intents) {
+            Some(batch) if self.catalog.level >= Level::MIXED => {
+                self.run_batch(now, &batch, replies)?.into()
+            }
+            _ => Cow::from(&request.intents),
+        };
         self.clear_expired(now, &mut intents)?;
         let mut entry = self.next_entry(now);
         if request.generates_key
@@ -332,6 +341,7 @@ impl Work<'_> {
     ) -> Result<(), StoreError> {
         self.tx.remember_key(&entry)?;
         self.index_revisions(&entry)?;
+        self.index_mixed()?;
         for operation in &entry.operations {
             if operation.collection.is_access() {
                 self.group.access.push(operation.key.clone());

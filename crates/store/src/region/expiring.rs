@@ -98,7 +98,12 @@ impl Work<'_> {
         let mut swept = BTreeSet::new();
         for (place, intent) in intents.iter().enumerate() {
             let spec = self.catalog.collections.get(&intent.collection);
-            if spec.is_some_and(|spec| !DataType::OF_KEYS.contains(&spec.data_type)) {
+            // A draft has made way by itself.
+            let is_drafted =
+                |data_type| data_type == DataType::Mixed && matches!(intent.action, Action::Ops(_));
+            if spec
+                .is_some_and(|spec| !spec.data_type.has_plain_keys() || is_drafted(spec.data_type))
+            {
                 continue;
             }
             let root = SlotName::root(&intent.collection, &intent.key);

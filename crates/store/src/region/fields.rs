@@ -61,6 +61,7 @@ impl Work<'_> {
         let is_watched = |collection: &CollectionName| {
             indexes
                 .iter()
+                .filter(|index| !index.is_mixed())
                 .any(|index| index.collection == *collection || refers(index, collection))
         };
         let keys: BTreeMap<_, _> = keys
@@ -77,7 +78,7 @@ impl Work<'_> {
                         before,
                     });
                 };
-                if index.collection == *collection {
+                if index.collection == *collection && !index.is_mixed() {
                     watch(Before::Holder(index.held(&self.tx, key)?));
                 }
                 if refers(index, collection)

@@ -43,6 +43,7 @@ impl Work<'_> {
             })),
             Ok(Some(first)) => ControlFlow::Break(Ok(Written {
                 answers: Vec::new(),
+                replies: Vec::new(),
                 tag: None,
                 entry: Some(first),
                 session: self.next.vector.clone(),

@@ -101,6 +101,10 @@ impl Work<'_> {
         for (slot, _) in &part.pairs {
             let at = slot_key::decode(slot)?;
             building.keys += u64::from(at.path.is_root());
+            if index.is_mixed() {
+                self.build_mixed(index, &at)?;
+                continue;
+            }
             if at.path != index.field.path {
                 continue;
             }

@@ -48,6 +48,8 @@ pub struct Written {
     pub tag: Option<u128>,
     /// What became of each edit and order of a collection of type Revisions.
     pub answers: Vec<Answer>,
+    /// What each of Redis' commands answers, encoded; none if a watched key had changed.
+    pub replies: Vec<Bytes>,
 }
 
 /// A round, and what its clients are told once it is decided.
@@ -100,6 +102,8 @@ pub struct Group {
     pub resolutions: Vec<Resolution>,
     /// The databases that changed, in collections of type Revisions.
     pub databases: Vec<(CollectionName, Name)>,
+    /// The lists and sorted sets that got elements.
+    pub pushed: Vec<atoll_core::state::SlotName>,
     /// The full chunks of attachments that it stored.
     pub chunks: usize,
     /// What happened to texts, in order.

@@ -51,6 +51,7 @@ impl Work<'_> {
                 self.reindex(&watched, self.next.time, Writer::Store)?;
             }
         }
+        self.index_repaired()?;
         self.tx.damage().keys.clear();
         difference::keep(self.read, &repair.differences, &mut self.direct)
     }

@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use atoll_core::types::mixed::Span;
+use bytes::Bytes;
+
 use super::{Transaction, Undo};
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
@@ -93,6 +96,36 @@ impl Transaction<'_> {
         );
         found.sort_unstable();
         found.truncate(count);
+        Ok(found)
+    }
+
+    /// What follows `prefix` in the keys of a span.
+    pub(crate) fn rows(&self, prefix: &[u8], span: &Span) -> Result<Vec<Bytes>, StoreError> {
+        let (from, to) = (
+            [prefix, &span.from].concat(),
+            [prefix, (&span.to).max(&span.from)].concat(),
+        );
+        let (from, to) = (Bound::Included(&from[..]), Bound::Excluded(&to[..]));
+        let (changes, row) = (&self.records.changes, |key: &[u8]| {
+            Bytes::copy_from_slice(&key[prefix.len()..])
+        });
+        let added = changes
+            .range::<[u8], _>((from, to))
+            .filter(|(_, value)| value.is_some())
+            .map(|(key, _)| row(key));
+        let (direction, mut found): (_, Vec<_>) = match span.is_backward {
+            true => (Direction::Backward, added.rev().take(span.count).collect()),
+            false => (Direction::Forward, added.take(span.count).collect()),
+        };
+        let enough = span.count.saturating_add(found.len());
+        if !self.records.is_cleared(prefix) {
+            self.base
+                .scan(Family::Meta, from, to, direction, &mut |key, _| {
+                    found.extend((!changes.contains_key(key)).then(|| row(key)));
+                    query::flow(found.len() < enough)
+                })?;
+        }
+        span.sort(&mut found);
         Ok(found)
     }
 }

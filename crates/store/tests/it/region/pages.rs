@@ -64,7 +64,9 @@ fn fill(kind: Kind) -> Seat {
             DataType::Counter => ops(r#"{"increment": 1}"#),
             DataType::Set => ops(r#"{"add": ["p", "q", ""]}"#),
             DataType::Map => ops(r#"{"put": {"f": 1}, "increment": {"g": 1}}"#),
-            DataType::Revisions | DataType::Text => unreachable!("they have tests of their own"),
+            DataType::Revisions | DataType::Text | DataType::Mixed => {
+                unreachable!("they have tests of their own")
+            }
         };
         for (n, key) in keys().iter().enumerate() {
             seat.write(0, &[intent(spec.name.as_str(), key, change.clone())])

@@ -1,0 +1,139 @@
+//! The state as Redis' commands read it ([`atoll_core::types::mixed`]).
+
+use std::cell::Cell;
+
+use bytes::Bytes;
+
+use atoll_core::expand::Failure;
+use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::state::{ReadState as _, SlotName};
+use atoll_core::types::mixed::{Draft, Fault, Keyspace, Outcome, Scope, Span};
+use atoll_core::view::Lens;
+use atoll_core::{CollectionName, DataType, Path, Slot};
+
+use crate::engine::{Family, Read};
+use crate::records::index::Index;
+use crate::records::{slot, slot_key};
+use crate::transaction::Transaction;
+use crate::{Catalog, StoreError};
+
+/// One instant of a region.
+pub struct Space<'a> {
+    state: State<'a>,
+    catalog: &'a Catalog,
+    failure: Cell<Option<StoreError>>,
+}
+
+enum State<'a> {
+    Stored(&'a dyn Read),
+    Applying(&'a Transaction<'a>),
+}
+
+impl<'a> Space<'a> {
+    /// As it is stored. The catalog must not be newer.
+    #[must_use]
+    pub fn stored(read: &'a dyn Read, catalog: &'a Catalog) -> Self {
+        Space {
+            state: State::Stored(read),
+            catalog,
+            failure: Cell::default(),
+        }
+    }
+
+    pub(crate) fn applying(tx: &'a Transaction<'a>, catalog: &'a Catalog) -> Self {
+        Space {
+            state: State::Applying(tx),
+            catalog,
+            failure: Cell::default(),
+        }
+    }
+
+    /// What `work` makes of a new draft.
+    ///
+    /// # Errors
+    /// When the state cannot be read, or the draft is refused.
+    pub fn draft<T>(
+        &self,
+        scope: &Scope,
+        now_ms: u64,
+        work: impl FnOnce(Draft<'_>) -> Outcome<T>,
+    ) -> Result<T, Failure<StoreError>> {
+        match (work(Draft::new(self, scope, now_ms)), self.failure.take()) {
+            (_, Some(error)) => Err(Failure::State(error)),
+            (Ok(made), None) => Ok(made),
+            (Err(Fault::Refused(rejection)), None) => Err(rejection.into()),
+            (Err(Fault::Error(error)), None) => Err(Rejection::InvalidValue(error.into()).into()),
+            (Err(Fault::Unreadable), None) => unreachable!("only a read fails so, and notes why"),
+        }
+    }
+
+    fn noted<T>(&self, read: Result<T, StoreError>) -> Outcome<T> {
+        read.map_err(|error| {
+            self.failure.set(Some(error));
+            Fault::Unreadable
+        })
+    }
+
+    fn through_transaction<T>(
+        &self,
+        read: impl FnOnce(&Transaction<'_>) -> Result<T, StoreError>,
+    ) -> Outcome<T> {
+        self.noted(match self.state {
+            State::Stored(stored) => read(&Transaction::new(stored, 0)),
+            State::Applying(tx) => read(tx),
+        })
+    }
+
+    fn index(&self, collection: &CollectionName) -> Outcome<&Index> {
+        let whole = self
+            .catalog
+            .mixed_index(collection)
+            .filter(|index| index.building.is_none());
+        whole.ok_or_else(|| {
+            Refusal::IndexBuilding
+                .because(format!(
+                    "the keys of {collection} are being indexed; try again, or ask another region"
+                ))
+                .into()
+        })
+    }
+}
+
+impl Keyspace for Space<'_> {
+    fn lens(&self, collection: &CollectionName) -> Outcome<Lens<'_>> {
+        let lens = self
+            .catalog
+            .lens(collection)
+            .ok_or_else(|| Rejection::UnknownCollection(collection.to_string()))?;
+        if lens.spec.data_type == DataType::Mixed {
+            self.index(collection)?;
+        }
+        Ok(lens)
+    }
+
+    fn slot(&self, at: &SlotName) -> Outcome<Slot> {
+        self.noted(match self.state {
+            State::Stored(read) => stored_slot(read, at),
+            State::Applying(tx) => tx.slot(at),
+        })
+    }
+
+    fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>> {
+        self.through_transaction(|tx| tx.below(root))
+    }
+
+    fn record(&self, collection: &CollectionName, key: &[u8]) -> Outcome<Option<Vec<u8>>> {
+        let key = self.index(collection)?.key(&[key]);
+        self.through_transaction(|tx| tx.record(&key))
+    }
+
+    fn rows(&self, collection: &CollectionName, prefix: &[u8], span: &Span) -> Outcome<Vec<Bytes>> {
+        let prefix = self.index(collection)?.key(&[prefix]);
+        self.through_transaction(|tx| tx.rows(&prefix, span))
+    }
+}
+
+fn stored_slot(read: &dyn Read, at: &SlotName) -> Result<Slot, StoreError> {
+    let record = read.get(Family::State, &slot_key::encode(at))?;
+    Ok(record.map(slot::decode).transpose()?.unwrap_or_default())
+}

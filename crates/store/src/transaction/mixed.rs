@@ -1,0 +1,173 @@
+//! Keeps the [index](atoll_core::types::mixed::index) of a Mixed collection a function of its slots.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use prost::Message as _;
+
+use atoll_core::state::{ReadState as _, SlotName};
+use atoll_core::types::mixed::index::{self as shapes, Indexed, Part, Summary};
+use atoll_core::types::mixed::{Kind, Span};
+use atoll_core::{Key, Path, Slot};
+
+use super::Transaction;
+use crate::StoreError;
+use crate::records::index::Index;
+use crate::records::{damaged, number};
+
+const KIND: &str = "summary";
+
+/// The slots of Mixed keys that the entry at hand has written, as they were indexed before.
+pub(crate) type Before = BTreeMap<SlotName, Result<Option<Indexed>, StoreError>>;
+
+/// What has happened to one element.
+pub(crate) struct Moved {
+    pub(crate) kind: Kind,
+    pub(crate) before: Option<Indexed>,
+    pub(crate) after: Option<Indexed>,
+}
+
+impl Moved {
+    /// `None` if the index stays as it is.
+    pub(crate) fn of(before: Option<Indexed>, path: &Path, slot: &Slot) -> Option<Moved> {
+        let (kind, after) = (Kind::of(path)?, Indexed::of(path, slot));
+        (before != after).then_some(Moved {
+            kind,
+            before,
+            after,
+        })
+    }
+}
+
+impl Transaction<'_> {
+    /// Before a slot is written. One that a scan has found is not at hand yet.
+    pub(super) fn note_mixed(&mut self, at: &SlotName) {
+        if Kind::of(&at.path).is_some() {
+            let before = || {
+                Ok(Indexed::of(
+                    &at.path,
+                    self.slots.get_mut().get(&self.base, at)?,
+                ))
+            };
+            self.mixed.entry(at.clone()).or_insert_with(before);
+        }
+    }
+
+    pub(crate) fn move_elements(
+        &mut self,
+        index: &Index,
+        key: &Key,
+        all: &[Moved],
+    ) -> Result<(), StoreError> {
+        if all.is_empty() {
+            return Ok(());
+        }
+        let record = index.key(&[&shapes::summary_key(key)]);
+        let stored = self.record(&record)?;
+        let was_there = stored.is_some();
+        let mut summary = Summary::decode(Bytes::from(stored.unwrap_or_default()))
+            .map_err(|e| damaged(KIND, e))?;
+        summary.parts.resize(Kind::ALL.len(), Part::default());
+        for of_kind in all.chunk_by(|a, b| a.kind == b.kind) {
+            let kind = of_kind[0].kind;
+            let part = &mut summary.parts[kind as usize];
+            if kind == Kind::String {
+                part.length = of_kind[0].after.is_some().into();
+            } else {
+                self.move_part(
+                    &index.key(&[&shapes::rows_prefix(key, kind)]),
+                    part,
+                    of_kind,
+                )?;
+            }
+        }
+        for one in all
+            .iter()
+            .flat_map(|one| one.before.iter().chain(&one.after))
+        {
+            summary.digest ^= one.digest;
+        }
+        while summary.parts.pop_if(|part| part.length == 0).is_some() {}
+        let is_there = !summary.parts.is_empty();
+        self.set_record(record, is_there.then(|| summary.encode_to_vec()));
+        self.count_keys(index, i64::from(is_there) - i64::from(was_there))
+    }
+
+    /// For a key of which it is not known what was indexed.
+    pub(crate) fn index_key_anew(&mut self, index: &Index, key: &Key) -> Result<(), StoreError> {
+        let record = index.key(&[&shapes::summary_key(key)]);
+        self.count_keys(index, -i64::from(self.record(&record)?.is_some()))?;
+        self.set_record(record, None);
+        for kind in Kind::ALL {
+            self.clear_few_or_many(index.key(&[&shapes::rows_prefix(key, kind)]))?;
+        }
+        let root = SlotName::root(&index.collection, key);
+        let slots = self
+            .below(&root)?
+            .into_iter()
+            .filter(|(path, _)| index.has_reached(&root.at(path.clone())));
+        self.move_elements(
+            index,
+            key,
+            &Vec::from_iter(slots.filter_map(|(path, slot)| Moved::of(None, &path, &slot))),
+        )
+    }
+
+    fn move_part(
+        &mut self,
+        prefix: &[u8],
+        part: &mut Part,
+        all: &[Moved],
+    ) -> Result<(), StoreError> {
+        let (mut lost_first, mut lost_last) = (false, false);
+        for Moved { before, after, .. } in all {
+            let [before, after] = [before, after].map(|one| one.as_ref().map(|it| &it.row));
+            if let Some(row) = before.filter(|_| before != after) {
+                self.set_record([prefix, row].concat(), None);
+                part.length = part.length.saturating_sub(1);
+                lost_first |= *row == part.first;
+                lost_last |= *row == part.last;
+            }
+            if let Some(row) = after.filter(|_| before != after) {
+                self.set_record([prefix, row].concat(), Some(Vec::new()));
+                if part.length == 0 || *row < part.first {
+                    (part.first, lost_first) = (row.clone(), false);
+                }
+                if part.length == 0 || *row > part.last {
+                    (part.last, lost_last) = (row.clone(), false);
+                }
+                part.length += 1;
+            }
+        }
+        if part.length == 0 {
+            *part = Part::default();
+            return Ok(());
+        }
+        let mut span = Span {
+            from: part.first.clone(),
+            to: shapes::after(&part.last),
+            is_backward: false,
+            count: 1,
+        };
+        if lost_first {
+            part.first = self.rows(prefix, &span)?.pop().unwrap_or_default();
+        }
+        if lost_last {
+            span.is_backward = true;
+            part.last = self.rows(prefix, &span)?.pop().unwrap_or_default();
+        }
+        Ok(())
+    }
+
+    fn count_keys(&mut self, index: &Index, more: i64) -> Result<(), StoreError> {
+        if more != 0 {
+            let record = index.key(&[shapes::COUNT]);
+            let before = self
+                .record(&record)?
+                .map_or(Ok(0), |bytes| number(KIND, &bytes, 0))?;
+            let count = before.saturating_add_signed(more);
+            self.set_record(record, (count > 0).then(|| count.to_be_bytes().to_vec()));
+        }
+        Ok(())
+    }
+}
