@@ -278,6 +278,7 @@ spec:
                 - Map
                 - Revisions
                 - Text
+                - Mixed
                 type: string
                 x-kubernetes-validations:
                 - message: 'the type of a collection never changes: make a new collection, and copy with atoll export and atoll import'
@@ -359,6 +360,8 @@ spec:
               rule: self.type != 'Revisions' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at != 'Anywhere') || (has(self.fields) && self.fields.exists(f, has(f.unique) || has(f.references) || has(f.enforce))))
             - message: 'a Text merges all edits, in every region: remove conflicts, ids and writes'
               rule: self.type != 'Text' || !(has(self.conflicts) || has(self.ids) || (has(self.writes) && has(self.writes.at) && self.writes.at != 'Anywhere'))
+            - message: 'Mixed keys merge by themselves, and expire by EXPIRE: remove conflicts and expiresAfter'
+              rule: self.type != 'Mixed' || !(has(self.conflicts) || has(self.expiresAfter))
             - message: 'deletedContent is for the type Text: remove it'
               rule: self.type == 'Text' || !has(self.deletedContent)
             - message: 'min is for Counters that do not expire: remove it'

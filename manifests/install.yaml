@@ -348,6 +348,7 @@ spec:
                 - Map
                 - Revisions
                 - Text
+                - Mixed
                 type: string
                 x-kubernetes-validations:
                 - message: 'the type of a collection never changes: make a new collection,
@@ -446,6 +447,9 @@ spec:
                 ids and writes'
               rule: self.type != 'Text' || !(has(self.conflicts) || has(self.ids)
                 || (has(self.writes) && has(self.writes.at) && self.writes.at != 'Anywhere'))
+            - message: 'Mixed keys merge by themselves, and expire by EXPIRE: remove
+                conflicts and expiresAfter'
+              rule: self.type != 'Mixed' || !(has(self.conflicts) || has(self.expiresAfter))
             - message: 'deletedContent is for the type Text: remove it'
               rule: self.type == 'Text' || !has(self.deletedContent)
             - message: 'min is for Counters that do not expire: remove it'
@@ -839,6 +843,34 @@ spec:
                   nothing, and renews no certificate. Default: false.'
                 nullable: true
                 type: boolean
+              redis:
+                description: 'Opens port 6379 for Redis'' clients. A change restarts
+                  the nodes one by one. Default: closed.'
+                nullable: true
+                properties:
+                  databases:
+                    description: Collections of type Mixed, in the order of the numbers
+                      that SELECT takes.
+                    items:
+                      maxLength: 63
+                      pattern: ^[a-z0-9][a-z0-9._-]*$
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                  prefixes:
+                    additionalProperties:
+                      maxLength: 63
+                      pattern: ^[a-z0-9][a-z0-9._-]*$
+                      type: string
+                    description: 'Beginnings of keys that belong to other collections:
+                      with `"cart:": carts`, `cart:ann` is the key `ann` of carts.
+                      Default: none.'
+                    maxProperties: 64
+                    type: object
+                required:
+                - databases
+                type: object
               regions:
                 description: The regions, each with its own leader.
                 items:

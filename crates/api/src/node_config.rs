@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 mod check;
 mod from_manifest;
 mod own_archive;
+mod redis;
 mod telemetry;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ mod topology;
 
 pub use self::check::InvalidConfig;
 pub use self::own_archive::OwnArchive;
+pub use self::redis::RedisConfig;
 pub use self::telemetry::{LogRetentionConfig, OtlpConfig, TelemetryConfig};
 pub use self::tls::TlsConfig;
 pub use self::topology::{LinkConfig, LinkEnds, TopologyConfig};
@@ -70,6 +72,9 @@ pub struct NodeConfig {
     /// The store's own archive, which counts more than `restoreFrom`. Of no effect once the region has begun.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<OwnArchive>,
+    /// Where it speaks Redis' protocol. Absent: nowhere.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redis: Option<RedisConfig>,
     /// The other regions, and where they are.
     #[serde(default)]
     pub peers: Vec<PeerConfig>,

@@ -27,6 +27,8 @@ pub(crate) const NOTE: &str = "atoll.dev/note";
 
 /// Where clients are answered; without certificates, everybody.
 pub(crate) const PORT: u16 = 7400;
+/// Where Redis' clients are answered, if the store declares that.
+pub(crate) const REDIS_PORT: u16 = 6379;
 /// Where the region's other nodes are answered; with certificates, all nodes of the store, and administrators.
 pub(crate) const NODE_PORT: u16 = 7401;
 

@@ -277,6 +277,30 @@ spec:
                 description: 'Whether the operator only watches: it changes and repairs nothing, and renews no certificate. Default: false.'
                 nullable: true
                 type: boolean
+              redis:
+                description: 'Opens port 6379 for Redis'' clients. A change restarts the nodes one by one. Default: closed.'
+                nullable: true
+                properties:
+                  databases:
+                    description: Collections of type Mixed, in the order of the numbers that SELECT takes.
+                    items:
+                      maxLength: 63
+                      pattern: ^[a-z0-9][a-z0-9._-]*$
+                      type: string
+                    maxItems: 16
+                    minItems: 1
+                    type: array
+                  prefixes:
+                    additionalProperties:
+                      maxLength: 63
+                      pattern: ^[a-z0-9][a-z0-9._-]*$
+                      type: string
+                    description: 'Beginnings of keys that belong to other collections: with `"cart:": carts`, `cart:ann` is the key `ann` of carts. Default: none.'
+                    maxProperties: 64
+                    type: object
+                required:
+                - databases
+                type: object
               regions:
                 description: The regions, each with its own leader.
                 items:

@@ -90,6 +90,11 @@ pub const KEY_BYTES_MAX: usize = 1024;
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
 /// Longest request in bytes, unless configured otherwise.
 pub const REQUEST_BYTES_MAX: usize = 16 << 20;
+/// The longest string, field or member of a Mixed key.
+pub const MIXED_VALUE_BYTES_MAX: usize = atoll_core::types::mixed::VALUE_BYTES_MAX;
+
+/// How the keys and values of a Mixed collection spell bytes that are no UTF-8.
+pub use atoll_core::types::mixed::names as mixed_names;
 /// Items of a list when no `limit` is given.
 pub const LIMIT_DEFAULT: usize = 100;
 /// Most items of a list that may be asked for.

@@ -139,6 +139,8 @@ pub enum DataType {
     Revisions,
     /// Texts that several people edit at once with Yjs, by WebSockets at /live.
     Text,
+    /// Strings, hashes, sets, sorted sets and lists, for Redis' protocol.
+    Mixed,
 }
 
 impl From<DataType> for atoll_core::DataType {
@@ -157,6 +159,7 @@ impl DataType {
             DataType::Map => atoll_core::DataType::Map,
             DataType::Revisions => atoll_core::DataType::Revisions,
             DataType::Text => atoll_core::DataType::Text,
+            DataType::Mixed => atoll_core::DataType::Mixed,
         }
     }
 }
@@ -171,13 +174,14 @@ impl From<atoll_core::DataType> for DataType {
             atoll_core::DataType::Map => DataType::Map,
             atoll_core::DataType::Revisions => DataType::Revisions,
             atoll_core::DataType::Text => DataType::Text,
+            atoll_core::DataType::Mixed => DataType::Mixed,
         }
     }
 }
 
 impl DataType {
     /// All types.
-    pub const ALL: [DataType; 7] = [
+    pub const ALL: [DataType; 8] = [
         DataType::Register,
         DataType::Document,
         DataType::Counter,
@@ -185,6 +189,7 @@ impl DataType {
         DataType::Map,
         DataType::Revisions,
         DataType::Text,
+        DataType::Mixed,
     ];
 
     /// The name as written in manifests.

@@ -105,6 +105,11 @@ pub(super) fn declare(
         "deletedContent",
         "this is for the type Text: remove it",
     );
+    check.refuse_if(
+        expires_after.is_some() && data_type == DataType::Mixed,
+        "expiresAfter",
+        "Mixed keys expire by EXPIRE, or SET with EX: remove it",
+    );
     check.minimum(min, expires_after.is_some());
     check.needs_documents(rules.has_soft_deletes, "deletes");
     check.refuse_if(!numbers_stay_at_home(&rules), "ids.type", "a numbered key would be made away from its home: write type Region with home.by Prefix, or home.by Field, or one home, or type UUID");

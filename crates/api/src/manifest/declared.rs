@@ -44,6 +44,8 @@ pub struct StoreManifest {
     pub collections: Vec<DeclaredCollection>,
     /// Who may use it.
     pub access: super::AccessSpec,
+    /// What Redis' clients reach.
+    pub redis: Option<super::RedisSpec>,
     /// Its users in the order written.
     pub users: Vec<super::DeclaredUser>,
     /// What is written and counts for nothing, in words.

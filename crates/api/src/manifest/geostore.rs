@@ -149,6 +149,9 @@ pub struct GeoStoreSpec {
     /// Who may use it. Default: all who reach it may read and write everything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access: Option<super::AccessSpec>,
+    /// Opens port 6379 for Redis' clients. A change restarts the nodes one by one. Default: closed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub redis: Option<super::RedisSpec>,
 }
 
 /// Which regions pull from which.

@@ -40,6 +40,7 @@ mod node_error;
 mod object;
 mod origin;
 mod parse;
+mod redis;
 mod regions;
 #[cfg(feature = "k8s")]
 mod replication_link;
@@ -103,6 +104,7 @@ pub use moment::{InvalidMoment, Moment};
 pub use names::{BackupName, CollectionName, InvalidName, RegionName, StoreName};
 pub use origin::{InvalidOrigin, Origin};
 pub use parse::{declare_store, parse};
+pub use redis::RedisSpec;
 #[cfg(feature = "k8s")]
 pub use replication_link::{ReplicationLink, ReplicationLinkSpec};
 pub use schedule::{InvalidSchedule, Schedule};

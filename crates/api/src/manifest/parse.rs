@@ -50,6 +50,16 @@ pub fn parse<P: AsRef<str>, T: AsRef<str>>(
     let declared = store.and_then(|store| regions::declare(store, &mut report));
     let collections = collections::declare(&collections, store, &mut report);
     let users = store.map(|store| super::users::declare(&users, store, &mut report));
+    if let Some(store) = store.filter(|_| report.errors.is_empty())
+        && let Some(redis) = &store.object.spec.redis
+        && let Err(message) = redis.check_among(&collections)
+    {
+        report.add(
+            &store.place,
+            "spec.redis",
+            super::DecodeFault::Invalid { message },
+        );
+    }
     match declared {
         Some(store) if report.errors.is_empty() => Ok(StoreManifest {
             collections,

@@ -42,7 +42,15 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         restore_from,
         tls,
         access,
+        redis,
     } = &document.object.spec;
+    if let Some(Err(message)) = redis.as_ref().map(super::RedisSpec::check) {
+        report.add(
+            &document.place,
+            "spec.redis",
+            DecodeFault::Invalid { message },
+        );
+    }
     let access = access.clone().unwrap_or_default();
     for fault in access.faults(super::TlsSpec::mode_of(tls.as_ref()) == super::TlsMode::Mutual) {
         let (field, message) = (format!("spec.access.{}", fault.field), fault.message);
@@ -97,6 +105,7 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         telemetry: telemetry.clone().unwrap_or_default(),
         collections: Vec::new(),
         access,
+        redis: redis.clone(),
         users: Vec::new(),
         passed_over: topology::passed_over(topology),
     })

@@ -330,6 +330,12 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "Collection",
         path: "spec",
+        rule: "self.type != 'Mixed' || !(has(self.conflicts) || has(self.expiresAfter))",
+        message: "Mixed keys merge by themselves, and expire by EXPIRE: remove conflicts and expiresAfter",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec",
         rule: "self.type == 'Text' || !has(self.deletedContent)",
         message: "deletedContent is for the type Text: remove it",
     },

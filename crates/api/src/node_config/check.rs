@@ -1,7 +1,7 @@
 //! Reading a node's file, and checking that its fields fit together.
 
 use super::NodeConfig;
-use super::OwnArchive;
+use super::RedisConfig;
 
 /// A configuration that cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -29,16 +29,21 @@ impl NodeConfig {
         Ok(config)
     }
 
-    /// Takes its field `archive` from a file of its own, [`OwnArchive::FILE`].
+    /// Takes its field `archive` from a file of its own, [`OwnArchive::FILE`](super::OwnArchive::FILE).
     ///
     /// # Errors
     /// [`InvalidConfig`].
     pub fn read_archive(&mut self, file: &str, text: &str) -> Result<(), InvalidConfig> {
-        let archive = serde_yaml_ng::from_str::<OwnArchive>(text);
-        self.archive = Some(archive.map_err(|error| InvalidConfig {
-            file: file.to_owned(),
-            problem: error.to_string(),
-        })?);
+        self.archive = Some(part(file, text)?);
+        Ok(())
+    }
+
+    /// The same for `redis`, and [`RedisConfig::FILE`].
+    ///
+    /// # Errors
+    /// [`InvalidConfig`].
+    pub fn read_redis(&mut self, file: &str, text: &str) -> Result<(), InvalidConfig> {
+        self.redis = Some(part(file, text)?);
         Ok(())
     }
 
@@ -48,6 +53,7 @@ impl NodeConfig {
     /// What is wrong and how to fix it.
     pub fn check(&self) -> Result<(), String> {
         self.store_id()?;
+        self.redis.as_ref().map_or(Ok(()), RedisConfig::check)?;
         let mut regions = self.regions()?;
         regions.sort_unstable();
         if let Some(twice) = regions.windows(2).find(|w| w[0] == w[1]) {
@@ -114,4 +120,11 @@ fn check_name(name: &str) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+fn part<T: serde::de::DeserializeOwned>(file: &str, text: &str) -> Result<T, InvalidConfig> {
+    serde_yaml_ng::from_str(text).map_err(|error| InvalidConfig {
+        file: file.to_owned(),
+        problem: error.to_string(),
+    })
 }

@@ -49,6 +49,7 @@ impl NodeConfig {
                 ..from
             }),
             archive: None,
+            redis: None,
             peers: Vec::new(),
             role: role.unwrap_or_default(),
             tls: None,

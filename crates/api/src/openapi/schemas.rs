@@ -444,6 +444,7 @@ pub(super) fn data_type() -> Value {
         "Map",
         "Revisions",
         "Text",
+        "Mixed",
     ])
 }
 

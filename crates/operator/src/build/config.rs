@@ -1,6 +1,6 @@
 //! The configurations of a region's nodes: one file each, by the pod's name.
 
-use atoll_api::node_config::OwnArchive;
+use atoll_api::node_config::{OwnArchive, RedisConfig};
 use serde_json::{Map, Value, json};
 
 use super::{Built, Kind, Parts, node_config};
@@ -18,7 +18,11 @@ pub(super) fn build(parts: &Parts<'_>) -> (Built, String) {
         let text = serde_yaml_ng::to_string(&archive).unwrap_or_default();
         (OwnArchive::FILE.to_owned(), Value::String(text))
     });
-    let files: Map<String, Value> = files.chain(archive).collect();
+    let redis = node_config::redis(parts).map(|redis| {
+        let text = serde_yaml_ng::to_string(&redis).unwrap_or_default();
+        (RedisConfig::FILE.to_owned(), Value::String(text))
+    });
+    let files: Map<String, Value> = files.chain(archive).chain(redis).collect();
     let joined = if parts.plan.joined { "true" } else { "false" };
     let labels = [(JOINED, joined)];
     let rest = json!({ "data": files });

@@ -23,12 +23,18 @@ const WEB: [u16; 2] = [80, 443];
 const GKE_METADATA: u16 = 988;
 
 pub(super) fn build(parts: &Parts<'_>) -> Built {
+    let redis = parts
+        .declared
+        .manifest
+        .redis
+        .as_ref()
+        .map(|_| names::REDIS_PORT);
     let selector = parts.names.selector();
     let rest = json!({
         "spec": {
             "podSelector": { "matchLabels": selector },
             "policyTypes": ["Ingress", "Egress"],
-            "ingress": [{ "ports": ports([PORT]) }, from_nodes(parts)],
+            "ingress": [{ "ports": ports([PORT].into_iter().chain(redis)) }, from_nodes(parts)],
             "egress": to_all(parts),
         },
     });

@@ -7,7 +7,9 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::path::Path;
 
 use atoll_api::manifest::ClientTls;
-use atoll_api::node_config::{NodeConfig, PeerConfig, RegionNodeConfig, ThisNode, TlsConfig};
+use atoll_api::node_config::{
+    NodeConfig, PeerConfig, RedisConfig, RegionNodeConfig, ThisNode, TlsConfig,
+};
 use serde_json::{Value, json};
 
 use super::Parts;
@@ -59,7 +61,17 @@ pub(super) fn settings_of(parts: &Parts<'_>) -> Value {
     if let Some(rocksdb) = parts.region.template.rocksdb {
         settings["rocksdb"] = json!(rocksdb);
     }
+    if let Some(redis) = redis(parts) {
+        settings["redis"] = json!(redis);
+    }
     settings
+}
+
+pub(super) fn redis(parts: &Parts<'_>) -> Option<RedisConfig> {
+    Some(RedisConfig::of(
+        parts.declared.manifest.redis.as_ref()?,
+        everywhere(crate::names::REDIS_PORT),
+    ))
 }
 
 /// What the manifest decides for all nodes of the region.

@@ -18,11 +18,18 @@ fn protocol(parts: &Parts<'_>) -> &'static str {
 /// For clients of the region.
 pub(super) fn for_clients(parts: &Parts<'_>) -> Built {
     let declared = parts.region.template.service.clone().unwrap_or_default();
+    let mut ports = vec![
+        json!({ "name": "http", "port": PORT, "targetPort": "http", "protocol": "TCP", "appProtocol": protocol(parts) }),
+    ];
+    if parts.declared.manifest.redis.is_some() {
+        // By its name, so pods that have not been restarted for it get no clients.
+        ports.push(json!({ "name": "redis", "port": crate::names::REDIS_PORT, "targetPort": "redis", "protocol": "TCP" }));
+    }
     let rest = json!({
         "spec": {
             "type": declared.kind.unwrap_or_default(),
             "selector": parts.names.selector(),
-            "ports": [{ "name": "http", "port": PORT, "targetPort": "http", "protocol": "TCP", "appProtocol": protocol(parts) }],
+            "ports": ports,
         },
     });
     let mut service = parts.object(Kind::Service, parts.names.object(), &[], rest);

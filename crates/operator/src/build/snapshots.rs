@@ -56,6 +56,15 @@ fn configurations() {
     insta::assert_snapshot!(text(THREE, &["ConfigMap"]));
 }
 
+#[test]
+fn the_port_of_redis_is_open_only_where_it_is_declared() {
+    let declares = format!("{THREE}  redis: {{ databases: [cache] }}\n");
+    for kind in ["ConfigMap", "StatefulSet", "Service", "NetworkPolicy"] {
+        let has_port = [THREE, &declares].map(|store| text(store, &[kind]).contains("6379"));
+        assert_eq!(has_port, [false, true], "{kind}");
+    }
+}
+
 /// Caught: a region that takes writes until the topology is declared.
 #[test]
 fn nodes_of_a_read_only_region_are_told_so() {

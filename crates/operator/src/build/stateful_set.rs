@@ -201,6 +201,20 @@ fn spread(parts: &Parts<'_>) -> Value {
     ])
 }
 
+fn ports(parts: &Parts<'_>) -> Vec<Value> {
+    let redis = parts
+        .declared
+        .manifest
+        .redis
+        .as_ref()
+        .map(|_| ("redis", crate::names::REDIS_PORT));
+    let all = [("http", PORT), ("node", NODE_PORT)]
+        .into_iter()
+        .chain(redis);
+    all.map(|(name, port)| json!({ "name": name, "containerPort": port, "protocol": "TCP" }))
+        .collect()
+}
+
 /// What a node says of itself to those who watch it, and shows to its collector.
 fn environment(parts: &Parts<'_>) -> Value {
     let from = |name: &str, path: &str| json!({ "name": name, "valueFrom": { "fieldRef": { "fieldPath": path } } });
@@ -310,10 +324,7 @@ fn container(parts: &Parts<'_>, template: &NodeTemplate) -> Value {
         "image": image,
         "args": ["node", "--config", "/etc/atoll/$(POD_NAME).yaml"],
         "env": environment(parts),
-        "ports": [
-            { "name": "http", "containerPort": PORT, "protocol": "TCP" },
-            { "name": "node", "containerPort": NODE_PORT, "protocol": "TCP" },
-        ],
+        "ports": ports(parts),
         "startupProbe": probe("/healthz", alive, 2, START_SECONDS_MAX / 2),
         "livenessProbe": probe("/healthz", alive, 10, 6),
         "readinessProbe": probe("/readyz", "http", 2, 2),
