@@ -35,10 +35,11 @@ ARROWS = {
     "node-http": {"core", "api", "client", "node-host", "node-access", "node-data"},
     "node-couch": PROTOCOL | {"store", "functions"},
     "node-live": PROTOCOL,
+    "node-redis": PROTOCOL - {"node-http"} | {"node-host"},
     # It administers the region, and has the routes among nodes.
     "node-v1": PROTOCOL | {"store", "client", "node-host", "node-raft", "node-region"},
     "console": set(),
-    "node": PROTOCOL | {"console", "store", "client", "node-host", "node-raft", "node-region", "node-couch", "node-live", "node-v1"},
+    "node": PROTOCOL | {"console", "store", "client", "node-host", "node-raft", "node-region", "node-couch", "node-live", "node-redis", "node-v1"},
     "operator": {"api", "client"},
     "cli": {"api", "client", "archive", "console", "node", "operator"},
     "sim": {"core", "replication", "store", "api", "node", "node-access", "client", "archive", "dice"},
@@ -58,6 +59,7 @@ OWNERS = {
     "axum": {"cli", "node", "node-raft", "node-region", "node-http", "node-couch", "node-live", "node-v1"},
     "openraft": {"node-raft"},
     "rquickjs": {"functions"},
+    "mlua": {"node-redis"},
     "yrs": {"node-data"},
     # Its client speaks to the API server and to nobody else.
     "kube": {"api", "operator"},

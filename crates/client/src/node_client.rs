@@ -28,8 +28,8 @@ const PING_TIMEOUT: Duration = Duration::from_secs(2);
 /// up no other.
 const ANSWER_WINDOW_BYTES: u32 = 512 << 10;
 const WINDOW_BYTES: u32 = 512 * ANSWER_WINDOW_BYTES;
-/// Most that is taken of an answer that is read whole: nodes say little to each other.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// Most that is taken of an answer that is read whole: nodes say little to each other, but for the replies to Redis' writes.
+const ANSWER_BYTES_MAX: usize = atoll_core::types::mixed::Batch::REPLIES_BYTES_MAX + (1 << 20);
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type Body = UnsyncBoxBody<Bytes, BoxError>;

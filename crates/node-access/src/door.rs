@@ -157,6 +157,11 @@ impl Door {
 
     /// Lets somebody in, or tells them why not. Takes as long as the other side likes.
     pub async fn admit(&self, stream: Stream) -> Option<Guest> {
+        self.admit_or_say(stream, &plain_refusal()).await
+    }
+
+    /// The same for another protocol, with its words for those who do not speak TLS.
+    pub async fn admit_or_say(&self, stream: Stream, refusal: &str) -> Option<Guest> {
         let (tls, demanded) = match self {
             Door::Open { .. } | Door::PlainClients => return Some(self.guest(stream)),
             Door::Clients(tls) => (tls, ClientCertificates::Optional),
@@ -166,7 +171,7 @@ impl Door {
             is_by_tls: true,
             ..Arrival::by(&stream)
         };
-        let stream = begun(stream, tls).await?;
+        let stream = begun(stream, tls, refusal).await?;
         let config = tls.current().server_config(demanded)?;
         let accepting = TlsAcceptor::from(config).accept(stream).into_fallible();
         let stream = match accepting.await {
@@ -232,7 +237,7 @@ impl Door {
 }
 
 /// The stream of somebody who speaks TLS; others are told to.
-async fn begun(mut stream: Stream, tls: &NodeTls) -> Option<Begun> {
+async fn begun(mut stream: Stream, tls: &NodeTls, refusal: &str) -> Option<Begun> {
     let first = stream.read_u8().await.ok()?;
     let first = Some(first);
     if first == Some(HANDSHAKE) {
@@ -246,7 +251,7 @@ async fn begun(mut stream: Stream, tls: &NodeTls) -> Option<Begun> {
     };
     tls.refused(Side::Accepting, "somebody who connects", &fault);
     let told = async {
-        stream.write_all(plain_refusal().as_bytes()).await?;
+        stream.write_all(refusal.as_bytes()).await?;
         stream.shutdown().await
     };
     if let Ok(Ok(())) = timeout(LINGER, told).await {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use atoll_api::http::WriteConcern;
 use atoll_client::otlp;
 use atoll_core::intent::{Intent, Refusal};
-use atoll_core::{RegionName, VersionVector};
+use atoll_core::{Dot, RegionName, Timestamp, VersionVector};
 use atoll_store::{Request, Written};
 
 use super::session::shown_regions;
@@ -24,6 +24,8 @@ pub struct Write {
     pub within: Duration,
     /// Another region has sent it here, so it is sent to no third one.
     pub is_at_home: bool,
+    /// It writes nothing, and its concern is that of this earlier entry.
+    pub confirms: Option<Dot>,
     /// [`Data::write`] fills it in.
     pub by: Writer,
 }
@@ -54,6 +56,7 @@ impl Write {
             concern: WriteConcern::Region,
             within: Duration::from_secs(5),
             is_at_home: false,
+            confirms: None,
             by: Writer::default(),
         }
     }
@@ -134,6 +137,7 @@ impl Data {
             concern,
             within,
             is_at_home: _,
+            confirms,
             by: _,
         } = write;
         self.check_concern(concern)?;
@@ -145,7 +149,12 @@ impl Data {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
         }
         let catalog = self.node().catalog();
-        let written = if catalog.is_held(&request) {
+        let written = if let Some(dot) = confirms {
+            Written {
+                entry: Some((dot, Timestamp::default())),
+                ..Written::default()
+            }
+        } else if catalog.is_held(&request) {
             Box::pin(self.node().write_by_majority(request, within)).await?
         } else if catalog.has_minimum_for(&request) {
             Box::pin(self.write_with_rights(request, within)).await?

@@ -7,6 +7,7 @@
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
+//! | [`mixed`] | Redis' commands |
 //! | [`restore`] | writes an archive's keys back |
 //! | [`process`] | what a protocol needs of its node beside data |
 //! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
@@ -45,6 +46,7 @@ mod list;
 mod majority;
 mod merging;
 mod message;
+mod mixed;
 mod new_conflicts;
 mod process;
 mod read;
@@ -77,7 +79,9 @@ pub use self::error::DataError;
 pub use self::feed::Change;
 use self::leader::CallError;
 pub use self::merging::Difference;
+pub use self::mixed::Trial;
 pub use self::new_conflicts::NewConflicts;
+pub use self::process::Health;
 pub use self::read::{Found, Wanted};
 pub use self::revisions::Database;
 pub use self::texts::Text;

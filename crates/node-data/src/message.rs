@@ -39,6 +39,8 @@ struct WritePb {
     proof: Bytes,
     #[prost(message, optional, tag = "7")]
     decided_with: Option<pb::Vector>,
+    #[prost(message, optional, tag = "8")]
+    confirms: Option<pb::Dot>,
 }
 
 /// Has a receipt or an error.
@@ -74,6 +76,8 @@ struct ReceiptPb {
     /// 16 bytes, or none.
     #[prost(bytes = "vec", tag = "9")]
     tag: Vec<u8>,
+    #[prost(bytes = "bytes", repeated, tag = "10")]
+    replies: Vec<Bytes>,
 }
 
 /// Has a revision, or the place of a refusal in [`REFUSALS`].
@@ -126,6 +130,7 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         concern,
         within,
         is_at_home,
+        confirms,
         by,
     } = write;
     let command = Command::Write {
@@ -138,6 +143,10 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         concern: concern.to_string(),
         within_ns: nanoseconds(*within),
         is_at_home: *is_at_home,
+        confirms: confirms.map(|dot| pb::Dot {
+            replica: dot.replica.0,
+            seq: dot.seq,
+        }),
         proof: by.proof.clone(),
         decided_with: by.decided_with.as_deref().map(Into::into),
     };
@@ -157,6 +166,7 @@ pub(super) fn decode_write(bytes: Bytes) -> Option<Write> {
         concern: message.concern.parse().ok()?,
         within: Duration::from_nanos(message.within_ns).min(RequestTimeout::MAX.as_duration()),
         is_at_home: message.is_at_home,
+        confirms: message.confirms.map(|it| dot(it.replica, it.seq)),
         by: Writer {
             proof: message.proof,
             decided_with: message
@@ -216,6 +226,7 @@ fn encode_receipt(
         count,
         tag,
         answers,
+        replies,
     } = written;
     ReceiptPb {
         entry: entry.map(|(dot, time)| EntryPb {
@@ -228,6 +239,7 @@ fn encode_receipt(
         key: key.as_ref().map(Key::bytes),
         count: *count,
         tag: tag.iter().flat_map(|tag| tag.to_le_bytes()).collect(),
+        replies: replies.clone(),
         answers: answers.iter().map(encode_answer).collect(),
         home: home.as_ref().map(ToString::to_string),
         seen_by: seen_by.clone().unwrap_or_default(),
@@ -244,6 +256,7 @@ fn decode_receipt(receipt: ReceiptPb) -> Option<Receipt> {
             key: receipt.key.map(Key::new).transpose().ok()?,
             count: receipt.count,
             tag: receipt.tag.try_into().ok().map(u128::from_le_bytes),
+            replies: receipt.replies,
             answers: receipt
                 .answers
                 .into_iter()

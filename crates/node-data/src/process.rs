@@ -14,7 +14,26 @@ use atoll_node_host::subscribers::Subscription;
 use atoll_node_host::surroundings::Work;
 use atoll_node_host::telemetry::Metrics;
 
+/// How a region is doing, in brief.
+pub struct Health {
+    pub links: Vec<atoll_api::http::LinkStatus>,
+    pub ledger_rows: u64,
+    pub open_conflicts: u64,
+}
+
 impl Data {
+    pub fn health(&self) -> Result<Health, super::DataError> {
+        self.check_sees_state()?;
+        let node = self.node();
+        Ok(Health {
+            links: node.links(),
+            ledger_rows: atoll_store::query::applied(&*node.engine)?.ledger_rows,
+            open_conflicts: node
+                .open_conflicts
+                .load(std::sync::atomic::Ordering::Relaxed),
+        })
+    }
+
     pub fn identity(&self) -> &Identity {
         &self.node().identity
     }

@@ -336,11 +336,10 @@ impl Visit {
 
 /// Refuses who may ask for nothing of this kind. Rights to data are checked where it is read and written.
 pub fn check_matter(data: &Data, matter: Matter) -> Result<(), DataError> {
-    match (matter, data.bounds()?) {
-        (Matter::Administration, _) => data.check_administers(Administration::Operate),
-        (Matter::State, Some(standing)) if standing.name.is_none() => {
-            Err(standing.refusal("see the store's state").into())
-        }
+    data.bounds()?;
+    match matter {
+        Matter::Administration => data.check_administers(Administration::Operate),
+        Matter::State => data.check_sees_state(),
         _ => Ok(()),
     }
 }

@@ -86,6 +86,11 @@ impl Http {
         &self.1
     }
 
+    /// One for each connection that the node takes on, by whichever protocol.
+    pub fn places(&self) -> Arc<Semaphore> {
+        Arc::clone(&self.0.connections)
+    }
+
     pub fn has_tls(&self) -> bool {
         self.0.tls.is_some()
     }

@@ -108,7 +108,9 @@ pub struct Published {
     began: Instant,
     conflict_rates: ConflictRates,
     noticed: broadcast::Sender<Noticed>,
-    pub waiters: Waiters,
+    pub waiters: Waiters<(CollectionName, atoll_core::revisions::keys::Name)>,
+    /// Those that wait for a list or sorted set to get elements.
+    pub pushes: Waiters<atoll_core::state::SlotName>,
     pub chunks: BufferedChunks,
     pub suspects: Suspects,
     pub users: UserChanges,
@@ -140,6 +142,7 @@ impl Published {
             conflict_rates: ConflictRates::default(),
             noticed: broadcast::Sender::new(NOTICES_MAX),
             waiters: Waiters::default(),
+            pushes: Waiters::default(),
             chunks: BufferedChunks::default(),
             suspects: Suspects::default(),
             users: UserChanges::default(),
@@ -174,6 +177,7 @@ impl Published {
             conflicts,
             resolutions,
             databases,
+            pushed,
             chunks,
             texts,
             damaged,
@@ -216,6 +220,7 @@ impl Published {
                 self.users.note_all();
                 let _ = self.noticed.send(None);
                 self.waiters.wake_all();
+                self.pushes.wake_all();
                 self.texts.end_all();
             }
             tail.extend(arrivals);
@@ -225,9 +230,11 @@ impl Published {
         }
         self.end_change();
         self.waiters.wake(&databases);
+        self.pushes.wake(&pushed);
         if !dropped.is_empty() {
             let _ = self.noticed.send(None);
             self.waiters.wake_all();
+            self.pushes.wake_all();
             self.texts.end_all();
         }
         for (text, notice) in texts {
@@ -271,6 +278,7 @@ impl Published {
         self.arrivals.send_replace(applied.arrival);
         self.end_change();
         self.waiters.wake_all();
+        self.pushes.wake_all();
         self.texts.end_all();
     }
 

@@ -1,20 +1,20 @@
-//! Who waits for a database to change. A commit wakes only those of its own databases.
+//! Who waits for a database or a key to change. A commit wakes only those that it concerns.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::watch;
 
-use atoll_core::CollectionName;
-use atoll_core::revisions::keys::Name;
+pub struct Waiters<K>(Mutex<HashMap<K, watch::Sender<()>>>);
 
-type Database = (CollectionName, Name);
+impl<K> Default for Waiters<K> {
+    fn default() -> Self {
+        Waiters(Mutex::default())
+    }
+}
 
-#[derive(Default)]
-pub struct Waiters(Mutex<HashMap<Database, watch::Sender<()>>>);
-
-impl Waiters {
-    pub fn subscribe(&self, database: Database) -> watch::Receiver<()> {
+impl<K: std::hash::Hash + Eq> Waiters<K> {
+    pub fn subscribe(&self, name: K) -> watch::Receiver<()> {
         let mut all = self.all();
         // Those that nobody waits for go before the map grows.
         if all.len() == all.capacity() {
@@ -22,12 +22,12 @@ impl Waiters {
             let left = all.len();
             all.reserve(left);
         }
-        all.entry(database).or_default().subscribe()
+        all.entry(name).or_default().subscribe()
     }
 
-    pub(crate) fn wake(&self, databases: &[Database]) {
-        for database in databases {
-            if let Some(sender) = self.all().get(database) {
+    pub(crate) fn wake(&self, names: &[K]) {
+        for name in names {
+            if let Some(sender) = self.all().get(name) {
                 sender.send_replace(());
             }
         }
@@ -47,20 +47,22 @@ impl Waiters {
             .for_each(|sender| sender.send_replace(()));
     }
 
-    fn all(&self) -> MutexGuard<'_, HashMap<Database, watch::Sender<()>>> {
+    fn all(&self) -> MutexGuard<'_, HashMap<K, watch::Sender<()>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use atoll_core::{CollectionName, revisions::keys::Name};
+
     use super::*;
 
     #[test]
     fn a_write_wakes_only_its_database_and_those_who_left_are_forgotten() {
         let (waiters, database) = (Waiters::default(), |n| {
             (
-                "notes".parse().unwrap(),
+                "notes".parse::<CollectionName>().unwrap(),
                 Name::new(&format!("d{n}")).unwrap(),
             )
         });

@@ -299,7 +299,9 @@ impl LocalRegion {
                     || (catalog.has_revisions(&intent.collection)
                         && revisions::makes_room(&intent.action))
             };
-            request.intents.iter().all(deletes) && self.has_reserve()
+            let batch = atoll_core::types::mixed::Batch::of(&request.intents);
+            (request.intents.iter().all(deletes) || batch.is_some_and(|it| it.makes_room()))
+                && self.has_reserve()
         })
     }
 

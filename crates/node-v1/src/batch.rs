@@ -11,6 +11,7 @@ use atoll_api::http::{
     BatchFault, BatchItem, BatchItems, Change, REQUEST_BYTES_MAX, RawJson, Reason, VALUE_BYTES_MAX,
     media_type,
 };
+use atoll_core::DataType;
 use atoll_core::Value;
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent};
@@ -153,7 +154,7 @@ fn intent(
     let collection = path::collection_name(&operation.collection)?;
     http.data().check_concerned(Verb::Write, &collection)?;
     let spec = data::lens(catalog, &collection)?.spec;
-    let action = action_of(operation)?;
+    let action = action_of(operation, spec.data_type)?;
     let parsed = action.check(spec.data_type)?.if_short(request_bytes);
     let (if_match, if_none_match) = (
         operation.if_match.as_deref(),
@@ -167,7 +168,7 @@ fn intent(
         }
         None => head.context.clone(),
     };
-    let expiry = expiry_of(http, operation)?.or(head.expiry);
+    let expiry = expiry_of(http, operation, spec.data_type)?.or(head.expiry);
     if expiry.is_some() {
         expiry::check_type(spec.data_type)?;
     }
@@ -182,7 +183,11 @@ fn intent(
     })
 }
 
-fn expiry_of(http: &V1, operation: &BatchItem) -> Result<Option<Expiry>, Refused> {
+fn expiry_of(
+    http: &V1,
+    operation: &BatchItem,
+    data_type: DataType,
+) -> Result<Option<Expiry>, Refused> {
     let invalid = |detail| Err(Refused::new(Reason::InvalidValue, detail));
     match (operation.expires_after, operation.expires_at) {
         (None, None) => Ok(None),
@@ -190,7 +195,11 @@ fn expiry_of(http: &V1, operation: &BatchItem) -> Result<Option<Expiry>, Refused
         _ if operation.check => invalid("a check takes no expiry"),
         (Some(_), Some(_)) => invalid("give expiresAfter or expiresAt, not both"),
         (Some(after), None) => Ok(Some(after.into())),
-        (None, Some(at)) if at.as_millis() > http.node().clock.wall_ms() + expiry::AFTER_MS_MAX => {
+        // Redis takes any time.
+        (None, Some(at))
+            if data_type != DataType::Mixed
+                && at.as_millis() > http.node().clock.wall_ms() + expiry::AFTER_MS_MAX =>
+        {
             invalid("expiresAt is more than 100 years ahead")
         }
         (None, Some(at)) => Ok(Some(Expiry::At(at.as_millis()))),
@@ -205,7 +214,7 @@ fn in_body(refused: Refused) -> Refused {
     }
 }
 
-fn action_of(operation: &BatchItem) -> Result<Action, Refused> {
+fn action_of(operation: &BatchItem, data_type: DataType) -> Result<Action, Refused> {
     let invalid = |detail: &str| Err(Refused::new(Reason::InvalidValue, detail));
     let create = operation.create.as_ref();
     let later = [
@@ -217,6 +226,10 @@ fn action_of(operation: &BatchItem) -> Result<Action, Refused> {
     let has_condition = operation.if_match.is_some() || operation.if_none_match.is_some();
     match (operation.change(), later.next(), later.count()) {
         _ if operation.check && !has_condition => invalid("a check needs ifMatch or ifNoneMatch"),
+        // It is many values.
+        (Ok(Change::Put(json)), None, _) if data_type == DataType::Mixed => {
+            Ok(Action::Put(Value::json(json.get().to_owned())))
+        }
         (Ok(change), None, _) => action(change),
         (Err(fault), None, _) => invalid(&fault.to_string()),
         (Err(BatchFault::NoChange), Some(_), 0) if operation.media_type.is_some() => {

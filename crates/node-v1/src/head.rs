@@ -150,6 +150,7 @@ impl Head {
                 merged: Vec::new(),
             },
             is_at_home: false,
+            confirms: None,
             by: atoll_node_data::Writer::default(),
             seen: self.session.into_iter().chain(self.context).collect(),
         }

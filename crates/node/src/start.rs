@@ -34,6 +34,7 @@ use atoll_node_raft::Group;
 use atoll_node_raft::proposer::Proposer;
 use atoll_node_raft::published::Published;
 use atoll_node_raft::{self as raft, levels::NodeLevels, network::Network};
+use atoll_node_redis::Redis;
 use atoll_node_region::backup::Backups;
 use atoll_node_region::comparing::Comparing;
 use atoll_node_region::ephemeral::Ephemeral;
@@ -92,6 +93,7 @@ pub struct Running {
     node: Node,
     data: Data,
     address: SocketAddr,
+    redis_address: Option<SocketAddr>,
     serving: tokio::task::JoinHandle<()>,
 }
 
@@ -100,6 +102,12 @@ impl Running {
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// Where it speaks Redis' protocol, if it does.
+    #[must_use]
+    pub fn redis_address(&self) -> Option<SocketAddr> {
+        self.redis_address
     }
 
     /// The node.
@@ -250,6 +258,11 @@ impl Node {
             Some(address) => Some(listen(&surroundings, address).await?),
             None => None,
         };
+        let (mut for_redis, mut redis_address) = (None, None);
+        if let Some(redis) = &config.redis {
+            let listener = for_redis.insert(listen(&surroundings, redis.listen).await?);
+            redis_address = listener.address(redis.listen).ok();
+        }
         let region = RegionName::from(config.region_name().map_err(StartError::Config)?);
         let to_region = tls::dialer(tls.as_ref(), &surroundings.network, &region);
         let doors = doors(&config, tls.as_ref(), for_nodes.is_none());
@@ -360,11 +373,12 @@ impl Node {
         });
         let data = Data::new(Arc::clone(&inner));
         inner.chore("keep-access", data.clone().keep_access());
-        let serving = serve(&node, data.clone(), doors, listener, for_nodes);
+        let serving = serve(&node, data.clone(), doors, listener, for_nodes, for_redis);
         Ok(Running {
             node,
             data,
             address,
+            redis_address,
             serving,
         })
     }
@@ -420,15 +434,30 @@ fn serve(
     doors: Doors,
     listener: Listener,
     for_nodes: Option<Listener>,
+    for_redis: Option<Listener>,
 ) -> tokio::task::JoinHandle<()> {
     let protocols = Protocols::new(&node.0, data, Bounds::of(node.config()));
     let serve = |entrance| http::serve(protocols.http.clone(), entrance, node.0.closing.clone());
+    let redis = for_redis
+        .zip(node.config().redis.as_ref())
+        .map(|(listener, config)| {
+            let redis = Redis::new(
+                protocols.http.data(),
+                config,
+                doors.clients.clone(),
+                node.0.closing.clone(),
+            );
+            redis.serve(listener, protocols.http.places())
+        });
     let clients = serve(protocols.at(listener, doors.clients, false));
     let region_nodes = for_nodes.map(|listener| serve(protocols.at(listener, doors.nodes, true)));
     tokio::spawn(async move {
         match region_nodes {
             Some(region_nodes) => drop(tokio::join!(clients, region_nodes)),
             None => clients.await,
+        }
+        if let Some(redis) = redis {
+            let _ = redis.await;
         }
     })
 }

@@ -47,6 +47,16 @@ impl Data {
         }
     }
 
+    /// Refuses somebody who has not signed in to a closed store.
+    pub fn check_sees_state(&self) -> Result<(), DataError> {
+        match self.bounds()? {
+            Some(standing) if standing.name.is_none() => {
+                Err(standing.refusal("see the store's state").into())
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub fn check_administers(&self, needed: Administration) -> Result<(), DataError> {
         Ok(self.standing()?.check_administers(needed)?)
     }

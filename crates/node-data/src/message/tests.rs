@@ -36,6 +36,7 @@ fn write() -> Write {
         within: Duration::from_millis(250),
         by: crate::Writer::default(),
         is_at_home: false,
+        confirms: None,
     }
 }
 
@@ -44,6 +45,7 @@ fn receipts() -> [Receipt; 2] {
         written: Written {
             tag: None,
             answers: Vec::new(),
+            replies: Vec::new(),
             entry,
             session: vector(3),
             repeats,

@@ -184,7 +184,11 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
             }
             actions
         }
-        DataType::Register | DataType::Document | DataType::Revisions | DataType::Text => {
+        DataType::Register
+        | DataType::Document
+        | DataType::Revisions
+        | DataType::Text
+        | DataType::Mixed => {
             vec![Action::Put(then.value.clone())]
         }
     })

@@ -45,6 +45,7 @@ pub struct Gauges {
     pub couch_feeds: u64,
     /// WebSockets of editors.
     pub live_connections: u64,
+    pub redis_connections: u64,
     /// Whether only what was granted may be done.
     pub is_closed: bool,
     /// Texts that they have open.
@@ -471,6 +472,12 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "{connection}",
         "WebSockets of editors.",
         |gauges, tell| tell(gauges.live_connections, &[]),
+    );
+    gauges.counts(
+        "atoll.redis.connections",
+        "{connection}",
+        "Connections of Redis' clients.",
+        |gauges, tell| tell(gauges.redis_connections, &[]),
     );
     gauges.counts(
         "atoll.live.texts",

@@ -35,6 +35,7 @@ pub(super) struct Instruments {
     pub(super) commit: Histogram<f64>,
     pub(super) tls_refused: Counter<u64>,
     pub(super) live_update: Histogram<f64>,
+    pub(super) redis: Series<[&'static str; 2]>,
     pub(super) ephemeral: Counter<u64>,
     pub(super) access: Counter<u64>,
     pub(super) request_duration: Series<(u16, &'static str, &'static str)>,
@@ -156,6 +157,12 @@ impl Instruments {
                 "From an editor's update to its commit.",
                 &SECONDS,
             ),
+            redis: Series::of(wait(
+                meter,
+                "atoll.redis.command.duration",
+                "From a Redis command's turn to its answer.",
+                &SECONDS,
+            )),
             access: counter(
                 meter,
                 "atoll.access.requests",

@@ -331,6 +331,21 @@ impl Metrics {
         }
     }
 
+    /// A command of Redis' has ended: `ok`, in an `error`, or with its connection `closed`.
+    pub fn redis(&self, command: &'static str, result: &'static str, took: Duration) {
+        if let Some((instruments, _)) = self.shown() {
+            let attributes = || {
+                [
+                    KeyValue::new("command", command),
+                    KeyValue::new("result", result),
+                ]
+            };
+            instruments
+                .redis
+                .record(&[command, result], attributes, [took]);
+        }
+    }
+
     /// Messages that are never stored were `sent`, `received`, a `duplicate`, or `dropped`.
     pub fn ephemeral(&self, result: &'static str, count: u64) {
         if let Some((instruments, _)) = self.shown().filter(|_| count > 0) {

@@ -64,6 +64,7 @@ fn gauges() -> Gauges {
         indexing: vec![("notes".into(), false)],
         couch_feeds: 3,
         live_connections: 4,
+        redis_connections: 5,
         is_closed: true,
         live_texts: 2,
         links: vec![LinkGauge {
@@ -141,6 +142,7 @@ fn used() -> Metrics {
     metrics.rtt("us:eu", Duration::from_millis(80));
     metrics.committed(Duration::from_millis(2));
     metrics.tls_refused("accepting", "unknown-ca");
+    metrics.redis("get", "ok", Duration::from_millis(2));
     metrics.live_update(Duration::from_millis(2));
     metrics.ephemeral("sent", 1);
     metrics.http("/v1/status", "GET", 200, Duration::from_micros(300));

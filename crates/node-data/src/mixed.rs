@@ -1,0 +1,206 @@
+//! Redis' commands on keys. Those that write run in apply, the others on this node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::watch;
+
+use atoll_api::http::WriteConcern;
+use atoll_core::expand::Failure;
+use atoll_core::permission::Verb;
+use atoll_core::state::SlotName;
+use atoll_core::types::mixed::{Batch, Call, Draft, Outcome, Protocol, Reply, Scope, Watched};
+use atoll_core::{Dot, Level};
+use atoll_store::engine::{Budgeted, Read};
+use atoll_store::mixed::Space;
+use atoll_store::{StoreError, Written};
+
+use super::{Data, DataError, Write};
+
+/// Commands that are chosen one by one, as a script does. They see one instant, and change nothing yet.
+pub struct Trial<'a> {
+    data: &'a Data,
+    scope: &'a Arc<Scope>,
+    draft: Draft<'a>,
+    writes: Vec<Call>,
+}
+
+impl Trial<'_> {
+    pub fn run(&mut self, call: Call) -> Outcome<Reply> {
+        if let Err(refusal) = self.data.check_call(self.scope, &call) {
+            return Ok(Reply::Error(format!("NOPERM {refusal}").into()));
+        }
+        let reply = self.draft.run(&call)?;
+        self.writes.extend(self.draft.has_written().then_some(call));
+        Ok(reply)
+    }
+
+    pub fn finds_unchanged(&mut self, watched: &[Watched]) -> Outcome<bool> {
+        self.draft.finds_unchanged(watched)
+    }
+
+    /// Its writes, on the condition that all that it has read is unchanged.
+    pub fn into_batch(self) -> Batch {
+        Batch {
+            scope: Arc::clone(self.scope),
+            calls: self.writes,
+            watched: self.draft.seen(),
+            protocol: Protocol::Resp2,
+        }
+    }
+}
+
+impl Data {
+    /// Most writes tell something of their keys, so all need the right to read them.
+    pub fn check_call(&self, scope: &Scope, call: &Call) -> Result<(), DataError> {
+        if self.access().lets_do_all(self.actor()) && !self.access().is_used() {
+            return Ok(());
+        }
+        for verb in [Verb::Read]
+            .into_iter()
+            .chain(call.writes().then_some(Verb::Write))
+        {
+            for root in call.keys().flat_map(|name| scope.locate(name)) {
+                self.check_right(verb, &root.collection, root.key.as_str())?;
+            }
+            if call.reaches_all_keys() {
+                self.check_right(verb, &scope.database, "")?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The replies of calls that change nothing, by what this node has.
+    pub async fn read_batch(&self, batch: &Batch) -> Result<Vec<Bytes>, DataError> {
+        self.check_batch(batch)?;
+        let catalog = self.catalog();
+        let run = move |data: &Data, read: &dyn Read, batch: &Batch| {
+            Space::stored(read, &catalog).draft(
+                &batch.scope,
+                data.node().expiry_time(),
+                |mut draft| batch.run(&mut draft),
+            )
+        };
+        if !batch.calls.iter().any(Call::may_take_long)
+            && let (Some(replies), _) = self.short_read(|read| {
+                Ok(Budgeted::attempt(read, None, |read| run(self, read, batch)))
+            })?
+        {
+            return replies.map_err(failed);
+        }
+        let batch = batch.clone();
+        Box::pin(self.run(move |data| {
+            data.snapshot(|read| Ok(run(data, read, &batch)))?
+                .0
+                .map_err(failed)
+        }))
+        .await
+    }
+
+    /// Commits one entry.
+    pub async fn write_batch(&self, batch: &Batch) -> Result<Written, DataError> {
+        self.check_current(|data| data.check_batch(batch)).await?;
+        if self.catalog().level < Level::MIXED {
+            Box::pin(self.catch_up()).await?;
+            self.node().check_level(Level::MIXED, "Redis' commands")?;
+        }
+        let mut write = Write::of(batch.intents());
+        let intents = &write.request.intents;
+        if intents
+            .iter()
+            .any(|one| one.collection != intents[0].collection)
+            && self.catalog().has_homes_for(&write.request)
+        {
+            // Another region decides it, and must have what was written here to its other keys.
+            Box::pin(self.catch_up()).await?;
+            write.seen.push((*self.applied()).clone());
+        }
+        Ok(self.write(write).await.result?.written)
+    }
+
+    /// Whether a call names a key that a home or the majority may decide.
+    pub fn has_homes_for(&self, scope: &Scope, call: &Call) -> bool {
+        let catalog = self.catalog();
+        let has_homes = |name| {
+            catalog.is_meant_for_majority(name)
+                || (catalog.collections.get(name)).is_some_and(|spec| catalog.claims.concern(spec))
+        };
+        call.keys().any(|name| {
+            has_homes(
+                scope
+                    .prefix_of(name)
+                    .map_or(&scope.database, |(_, collection)| collection),
+            )
+        })
+    }
+
+    /// Runs `work` away from the threads that serve requests.
+    pub async fn trial<T: Send + 'static>(
+        &self,
+        scope: Arc<Scope>,
+        work: impl FnOnce(Trial<'_>) -> Outcome<T> + Send + 'static,
+    ) -> Result<T, DataError> {
+        let tried = self.run(move |data| {
+            let (catalog, scope) = (data.catalog(), &scope);
+            let (made, _) = data.snapshot(|read| {
+                let work = |draft: Draft<'_>| {
+                    work(Trial {
+                        data,
+                        scope,
+                        draft,
+                        writes: Vec::new(),
+                    })
+                };
+                Ok(Space::stored(read, &catalog).draft(scope, data.node().expiry_time(), work))
+            })?;
+            made.map_err(failed)
+        });
+        Box::pin(tried).await
+    }
+
+    /// Changes when a list or sorted set may have got elements.
+    pub fn pushes(&self, root: SlotName) -> watch::Receiver<()> {
+        self.node().published.pushes.subscribe(root)
+    }
+
+    /// How many regions have an entry on disk, once there are so many or the time is over.
+    pub async fn regions_with(
+        &self,
+        dot: Dot,
+        wanted: usize,
+        within: Duration,
+    ) -> Result<usize, DataError> {
+        let wanted = wanted.min(self.regions()).try_into().unwrap_or(u8::MAX);
+        let asking = Write {
+            confirms: Some(dot),
+            concern: WriteConcern::Regions(wanted),
+            within,
+            ..Write::of(Vec::new())
+        };
+        match self.write(asking).await.result {
+            Ok(receipt) => Ok(receipt.seen_by.map_or(1, |regions| regions.len())),
+            Err(DataError::ConcernNotMet { seen_by, .. }) => Ok(seen_by.len()),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// How many regions count for a write concern.
+    pub fn regions(&self) -> usize {
+        self.node().counted().regions()
+    }
+
+    fn check_batch(&self, batch: &Batch) -> Result<(), DataError> {
+        batch
+            .calls
+            .iter()
+            .try_for_each(|call| self.check_call(&batch.scope, call))
+    }
+}
+
+fn failed(failure: Failure<StoreError>) -> DataError {
+    match failure {
+        Failure::Rejected(rejection) => rejection.into(),
+        Failure::State(error) => error.into(),
+    }
+}

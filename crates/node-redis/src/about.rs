@@ -1,0 +1,232 @@
+//! What a node says of itself: `INFO`, `COMMAND` and `CONFIG`.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+
+use bytes::Bytes;
+
+use atoll_core::types::mixed::{
+    COMMANDS, Call, Command, Effect, Keys, Reply, VALUE_BYTES_MAX, glob,
+};
+
+use crate::client::Client;
+use crate::refusals::{self, Answer, lower};
+use crate::{Redis, locked};
+
+/// The Redis whose answers these are. Clients choose their commands by it.
+pub(crate) const VERSION: &str = "7.2.0";
+
+/// What is so here, in the words of Redis' settings.
+const FACTS: [(&str, &str); 8] = [
+    ("appendfsync", "always"),
+    ("appendonly", "yes"),
+    ("cluster-enabled", "no"),
+    ("maxmemory", "0"),
+    ("maxmemory-policy", "noeviction"),
+    ("notify-keyspace-events", ""),
+    ("save", ""),
+    ("timeout", "0"),
+];
+/// Settings of how Redis lays out memory. No answer depends on them, there or here.
+const LAYOUTS: [(&str, i64); 9] = [
+    ("hash-max-listpack-entries", 128),
+    ("hash-max-listpack-value", 64),
+    ("list-compress-depth", 0),
+    ("list-max-listpack-size", -2),
+    ("set-max-intset-entries", 512),
+    ("set-max-listpack-entries", 128),
+    ("set-max-listpack-value", 64),
+    ("zset-max-listpack-entries", 128),
+    ("zset-max-listpack-value", 64),
+];
+
+/// [`LAYOUTS`], as they were last set.
+pub(crate) struct Settings(Mutex<BTreeMap<&'static str, i64>>);
+
+impl Default for Settings {
+    fn default() -> Settings {
+        Settings(Mutex::new(LAYOUTS.into()))
+    }
+}
+
+/// To what is the same for every client.
+pub(crate) fn answer(redis: &Redis, call: &Call) -> Answer<Reply> {
+    let subcommand = call.arguments.first().map(|word| lower(word));
+    let rest = call.arguments.get(1..).unwrap_or_default();
+    Ok(match (call.command.name, subcommand.as_deref(), rest) {
+        ("ping", None, _) => Reply::Status("PONG".into()),
+        ("ping" | "echo", _, []) => call.arguments[0].clone().into(),
+        ("role", ..) => Reply::Array(vec![
+            "master".into(),
+            Reply::Integer(0),
+            Reply::Array(Vec::new()),
+        ]),
+        ("function", Some("flush"), mode) => {
+            refusals::check_flush_mode(mode).map(|()| Reply::OK)?
+        }
+        ("function", Some("list"), _) => Reply::Array(Vec::new()),
+        ("function", ..) => {
+            return Err("ERR unknown subcommand: there are no functions; use EVAL".into());
+        }
+        ("command", None | Some("info"), []) => Reply::array(COMMANDS.iter().map(described)),
+        ("command", Some("info"), names) => {
+            Reply::array(names.iter().map(|name| Command::named(name).map(described)))
+        }
+        ("command", Some("count"), []) => COMMANDS.len().into(),
+        ("command", Some("list"), []) => Reply::array(COMMANDS.iter().map(|command| command.name)),
+        ("command", Some("getkeys"), [_, ..]) => {
+            Reply::array(refusals::call(rest.to_vec())?.keys().cloned())
+        }
+        // Without DOCS, redis-cli shows the help that it has itself.
+        ("command", ..) => return Err(refusals::subcommand(call, "COUNT, GETKEYS, INFO, LIST")),
+        ("config", Some("get"), [_, ..]) => get_settings(redis, rest),
+        ("config", Some("set"), [_, ..]) if rest.len().is_multiple_of(2) => {
+            set_settings(redis, rest)?
+        }
+        // INFO has no counts to reset.
+        ("config", Some("resetstat"), []) => Reply::OK,
+        ("config", ..) => return Err(refusals::subcommand(call, "GET, SET, RESETSTAT")),
+        _ => return Err(call.command.wrong_arity().into()),
+    })
+}
+
+fn described(command: &Command) -> Reply {
+    let flags: &[&str] = match command.effect {
+        Effect::Reads => &["readonly"],
+        Effect::Writes => &["write"],
+        Effect::Blocks(_) => &["write", "blocking"],
+        Effect::Script | Effect::Node => &[],
+    };
+    let moves = matches!(
+        command.keys,
+        Keys::Counted(_) | Keys::TargetAndCounted | Keys::Sorted
+    );
+    let flags = flags.iter().copied().chain(moves.then_some("movablekeys"));
+    let first_last_and_step = match command.keys {
+        Keys::First(0) | Keys::Counted(_) | Keys::Database => [0, 0, 0],
+        Keys::First(count) => [1, count as i64, 1],
+        Keys::Second => [2, 2, 1],
+        Keys::From(first) => [first as i64 + 1, -1, 1],
+        Keys::AllButLast => [1, -2, 1],
+        Keys::Pairs => [1, -1, 2],
+        Keys::TargetAndCounted | Keys::Sorted => [1, 1, 1],
+    };
+    let mut all = vec![
+        command.name.into(),
+        Reply::Integer(command.arity.into()),
+        Reply::Set(flags.map(|flag| Reply::Status(flag.into())).collect()),
+    ];
+    all.extend(first_last_and_step.map(Reply::Integer));
+    // Categories, tips, key specifications and subcommands.
+    all.resize(10, Reply::Set(Vec::new()));
+    Reply::Array(all)
+}
+
+fn get_settings(redis: &Redis, patterns: &[Bytes]) -> Reply {
+    let mut all = BTreeMap::from(FACTS.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    all.insert("databases".into(), redis.databases.len().to_string());
+    all.insert("proto-max-bulk-len".into(), VALUE_BYTES_MAX.to_string());
+    for (name, value) in locked(&redis.settings.0).iter() {
+        all.extend(
+            [(*name).to_owned(), name.replace("listpack", "ziplist")]
+                .map(|name| (name, value.to_string())),
+        );
+    }
+    all.retain(|name, _| {
+        patterns
+            .iter()
+            .any(|pattern| glob::matches(lower(pattern).as_bytes(), name.as_bytes()))
+    });
+    Reply::Map(
+        all.into_iter()
+            .flat_map(|(name, value)| [name.into(), value.into()])
+            .collect(),
+    )
+}
+
+fn set_settings(redis: &Redis, pairs: &[Bytes]) -> Answer<Reply> {
+    let mut layouts = locked(&redis.settings.0).clone();
+    for [name, value] in pairs.as_chunks().0 {
+        let name = lower(name).replace("ziplist", "listpack");
+        match layouts.get_mut(&*name) {
+            Some(layout) => *layout = refusals::integer(value)?,
+            None if FACTS.contains(&(&name, &lower(value))) => {}
+            None => return Err(format!("ERR CONFIG SET failed (possibly related to argument '{name}') - a store is set up by its GeoStore; keys are never evicted, and /v1/changes tells of them").into()),
+        }
+    }
+    *locked(&redis.settings.0) = layouts;
+    Ok(Reply::OK)
+}
+
+pub(crate) async fn info(client: &Client, asked: &[Bytes]) -> Answer<Reply> {
+    let wants = |title: &str| {
+        asked.is_empty()
+            || asked.iter().any(|name| {
+                ["all", "default", "everything", &title.to_lowercase()].contains(&&*lower(name))
+            })
+    };
+    let (redis, mut keyspace) = (&client.redis, String::new());
+    for (number, scope) in redis
+        .databases
+        .iter()
+        .enumerate()
+        .filter(|_| wants("Keyspace"))
+    {
+        if let Ok(Reply::Integer(keys @ 1..)) = client.ask(scope, vec!["dbsize".into()]).await {
+            keyspace += &format!("db{number}:keys={keys}\n");
+        }
+    }
+    let sections = [
+        (
+            "Server",
+            format!(
+                "redis_version:{VERSION}\nredis_mode:standalone\narch_bits:{}\nserver_name:atoll\natoll_version:{}\n",
+                usize::BITS,
+                env!("CARGO_PKG_VERSION")
+            ),
+        ),
+        (
+            "Clients",
+            format!(
+                "connected_clients:{}\nblocked_clients:{}\n",
+                redis.connections.len(),
+                redis.blocked.len()
+            ),
+        ),
+        (
+            "Memory",
+            "maxmemory:0\nmaxmemory_policy:noeviction\n".into(),
+        ),
+        ("Persistence", "loading:0\naof_enabled:1\n".into()),
+        ("Replication", "role:master\nconnected_slaves:0\n".into()),
+        ("Cluster", "cluster_enabled:0\n".into()),
+        ("Keyspace", keyspace),
+        ("Atoll", of_region(client)),
+    ];
+    let shown = sections
+        .iter()
+        .filter(|(title, _)| wants(title))
+        .map(|(title, lines)| format!("# {title}\n{lines}"));
+    Ok(Vec::from_iter(shown)
+        .join("\n")
+        .replace('\n', "\r\n")
+        .into())
+}
+
+fn of_region(client: &Client) -> String {
+    let mut lines = format!("region:{}\n", client.data.identity().region);
+    if let Ok(health) = client.data.health() {
+        for link in health.links {
+            let state = format!("{:?}", link.state).to_lowercase();
+            lines += &format!(
+                "link_{}:state={state},lag_seconds={:.3},entries={}\n",
+                link.from, link.lag_seconds, link.lag_entries
+            );
+        }
+        lines += &format!(
+            "conflicts_total:{}\nconflicts_open:{}\n",
+            health.ledger_rows, health.open_conflicts
+        );
+    }
+    lines
+}

@@ -1,0 +1,145 @@
+//! Commands that wait: pops for an element, and `WAIT` for other regions.
+
+use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, stream};
+use tokio::time::{Instant, timeout_at};
+
+use atoll_core::types::mixed::{Call, Keys, Kind, Reply};
+
+use crate::client::Client;
+use crate::connection::Connection;
+use crate::memory::REQUEST_BYTES_MAX;
+use crate::pops::Rest;
+use crate::refusals::{self, Answer, Refused};
+
+const FOR_EVER: Duration = Duration::from_secs(10 * 365 * 86_400);
+const KEYS_MAX: usize = 1000;
+/// One question to the leader waits so long.
+const ASKS_FOR: Duration = Duration::from_secs(5);
+
+impl Connection {
+    pub(crate) async fn block(&mut self, call: Call, kind: Kind) -> Answer<Bytes> {
+        let (client, nothing) = (
+            self.client.clone(),
+            Reply::NilArray.encoded(self.client.protocol),
+        );
+        let is_something =
+            |reply: &Bytes| *reply != nothing && *reply != Reply::Nil.encoded(client.protocol);
+        let sources = if call.command.keys == Keys::First(2) {
+            1
+        } else {
+            usize::MAX
+        };
+        let names = BTreeSet::from_iter(call.keys().take(sources));
+        if names.len() > KEYS_MAX {
+            return Err("ERR a pop waits for at most 1,000 keys; use several connections".into());
+        }
+        let reply = self.client.run_one(call.clone()).await?;
+        if is_something(&reply) {
+            return Ok(reply);
+        }
+        let until = deadline(call.timeout()?);
+        let mut chances = stream::SelectAll::new();
+        for name in names {
+            chances.push(Box::pin(chances_at(
+                &client,
+                name,
+                kind,
+                call.keys().nth(sources),
+            )?));
+        }
+        while let Some(chance) = self
+            .while_connected(timeout_at(until, chances.next()))
+            .await?
+            .ok()
+            .flatten()
+        {
+            chance?;
+            let reply = self.client.run_one(call.clone()).await?;
+            if is_something(&reply) {
+                return Ok(reply);
+            }
+        }
+        Ok(nothing)
+    }
+
+    /// How many other regions have this connection's last write.
+    pub(crate) async fn wait(&mut self, call: &Call) -> Answer<Reply> {
+        let others = usize::try_from(refusals::integer(&call.arguments[0])?).unwrap_or(0);
+        let ms = u64::try_from(refusals::integer(&call.arguments[1])?)
+            .map_err(|_| "ERR timeout is negative")?;
+        let (until, data) = (
+            deadline((ms > 0).then(|| Duration::from_millis(ms))),
+            self.client.data.clone(),
+        );
+        let Some(dot) = self.client.last_write else {
+            return Ok(data.regions().saturating_sub(1).into());
+        };
+        loop {
+            let within = until
+                .saturating_duration_since(Instant::now())
+                .min(ASKS_FOR);
+            let regions = self
+                .while_connected(Box::pin(data.regions_with(dot, others + 1, within)))
+                .await??;
+            if regions > others || regions >= data.regions() || Instant::now() >= until {
+                return Ok(regions.saturating_sub(1).into());
+            }
+        }
+    }
+
+    /// Earlier answers go out meanwhile. Nothing is taken for a client that has left.
+    async fn while_connected<T>(&mut self, waiting: impl Future<Output = T>) -> Answer<T> {
+        let (redis, mut waiting) = (Arc::clone(&self.client.redis), pin!(waiting));
+        let _counted = redis.blocked.token();
+        while self.socket.input.len() <= REQUEST_BYTES_MAX {
+            tokio::select! {
+                biased;
+                () = redis.stopping.cancelled() => break,
+                exchanged = self.socket.exchange() => exchanged?,
+                ended = &mut waiting => return Ok(ended),
+            }
+            self.count_memory()?;
+        }
+        Err(Refused::Close)
+    }
+}
+
+fn deadline(timeout: Option<Duration>) -> Instant {
+    Instant::now() + timeout.unwrap_or(FOR_EVER).min(FOR_EVER)
+}
+
+/// Yields whenever the client is first in line, and the key has got elements.
+fn chances_at<'a>(
+    client: &'a Client,
+    name: &'a Bytes,
+    kind: Kind,
+    target: Option<&Bytes>,
+) -> Answer<impl Stream<Item = Answer<()>> + use<'a>> {
+    let root = client.scope().locate(name)?;
+    let target = target.map(|name| client.scope().locate(name)).transpose()?;
+    let rest = Rest {
+        pushes: client.data.pushes(root.clone()),
+        target,
+    };
+    Ok(
+        stream::once(client.redis.pops.turn(root, kind, rest)).flat_map(move |turn| {
+            stream::unfold(turn, move |mut turn| async move {
+                loop {
+                    turn.pushed().await?;
+                    match Box::pin(client.ask(client.scope(), vec!["type".into(), name.clone()]))
+                        .await
+                    {
+                        Ok(shown) if shown != Reply::Status(kind.name().into()) => {}
+                        found => return Some((found.map(drop), turn)),
+                    }
+                }
+            })
+        }),
+    )
+}

@@ -1,0 +1,262 @@
+//! One client: its commands are answered in order.
+
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use atoll_core::types::mixed::{Call, Effect, Reply};
+use atoll_node_access::Guest;
+use atoll_node_host::tls::{self, NodeTls};
+
+use crate::client::Client;
+use crate::memory::{self, Share};
+use crate::parser::Parser;
+use crate::refusals::{self, Answer, Refused};
+use crate::socket::Socket;
+use crate::subscribing::Subscriptions;
+use crate::transaction::Transaction;
+use crate::{Redis, about};
+
+/// Of a pipeline, so many commands are one entry; and so many bytes, which the last one may go beyond.
+const GROUP_MAX: usize = 256;
+const GROUP_BYTES: usize = 1 << 20;
+
+pub(crate) struct Connection {
+    pub(crate) client: Client,
+    pub(crate) socket: Socket,
+    pub(crate) transaction: Transaction,
+    pub(crate) subscriptions: Option<Box<Subscriptions>>,
+    parser: Parser,
+    share: Share,
+    /// Of the commands that are being answered.
+    group_bytes: usize,
+}
+
+impl Connection {
+    pub(crate) async fn serve(redis: Arc<Redis>, id: usize, guest: Guest) {
+        let certificates = tls::ended(redis.door.tls().map(NodeTls::changes), guest.not_after);
+        let ended = pin!(
+            redis
+                .stopping
+                .child_token()
+                .run_until_cancelled_owned(certificates)
+        );
+        let mut connection = Connection {
+            share: redis.memory.share(),
+            client: Client::new(redis, id, &guest),
+            socket: Socket::new(guest.stream),
+            transaction: Transaction::default(),
+            subscriptions: None,
+            parser: Parser::default(),
+            group_bytes: 0,
+        };
+        if let Err(Refused::Error(last_words)) = connection.converse(ended).await {
+            connection.say(&Reply::Error(last_words));
+        }
+        connection.subscriptions = None;
+        connection.socket.close().await;
+    }
+
+    async fn converse(&mut self, mut ended: Pin<&mut impl Future>) -> Answer<()> {
+        loop {
+            let mut group = Vec::new();
+            let has_more = self.parse(&mut group);
+            if !group.is_empty() {
+                Box::pin(self.answer_all(group)).await?;
+            }
+            self.group_bytes = 0;
+            self.count_memory()?;
+            if has_more? {
+                self.socket.send().await?;
+                tokio::task::yield_now().await;
+                continue;
+            }
+            tokio::select! {
+                biased;
+                _ = &mut ended => return Ok(()),
+                exchanged = self.socket.exchange() => exchanged?,
+                message = Subscriptions::next(&mut self.subscriptions) => self.deliver(message)?,
+            }
+        }
+    }
+
+    /// Answers whether more commands may be at hand.
+    fn parse(&mut self, group: &mut Vec<Result<Call, String>>) -> Answer<bool> {
+        self.parser.is_stranger = self.client.is_stranger();
+        // The command after `AUTH` may be long.
+        let most = if self.parser.is_stranger {
+            1
+        } else {
+            GROUP_MAX
+        };
+        while group.len() < most && self.group_bytes < GROUP_BYTES {
+            let next = self.parser.next(&mut self.socket.input);
+            let Some(words) = next.map_err(|why| format!("ERR Protocol error: {why}"))? else {
+                return Ok(false);
+            };
+            self.group_bytes += memory::bytes_of(&words);
+            group.push(refusals::call(words));
+        }
+        Ok(true)
+    }
+
+    pub(crate) fn count_memory(&mut self) -> Answer<()> {
+        let subscribed = self.subscriptions.as_ref().map_or(0, |all| all.bytes);
+        let unanswered =
+            self.socket.input.len() + self.parser.bytes + self.group_bytes + self.transaction.bytes;
+        if self
+            .share
+            .holds(unanswered + subscribed + self.socket.output.len())
+        {
+            return Ok(());
+        }
+        tracing::debug!("a Redis client is cut off: clients hold as much memory as they may");
+        Err(self.cut_off())
+    }
+
+    /// Without the answers that it has not taken.
+    pub(crate) fn cut_off(&mut self) -> Refused {
+        (self.socket.input, self.socket.output, self.parser) = Default::default();
+        self.share.holds(0);
+        Refused::Close
+    }
+
+    async fn answer_all(&mut self, group: Vec<Result<Call, String>>) -> Answer<()> {
+        let mut row = Vec::with_capacity(group.len());
+        for call in group {
+            let (began, name) = (
+                Instant::now(),
+                call.as_ref().map_or("unknown", |call| call.command.name),
+            );
+            let call = match call
+                .map_err(Refused::from)
+                .and_then(|call| self.admit(call))
+            {
+                Ok(call) if self.goes_in_row(&call) => {
+                    if row
+                        .last()
+                        .is_some_and(|last| self.client.keeps_apart(last, &call))
+                    {
+                        Box::pin(self.answer_row(std::mem::take(&mut row))).await?;
+                    }
+                    row.push(call);
+                    continue;
+                }
+                other => other,
+            };
+            self.answer_row(std::mem::take(&mut row)).await?;
+            let answer = match call {
+                Ok(call) => Box::pin(self.answer(call)).await,
+                Err(refused) => Err(self.transaction.spoil(name, refused)),
+            };
+            self.conclude(name, began, answer).await?;
+        }
+        self.answer_row(row).await
+    }
+
+    fn goes_in_row(&self, call: &Call) -> bool {
+        matches!(call.command.effect, Effect::Reads | Effect::Writes)
+            && !call.may_take_long()
+            && !self.transaction.is_open()
+    }
+
+    fn admit(&self, call: Call) -> Answer<Call> {
+        let name = call.command.name;
+        self.client.admit(name)?;
+        if self.only_listens()
+            && !name.ends_with("subscribe")
+            && !matches!(name, "ping" | "quit" | "reset")
+        {
+            return Err(format!("ERR Can't execute '{name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context").into());
+        }
+        Ok(call)
+    }
+
+    /// Counts a command, and puts its encoded answer in line.
+    pub(crate) async fn conclude(
+        &mut self,
+        command: &'static str,
+        began: Instant,
+        answer: Answer<Bytes>,
+    ) -> Answer<()> {
+        let reply = self.client.or_error(answer);
+        self.client.note(command, began, reply.as_deref().ok());
+        self.socket.output.extend_from_slice(&reply?);
+        if self.socket.is_full() {
+            self.count_memory()?;
+            self.socket.send().await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn say(&mut self, reply: &Reply) {
+        reply.encode(self.client.protocol, &mut self.socket.output);
+    }
+
+    async fn answer(&mut self, call: Call) -> Answer<Bytes> {
+        let reply = match (call.command.name, call.command.effect) {
+            ("quit", _) => {
+                self.say(&Reply::OK);
+                return Err(Refused::Close);
+            }
+            ("reset", _) => {
+                (self.transaction, self.subscriptions) = Default::default();
+                self.client.reset()
+            }
+            ("exec", _) => return self.execute().await,
+            ("multi", _) => self.transaction.open()?,
+            ("discard", _) => self.transaction.discard()?,
+            ("watch", _) => self.transaction.watch(&self.client, call).await?,
+            _ if self.transaction.is_open() => self.transaction.queue(&self.client, call).await?,
+            (name, _) if name.ends_with("subscribe") => {
+                return self.subscribe(&call).map(|()| Bytes::new());
+            }
+            ("flushdb" | "flushall", _) => self.client.flush(&call).await?,
+            ("wait", _) => self.wait(&call).await?,
+            (_, Effect::Node) => self.answer_by_node(&call).await?,
+            (_, Effect::Blocks(kind)) => return self.block(call, kind).await,
+            (_, Effect::Script) => {
+                return Ok(self
+                    .client
+                    .run_with_scripts(self.client.batch(vec![call]))
+                    .await?
+                    .concat()
+                    .into());
+            }
+            (_, Effect::Reads | Effect::Writes) => return self.client.run_one(call).await,
+        };
+        Ok(reply.encoded(self.client.protocol))
+    }
+
+    /// What concerns no key, and may be part of a transaction.
+    pub(crate) async fn answer_by_node(&mut self, call: &Call) -> Answer<Reply> {
+        match (call.command.name, &call.arguments[..]) {
+            ("ping", said @ ([] | [_])) if self.only_listens() => {
+                Ok(Reply::array([Bytes::from("pong"), said.concat().into()]))
+            }
+            ("unwatch", _) => {
+                self.transaction = Transaction::default();
+                Ok(Reply::OK)
+            }
+            ("auth", _) => self.client.authenticate(&call.arguments).await,
+            ("hello", _) => self.client.hello(&call.arguments).await,
+            ("client", _) => self.client.about(call),
+            ("select", [number]) => self.client.select(number),
+            (name @ ("readonly" | "readwrite"), _) => {
+                self.client.reads_any = name == "readonly";
+                Ok(Reply::OK)
+            }
+            ("publish", _) => {
+                // Subscribers go first: they empty their inboxes, and end what they have asked to end.
+                tokio::task::yield_now().await;
+                Ok(self.client.publish(&self.client.message(call)?).into())
+            }
+            ("pubsub", _) => self.client.about_channels(call),
+            ("script", _) => self.client.keep_scripts(call).await,
+            ("info", sections) => about::info(&self.client, sections).await,
+            _ => about::answer(&self.client.redis, call),
+        }
+    }
+}

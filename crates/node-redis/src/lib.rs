@@ -1,0 +1,154 @@
+//! Redis' protocol. See docs/develop/redis.md.
+//!
+//! | file | does |
+//! |---|---|
+//! | this one | accepts connections |
+//! | [`connection`] | takes one client's commands from its [`socket`] and [`parser`], within [`memory`] |
+//! | [`pipeline`], [`transaction`], [`blocking`] | commands on keys: in a row, in `MULTI`, and [`pops`] that wait in [`lines`] |
+//! | [`scripts`] | keeps scripts, and commits what [`lua`] makes of them |
+//! | [`subscribing`] | a client's part in [`channels`] |
+//! | [`client`], [`about`] | who asks, and what the node says of itself |
+//! | [`refusals`] | every error in Redis' words |
+
+mod about;
+mod blocking;
+mod channels;
+mod client;
+mod connection;
+mod lines;
+mod lua;
+mod memory;
+mod parser;
+mod pipeline;
+mod pops;
+mod refusals;
+mod scripts;
+mod socket;
+mod subscribing;
+mod transaction;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::AsyncWriteExt as _;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use atoll_api::node_config::RedisConfig;
+use atoll_core::types::mixed::Scope;
+use atoll_node_access::Door;
+use atoll_node_data::Data;
+use atoll_node_host::surroundings::Listener;
+
+use self::connection::Connection;
+
+const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
+/// How long commands under way may take once the node is about to stop.
+const STOP_WITHIN: Duration = Duration::from_secs(8);
+/// After the system refused to give a connection, such as for want of file descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+const TOO_MANY: &[u8] =
+    b"-ERR max number of clients reached; raise limits.connections, or ask another node\r\n";
+
+/// What all Redis clients of a node share.
+pub struct Redis {
+    data: Data,
+    door: Door,
+    /// By the number that `SELECT` takes.
+    databases: Vec<Arc<Scope>>,
+    stopping: CancellationToken,
+    connections: TaskTracker,
+    blocked: TaskTracker,
+    memory: memory::Memory,
+    pops: pops::Pops,
+    channels: channels::Channels,
+    scripts: scripts::Scripts,
+    settings: about::Settings,
+}
+
+impl Redis {
+    /// It serves until `stopping` is cancelled. The configuration must have been checked.
+    pub fn new(
+        data: &Data,
+        config: &RedisConfig,
+        door: Door,
+        stopping: CancellationToken,
+    ) -> Arc<Redis> {
+        let redis = Arc::new(Redis {
+            data: data.anonymous(),
+            door,
+            databases: config.scopes().map(Arc::new).collect(),
+            stopping,
+            connections: TaskTracker::new(),
+            blocked: TaskTracker::new(),
+            memory: memory::Memory::default(),
+            pops: pops::Pops::default(),
+            channels: channels::Channels::default(),
+            scripts: scripts::Scripts::default(),
+            settings: about::Settings::default(),
+        });
+        let connections = redis.connections.clone();
+        data.metrics().add_observer(Arc::new(move |gauges| {
+            gauges.redis_connections = connections.len() as u64;
+        }));
+        redis
+    }
+
+    /// Each connection takes one of `places`. In the end, commands under way are answered.
+    pub fn serve(
+        self: Arc<Self>,
+        listener: Listener,
+        places: Arc<Semaphore>,
+    ) -> tokio::task::JoinHandle<()> {
+        tokio::spawn(async move {
+            let killed = CancellationToken::new();
+            let serving = async {
+                tokio::join!(
+                    self.accept(listener, &places, &killed),
+                    self.channels.relay(&self.data)
+                )
+            };
+            self.stopping.run_until_cancelled(serving).await;
+            self.connections.close();
+            let _ = timeout(STOP_WITHIN, self.connections.wait()).await;
+            killed.cancel();
+        })
+    }
+
+    async fn accept(
+        self: &Arc<Self>,
+        listener: Listener,
+        places: &Arc<Semaphore>,
+        killed: &CancellationToken,
+    ) {
+        for id in 1_usize.. {
+            let Ok(mut stream) = listener.accept().await else {
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            let Ok(place) = Arc::clone(places).try_acquire_owned() else {
+                if self.door.is_plain() {
+                    let _ = timeout(ACCEPT_PAUSE, stream.write_all(TOO_MANY)).await;
+                }
+                continue;
+            };
+            let redis = Arc::clone(self);
+            self.connections
+                .spawn(killed.child_token().run_until_cancelled_owned(async move {
+                    let admitting = Box::pin(redis.door.admit_or_say(stream, refusals::NEEDS_TLS));
+                    if let Ok(Some(guest)) = timeout(HANDSHAKE_WITHIN, admitting).await {
+                        Box::pin(Connection::serve(redis, id, guest)).await;
+                    }
+                    drop(place);
+                }));
+        }
+    }
+}
+
+fn locked<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex
+        .lock()
+        .unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -1,0 +1,130 @@
+-- All that a script can name; then it is run. Returns its result, and whether it has chosen RESP3.
+local host, globals, script = ...
+local is_resp3 = false
+
+local redis = { REDIS_VERSION = host.version, REDIS_VERSION_NUM = 0x070200, LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3 }
+
+local function is_error(value)
+  return type(value) == "table" and type(rawget(value, "err")) == "string"
+end
+
+function redis.pcall(...)
+  return host.call(is_resp3, ...)
+end
+
+function redis.call(...)
+  local reply = host.call(is_resp3, ...)
+  if is_error(reply) then error(reply) end
+  return reply
+end
+
+function redis.error_reply(text)
+  text = string.gsub(text, "^%-", "")
+  return { err = string.find(text, " ") and text or "ERR " .. text }
+end
+
+function redis.status_reply(text)
+  return { ok = text }
+end
+
+function redis.sha1hex(text)
+  if text == nil then error("wrong number of arguments", 2) end
+  return host.sha1(text)
+end
+
+function redis.setresp(version)
+  version = tonumber(version)
+  if version ~= 2 and version ~= 3 then error("RESP version must be 2 or 3.", 2) end
+  is_resp3 = version == 3
+end
+
+function redis.replicate_commands()
+  return true
+end
+
+-- A node's log holds no values.
+function redis.log() end
+
+local ESCAPES = { ['"'] = '\\"', ["\\"] = "\\\\", ["/"] = "\\/", ["\b"] = "\\b", ["\f"] = "\\f", ["\n"] = "\\n", ["\r"] = "\\r", ["\t"] = "\\t" }
+
+local function escape(letter)
+  return ESCAPES[letter] or string.format("\\u%04x", string.byte(letter))
+end
+
+-- Zero for a table that is an object.
+local function array_length(value)
+  local length, count = 0, 0
+  for key in next, value do
+    if type(key) ~= "number" or key < 1 or key % 1 ~= 0 then return 0 end
+    length, count = math.max(length, key), count + 1
+  end
+  if length > 10 and length > 2 * count then error("Cannot serialise table: excessively sparse array", 0) end
+  return length
+end
+
+local function encode(value)
+  local kind = type(value)
+  if value == nil or value == host.null then return "null" end
+  if kind == "boolean" then return tostring(value) end
+  if kind == "string" then return '"' .. string.gsub(value, '[%c"\\/]', escape) .. '"' end
+  if kind == "number" and value - value == 0 then return string.format("%.14g", value) end
+  if kind ~= "table" then error("Cannot serialise " .. kind .. ": " .. tostring(value), 0) end
+  local parts = {}
+  for index = 1, array_length(value) do parts[index] = encode(value[index]) end
+  if #parts > 0 then return "[" .. table.concat(parts, ",") .. "]" end
+  for key, field in next, value do table.insert(parts, encode(key .. "") .. ":" .. encode(field)) end
+  return "{" .. table.concat(parts, ",") .. "}"
+end
+
+-- Its results have a sign, and its shifts go round after 32.
+local bit = {}
+
+function bit.tobit(number)
+  return (bit32.bor(number) + 2 ^ 31) % 2 ^ 32 - 2 ^ 31
+end
+
+function bit.tohex(number, digits)
+  digits = digits or 8
+  return string.sub(string.format(digits < 0 and "%08X" or "%08x", bit32.bor(number)), 9 - math.min(8, math.abs(digits)))
+end
+
+for name, unsigned in next, { band = bit32.band, bor = bit32.bor, bxor = bit32.bxor, bnot = bit32.bnot, bswap = bit32.byteswap } do
+  bit[name] = function(...) return bit.tobit(unsigned(...)) end
+end
+for name, unsigned in next, { lshift = bit32.lshift, rshift = bit32.rshift, arshift = bit32.arshift, rol = bit32.lrotate, ror = bit32.rrotate } do
+  bit[name] = function(number, places) return bit.tobit(unsigned(number, places % 32)) end
+end
+
+local function text_of(problem)
+  if is_error(problem) then return problem.err end
+  return type(problem) == "userdata" and string.match(tostring(problem), "[^\n]*") or problem
+end
+
+local function with_text(is_done, ...)
+  if is_done then return true, ... end
+  return false, text_of((...))
+end
+
+local known = {
+  KEYS = host.keys, ARGV = host.values, _G = globals, _VERSION = "Lua 5.1",
+  redis = table.freeze(redis), server = redis, bit = table.freeze(bit),
+  cjson = table.freeze({ encode = encode, decode = host.decode, null = host.null }),
+  math = math, string = string, table = table,
+  assert = assert, error = error, getmetatable = getmetatable, ipairs = ipairs, next = next, pairs = pairs,
+  pcall = function(...) return with_text(pcall(...)) end,
+  rawequal = rawequal, rawget = rawget, rawset = rawset, select = select, setmetatable = setmetatable,
+  tonumber = tonumber, tostring = tostring, type = type, unpack = unpack, xpcall = xpcall,
+}
+local WAYS_OUT = { cmsgpack = "; use cjson", struct = "; use string.pack" }
+
+table.freeze(setmetatable(globals, table.freeze({
+  __index = function(_, name)
+    return known[name] or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'" .. (WAYS_OUT[name] or ""), 2)
+  end,
+})))
+
+local is_done, result = pcall(script)
+if is_done then return result, is_resp3 end
+local text = string.gsub(tostring(text_of(result)), "attempt to modify a readonly", "Attempt to modify a readonly")
+if string.find(text, "not enough memory", 1, true) then error("it needs more than 32 MiB", 0) end
+return { err = (is_error(result) and "" or "ERR ") .. text .. " script: " .. host.digest }, is_resp3

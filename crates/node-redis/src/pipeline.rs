@@ -1,0 +1,176 @@
+//! Commands on keys. Those that come in a row are one batch, and so one sync.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use tokio::time::Instant;
+
+use atoll_api::http::Reason;
+use atoll_core::types::mixed::{Batch, Call, Reply, Scope};
+use atoll_node_data::DataError;
+
+use crate::client::Client;
+use crate::connection::Connection;
+use crate::refusals::{self, Answer, Refused};
+
+impl Connection {
+    pub(crate) async fn answer_row(&mut self, calls: Vec<Call>) -> Answer<()> {
+        if calls.is_empty() {
+            return Ok(());
+        }
+        let (began, batch) = (Instant::now(), self.client.batch(calls));
+        let (mut replies, refused) = match self.client.run(&batch).await {
+            Ok(replies) => (replies.into_iter(), None),
+            Err(error) if batch.calls.len() > 1 && may_spare_some(&error) => Default::default(),
+            Err(error) => (Default::default(), Some(Refused::from(error))),
+        };
+        for call in batch.calls {
+            let name = call.command.name;
+            let answer = match (replies.next(), &refused) {
+                (Some(reply), _) => Ok(reply),
+                (None, Some(refused)) => Err(refused.clone()),
+                (None, None) => Box::pin(self.client.run_one(call)).await,
+            };
+            self.conclude(name, began, answer).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether nothing was written, and some of the calls may do well alone.
+fn may_spare_some(error: &DataError) -> bool {
+    use Reason::{
+        ClockSkew, DiskFull, Forbidden, InvalidValue, SeveralHomes, TooLarge, TypeMismatch,
+        Unauthorized, UnknownCollection, WrongState,
+    };
+    matches!(
+        error.reason(),
+        ClockSkew
+            | DiskFull
+            | Forbidden
+            | InvalidValue
+            | SeveralHomes
+            | TooLarge
+            | TypeMismatch
+            | Unauthorized
+            | UnknownCollection
+            | WrongState
+    )
+}
+
+impl Client {
+    pub(crate) fn batch(&self, calls: Vec<Call>) -> Batch {
+        Batch {
+            scope: Arc::clone(self.scope()),
+            calls,
+            watched: Vec::new(),
+            protocol: self.protocol,
+        }
+    }
+
+    /// What any region may write must not travel to a home with its neighbours.
+    pub(crate) fn keeps_apart(&self, a: &Call, b: &Call) -> bool {
+        let has_homes = |call| self.data.has_homes_for(self.scope(), call);
+        !self.scope().prefixes.is_empty() && has_homes(a) != has_homes(b)
+    }
+
+    /// No replies if a watched key has changed.
+    pub(crate) async fn run(&mut self, batch: &Batch) -> Result<Vec<Bytes>, DataError> {
+        if !batch.calls.iter().any(Call::writes) {
+            self.catch_up().await?;
+            return self.data.read_batch(batch).await;
+        }
+        let fed = self.redis.pops.fed_by(batch);
+        let written = Box::pin(self.data.write_batch(batch)).await?;
+        self.last_write = written.entry.map(|(dot, _)| dot).or(self.last_write);
+        if !fed.is_empty() {
+            Box::pin(self.redis.pops.served(&fed)).await;
+        }
+        Ok(written.replies)
+    }
+
+    pub(crate) async fn run_one(&mut self, call: Call) -> Answer<Bytes> {
+        self.run(&self.batch(vec![call]))
+            .await?
+            .pop()
+            .ok_or(Refused::Close)
+    }
+
+    pub(crate) async fn catch_up(&self) -> Result<(), DataError> {
+        match self.reads_any || self.data.is_alone() {
+            true => Ok(()),
+            false => Box::pin(self.data.catch_up()).await,
+        }
+    }
+
+    /// What a command that only reads answers on this node.
+    pub(crate) async fn ask(&self, scope: &Arc<Scope>, words: Vec<Bytes>) -> Answer<Reply> {
+        let call = refusals::call(words)?;
+        match self
+            .data
+            .trial(Arc::clone(scope), |mut trial| trial.run(call))
+            .await?
+        {
+            Reply::Error(error) => Err(Refused::Error(error)),
+            reply => Ok(reply),
+        }
+    }
+
+    /// `FLUSHDB` and `FLUSHALL` delete page by page.
+    pub(crate) async fn flush(&mut self, call: &Call) -> Answer<Reply> {
+        refusals::check_flush_mode(&call.arguments)?;
+        let scopes = match call.command.name {
+            "flushall" => self.redis.databases.clone(),
+            _ => vec![Arc::clone(self.scope())],
+        };
+        self.data.catch_up().await?;
+        for scope in &scopes {
+            self.data
+                .check_call(scope, &refusals::call(vec!["flushdb".into()])?)?;
+        }
+        for scope in &scopes {
+            let mut cursor = Some(Bytes::from("0"));
+            while let Some(from) = cursor {
+                cursor = Some(self.delete_page(scope, from).await?).filter(|next| next != "0");
+            }
+        }
+        Ok(Reply::OK)
+    }
+
+    /// Answers with the next cursor.
+    async fn delete_page(&mut self, scope: &Arc<Scope>, cursor: Bytes) -> Answer<Bytes> {
+        let mut keys = texts_in(
+            self.ask(
+                scope,
+                vec!["scan".into(), cursor, "count".into(), "1000".into()],
+            )
+            .await?,
+        );
+        let next = keys.remove(0);
+        let mut parts = vec![&keys[..]];
+        while let Some(part) = parts.pop().filter(|part| !part.is_empty()) {
+            let delete = refusals::call([&["del".into()], part].concat())?;
+            match self
+                .run(&Batch {
+                    scope: Arc::clone(scope),
+                    ..self.batch(vec![delete])
+                })
+                .await
+            {
+                Err(error) if part.len() > 1 && may_spare_some(&error) => {
+                    parts.extend(part.chunks(part.len() / 2));
+                }
+                deleted => drop(deleted?),
+            }
+        }
+        Ok(next)
+    }
+}
+
+fn texts_in(reply: Reply) -> Vec<Bytes> {
+    match reply {
+        Reply::Bulk(text) => vec![text],
+        Reply::Array(all) => all.into_iter().flat_map(texts_in).collect(),
+        _ => Vec::new(),
+    }
+}

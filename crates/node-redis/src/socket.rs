@@ -1,0 +1,107 @@
+//! A connection's bytes. It reads while answers wait: many clients send a whole pipeline before they read any.
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::BytesMut;
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
+use tokio::time::timeout;
+use tokio_util::io::{poll_read_buf, poll_write_buf};
+
+/// A buffer that has grown beyond this is given back once it is empty.
+const KEPT_BYTES: usize = 8 << 10;
+/// Beyond so many bytes of answers, no further command runs.
+const UNSENT_BYTES_MAX: usize = 32 << 20;
+/// A client that takes none of those for so long is cut off.
+const STALLED_AFTER: Duration = Duration::from_secs(30);
+/// What a client still sends is read for so long, or the system would take the last answers back.
+const LINGER: Duration = Duration::from_secs(1);
+
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Stream for T {}
+
+pub(crate) struct Socket {
+    stream: Box<dyn Stream>,
+    pub(crate) input: BytesMut,
+    pub(crate) output: BytesMut,
+}
+
+impl Socket {
+    pub(crate) fn new(stream: impl Stream + 'static) -> Socket {
+        Socket {
+            stream: Box::new(stream),
+            input: BytesMut::new(),
+            output: BytesMut::new(),
+        }
+    }
+
+    pub(crate) fn is_full(&self) -> bool {
+        self.output.len() > UNSENT_BYTES_MAX
+    }
+
+    /// Sends and reads, until bytes have come or a long answer has gone. It can be cancelled.
+    pub(crate) async fn exchange(&mut self) -> io::Result<()> {
+        let is_long = self.output.len() > KEPT_BYTES;
+        shrink(&mut self.input);
+        self.input.reserve(KEPT_BYTES / 2);
+        poll_fn(|context| {
+            if self.poll_send(context)?.is_ready() && is_long {
+                return Poll::Ready(Ok(()));
+            }
+            poll_read_buf(Pin::new(&mut self.stream), context, &mut self.input).map(some_bytes)
+        })
+        .await
+    }
+
+    /// Waits until no more than so many bytes are left to send.
+    async fn send_down_to(&mut self, left: usize) -> io::Result<()> {
+        while self.output.len() > left {
+            some_bytes(timeout(STALLED_AFTER, self.stream.write_buf(&mut self.output)).await?)?;
+        }
+        Ok(())
+    }
+
+    /// Sends what can go at once, and waits only while it is full.
+    pub(crate) async fn send(&mut self) -> io::Result<()> {
+        let _is_sent = poll_fn(|context| Poll::Ready(self.poll_send(context))).await?;
+        self.send_down_to(UNSENT_BYTES_MAX).await
+    }
+
+    pub(crate) async fn close(&mut self) {
+        if self.send_down_to(0).await.is_ok() {
+            let lingering = async {
+                self.stream.shutdown().await?;
+                tokio::io::copy(&mut self.stream, &mut tokio::io::sink()).await
+            };
+            let _ = timeout(LINGER, lingering).await;
+        }
+    }
+
+    fn poll_send(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.output.is_empty() {
+            some_bytes(ready!(poll_write_buf(
+                Pin::new(&mut self.stream),
+                context,
+                &mut self.output
+            )))?;
+        }
+        shrink(&mut self.output);
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+}
+
+fn some_bytes(passed: io::Result<usize>) -> io::Result<()> {
+    (passed? > 0)
+        .then_some(())
+        .ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+}
+
+fn shrink(buffer: &mut BytesMut) {
+    if buffer.is_empty() && buffer.try_reclaim(KEPT_BYTES + 1) {
+        *buffer = BytesMut::new();
+    }
+}
