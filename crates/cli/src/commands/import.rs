@@ -13,6 +13,7 @@ use crate::failure::Failure;
 use crate::output;
 use crate::target::TargetArguments;
 use crate::transfer::format::Format;
+use crate::transfer::from_redis;
 use crate::transfer::import::{Import, Imported};
 use crate::transfer::source::Origin;
 
@@ -20,7 +21,7 @@ use crate::transfer::source::Origin;
 pub(crate) struct ImportCommand {
     /// Collection
     collection: String,
-    /// File; default: standard input. An import that was interrupted goes on where it stopped
+    /// File, or a running Redis as redis://HOST:PORT/DATABASE; default: standard input. An import of a file that was interrupted goes on where it stopped
     file: Option<PathBuf>,
     /// What the file is; default: what it looks like
     #[arg(long, value_enum, value_name = "FORMAT")]
@@ -84,6 +85,20 @@ impl ImportCommand {
             Some(key) => target.with_key(key),
             None => target.clone(),
         };
+        if let Some(url) = (self.file.as_ref())
+            .and_then(|file| file.to_str())
+            .filter(|file| from_redis::is_url(file))
+        {
+            if field.is_some() || self.describes_file() {
+                return Err(
+                    Failure::usage("a running Redis has no format, columns or lines")
+                        .help("give only the collection and the URL"),
+                );
+            }
+            let imported =
+                from_redis::import(&target.client().await?, &self.collection, url).await?;
+            return output::show(target.format(), &imported, Imported::told);
+        }
         let import = Import {
             collection: self.collection,
             origin: Origin {
@@ -104,6 +119,15 @@ impl ImportCommand {
         };
         let imported = import.run(&target.client().await?).await?;
         output::show(target.format(), &imported, Imported::told)
+    }
+
+    fn describes_file(&self) -> bool {
+        self.format.is_some()
+            || self.encoding.is_some()
+            || self.from_line.is_some()
+            || self.numbers
+            || self.skip_empty
+            || !self.types.is_empty()
     }
 
     /// What `--key` names: the field that is the key, or, beside `--cert` alone, that certificate's key as everywhere.

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use atoll_api::node_config::{InvalidConfig, OwnArchive};
+use atoll_api::node_config::{InvalidConfig, OwnArchive, RedisConfig};
 use atoll_client::otlp::Outlet;
 use atoll_node::{Node, NodeConfig, Surroundings};
 use clap::Args;
@@ -86,6 +86,11 @@ fn read(file: &Path) -> Result<NodeConfig, Failure> {
     );
     if config.archive.is_none() && beside != file && beside.exists() {
         let read = config.read_archive(&beside.display().to_string(), &input::text(&beside)?);
+        read.map_err(invalid)?;
+    }
+    let beside = file.with_file_name(RedisConfig::FILE);
+    if config.redis.is_none() && beside != file && beside.exists() {
+        let read = config.read_redis(&beside.display().to_string(), &input::text(&beside)?);
         read.map_err(invalid)?;
     }
     Ok(config)

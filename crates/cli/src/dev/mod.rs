@@ -79,7 +79,7 @@ pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
     }
     let published = control::publish(&entry)?;
     drop(announced);
-    output::line(&welcome(&manifest, &entry, &settings));
+    output::line(&welcome(&manifest, &entry, &settings, &store.redis_urls()));
     let mut manifest = manifest;
     while signals.next().await == Signal::Reload {
         let mut running = reload::Running {
@@ -99,7 +99,12 @@ pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
     data.close()
 }
 
-fn welcome(manifest: &StoreManifest, entry: &DevStore, settings: &Settings) -> String {
+fn welcome(
+    manifest: &StoreManifest,
+    entry: &DevStore,
+    settings: &Settings,
+    redis: &[String],
+) -> String {
     let rows: Vec<_> = entry
         .regions
         .iter()
@@ -128,6 +133,9 @@ fn welcome(manifest: &StoreManifest, entry: &DevStore, settings: &Settings) -> S
             other_protocol(collection.data_type, collection.name.as_str(), entry)
         })
         .collect();
+    if !redis.is_empty() {
+        protocols += &format!("\nFor Redis' clients: {}\n", redis.join(" "));
+    }
     if !manifest.users.is_empty() {
         protocols += &format!(
             "\nFor its users: export SERVICE_BINDING_ROOT={}\n",

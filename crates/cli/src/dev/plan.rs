@@ -42,6 +42,12 @@ impl NodePlan<'_> {
             join: self.joins || shared.join,
             peers: peers.collect(),
             collections: Some(self.manifest.collection_definitions()),
+            redis: (self.manifest.redis.as_ref()).map(|spec| {
+                atoll_api::node_config::RedisConfig::of(
+                    spec,
+                    super::ports::of_redis(self.listen, self.manifest),
+                )
+            }),
             ..shared
         };
         if self.nodes.len() > 1 {

@@ -36,6 +36,22 @@ pub(crate) fn of_nodes(
     Ok(nodes)
 }
 
+/// Where a node speaks Redis' protocol: ten ports further, or as many tens as leave room for all nodes. Any port if that is taken,
+/// or may be about to be.
+pub(crate) fn of_redis(node: SocketAddr, manifest: &StoreManifest) -> SocketAddr {
+    let nodes: u16 = manifest
+        .regions
+        .iter()
+        .map(|region| u16::from(region.replicas.get()))
+        .sum();
+    let port = node.port().checked_add(nodes.next_multiple_of(10));
+    SocketAddr::new(
+        node.ip(),
+        port.filter(|port| !ANY.contains(port) && listen(*port).is_ok())
+            .unwrap_or(0),
+    )
+}
+
 /// Free loopback addresses for `count` nodes, from `first` on, or any when that is 0.
 pub(crate) fn choose(first: u16, count: usize) -> Result<Vec<SocketAddr>, Failure> {
     // All are held until all are found, so that no port is given out twice.

@@ -141,6 +141,9 @@ fn not_possible_online(old: &StoreManifest, new: &StoreManifest) -> Vec<String> 
     if old.backup != new.backup || old.backup_policy != new.backup_policy {
         refused.push("spec.backup changed, which takes a restart here".to_owned());
     }
+    if old.redis != new.redis {
+        refused.push("spec.redis changed, which takes a restart here".to_owned());
+    }
     if old.objectives != new.objectives {
         refused.push("spec.objectives changed, which is not yet possible online".to_owned());
     }

@@ -160,6 +160,14 @@ impl LocalStore {
         let _ = tokio::time::timeout(LEVEL_WITHIN, reached).await;
     }
 
+    /// Of each region's first node.
+    pub(crate) fn redis_urls(&self) -> Vec<String> {
+        let regions = self.nodes.chunk_by(|a, b| a.0 == b.0);
+        regions
+            .filter_map(|nodes| Some(format!("redis://{}", nodes[0].1.redis_address()?)))
+            .collect()
+    }
+
     pub(crate) fn is_closed(&self) -> bool {
         self.nodes.iter().any(|(_, running)| running.is_closed())
     }

@@ -89,7 +89,7 @@ fn set_json(
             ));
         }
         DataType::Register => operation.put = Some(value),
-        DataType::Document => {
+        DataType::Document | DataType::Mixed => {
             if !value.get().trim_start().starts_with('{') {
                 return Err(wrong("an object"));
             }
@@ -125,7 +125,8 @@ fn by_type(fields: Map<String, Value>, types: &BTreeMap<String, DataType>) -> Va
                 | DataType::Document
                 | DataType::Map
                 | DataType::Revisions
-                | DataType::Text,
+                | DataType::Text
+                | DataType::Mixed,
             )
             | None => &mut put,
         };

@@ -9,7 +9,7 @@
 //!
 //! `export` writes pages to a file that is whole or named `.part`; `form` makes CSV or gzip of it.
 //! `leaves` has the lines of type Revisions, both ways;
-//! `texts` those of type Text.
+//! `texts` those of type Text. `from_redis` reads a server in place of a file.
 
 pub(crate) mod cells;
 mod checkpoint;
@@ -18,6 +18,7 @@ pub(crate) mod export;
 mod extended_json;
 mod form;
 pub(crate) mod format;
+pub(crate) mod from_redis;
 pub(crate) mod import;
 pub(crate) mod leaves;
 mod line;

@@ -1,0 +1,218 @@
+//! Imports the keys of a running Redis, each as it is at one instant, with the time that it has left.
+
+use std::time::Duration;
+
+use redis::{Connection, RedisError};
+use serde_json::{Value, json};
+
+use atoll_api::http::{BatchItem, MIXED_VALUE_BYTES_MAX, RawJson, mixed_names};
+use atoll_api::manifest::{DataType, Moment};
+use atoll_client::Client;
+
+use super::import::{Imported, data_type_of};
+use super::sending::{Numbered, Sender};
+use crate::failure::Failure;
+use crate::output;
+
+const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
+const PAGE_KEYS: usize = 100;
+const BATCH_BYTES: usize = 4 << 20;
+/// It fits into one request with the batch before it, so its export can be imported too.
+const KEY_BYTES_MAX: usize = 11 << 20;
+/// Of the keys that are left out, so many are named.
+const NAMED_MAX: u64 = 20;
+const UNIT: &str = "key";
+
+/// A key's write, or why it has none.
+type Read = Result<BatchItem, String>;
+
+pub(crate) fn is_url(source: &str) -> bool {
+    source
+        .split_once("://")
+        .is_some_and(|(scheme, _)| ["redis", "rediss"].contains(&&*scheme.to_lowercase()))
+}
+
+/// Writes all keys that can be written, and fails in the end if there are others.
+pub(crate) async fn import(
+    client: &Client,
+    collection: &str,
+    url: &str,
+) -> Result<Imported, Failure> {
+    if data_type_of(client, collection).await? != DataType::Mixed {
+        return Err(Failure::usage(format!(
+            "{collection} is not of type Mixed, which Redis' keys need"
+        )));
+    }
+    let mut source = Source::open(url).map_err(|error| failed(&error))?;
+    let (sender, mut written, mut left_out) = (Sender { client, unit: UNIT }, 0, 0);
+    while let Some(page) = source.next_page().map_err(|error| failed(&error))? {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        for read in page {
+            let Ok(mut write) = read.inspect_err(|why| {
+                if left_out < NAMED_MAX {
+                    output::note(why);
+                }
+            }) else {
+                left_out += 1;
+                continue;
+            };
+            let more = write.put.as_ref().map_or(0, |json| json.get().len());
+            if bytes > 0 && bytes + more > BATCH_BYTES {
+                sender.send(std::mem::take(&mut batch)).await?;
+                bytes = 0;
+            }
+            collection.clone_into(&mut write.collection);
+            (bytes, written) = (bytes + more, written + 1);
+            batch.push(Numbered {
+                number: written,
+                write,
+            });
+        }
+        if !batch.is_empty() {
+            sender.send(batch).await?;
+        }
+    }
+    if left_out > 0 {
+        return Err(Failure::new(format!(
+            "not all keys are imported: {left_out} left out, {written} written"
+        ))
+        .help("have the application write those anew"));
+    }
+    Ok(Imported {
+        written,
+        skipped: 0,
+        passed_over: 0,
+        replaced: 0,
+        unit: UNIT,
+    })
+}
+
+/// Without the URL, which may have a password.
+fn failed(error: &RedisError) -> Failure {
+    Failure::new(format!("Redis could not be read: {error}")).help("write redis://USER:PASSWORD@HOST:PORT/DATABASE, or rediss:// for TLS; importing again is safe")
+}
+
+struct Source {
+    redis: Connection,
+    cursor: Option<u64>,
+}
+
+impl Source {
+    fn open(url: &str) -> Result<Source, RedisError> {
+        let mut redis = redis::Client::open(url)?.get_connection_with_timeout(ANSWERS_WITHIN)?;
+        redis.set_read_timeout(Some(ANSWERS_WITHIN))?;
+        if redis::cmd("INFO")
+            .arg("cluster")
+            .query::<String>(&mut redis)
+            .is_ok_and(|info| info.contains("cluster_enabled:1"))
+        {
+            output::note(
+                "This is one node of a cluster, and has only some keys: import from each primary.",
+            );
+        }
+        Ok(Source {
+            redis,
+            cursor: Some(0),
+        })
+    }
+
+    fn next_page(&mut self) -> Result<Option<Vec<Read>>, RedisError> {
+        let Some(cursor) = self.cursor else {
+            return Ok(None);
+        };
+        let (next, names): (u64, Vec<Vec<u8>>) = redis::cmd("SCAN")
+            .arg(cursor)
+            .arg("COUNT")
+            .arg(PAGE_KEYS)
+            .query(&mut self.redis)?;
+        self.cursor = Some(next).filter(|next| *next != 0);
+        if names.is_empty() {
+            return Ok(Some(Vec::new()));
+        }
+        let (mut kinds, mut contents) = (redis::pipe(), redis::pipe());
+        for name in &names {
+            kinds.cmd("TYPE").arg(name);
+        }
+        let kinds: Vec<String> = kinds.query(&mut self.redis)?;
+        for (name, kind) in names.iter().zip(&kinds) {
+            let (command, arguments): (_, &[&str]) = match &**kind {
+                "hash" => ("HGETALL", &[]),
+                "set" => ("SMEMBERS", &[]),
+                "zset" => ("ZRANGE", &["0", "-1", "WITHSCORES"]),
+                "list" => ("LRANGE", &["0", "-1"]),
+                _ => ("MGET", &[]),
+            };
+            contents
+                .cmd(command)
+                .arg(name)
+                .arg(arguments)
+                .cmd("PTTL")
+                .arg(name);
+        }
+        let contents: Vec<redis::Value> = contents.query(&mut self.redis)?;
+        let mut page = Vec::new();
+        for ((name, kind), [content, left_ms]) in
+            names.into_iter().zip(kinds).zip(contents.as_chunks().0)
+        {
+            let texts: Vec<Option<Vec<u8>>> = redis::from_redis_value_ref(content)?;
+            let read = write_of(
+                name.clone(),
+                &kind,
+                &texts,
+                redis::from_redis_value_ref(left_ms)?,
+            );
+            page.extend(
+                read.map_err(|why| format!("{:?} is left out: {why}.", mixed_names::quoted(&name)))
+                    .transpose(),
+            );
+        }
+        Ok(Some(page))
+    }
+}
+
+/// `None` for a key that has gone meanwhile.
+fn write_of(
+    name: Vec<u8>,
+    kind: &str,
+    texts: &[Option<Vec<u8>>],
+    left_ms: i64,
+) -> Result<Option<BatchItem>, String> {
+    const GONE: i64 = -2;
+    if texts
+        .iter()
+        .flatten()
+        .any(|text| text.len() > MIXED_VALUE_BYTES_MAX)
+    {
+        return Err("it has a value of over 8 MiB".into());
+    }
+    let texts = Vec::from_iter(texts.iter().flatten().map(|text| mixed_names::text(text)));
+    let content = match kind {
+        "string" | "none" => json!(texts.first()),
+        "set" | "list" => json!(texts),
+        "hash" | "zset" => Value::from_iter(
+            texts
+                .as_chunks()
+                .0
+                .iter()
+                .cloned()
+                .map(|[name, value]| (name, value)),
+        ),
+        other => return Err(format!("it is a {other:?}")),
+    };
+    if texts.is_empty() || left_ms == GONE || kind == "none" {
+        return Ok(None);
+    }
+    let json = RawJson::try_from(&json!({ kind: content }))
+        .ok()
+        .filter(|json| json.get().len() <= KEY_BYTES_MAX);
+    let mut write = BatchItem::default();
+    write.key = mixed_names::key(&name.into())
+        .map_err(|_| "its name is over 1,024 bytes")?
+        .to_string();
+    write.put = Some(json.ok_or("it is over 11 MiB as JSON")?);
+    let now_ms = jiff::Timestamp::now().as_millisecond().unsigned_abs();
+    write.expires_at = u64::try_from(left_ms)
+        .ok()
+        .map(|left| Moment::from_millis(now_ms + left));
+    Ok(Some(write))
+}
