@@ -63,8 +63,16 @@ struct World {
 /// # Errors
 /// The first [`Violation`].
 pub fn simulate(seed: u64, trace: Option<Box<Trace>>) -> Result<Report, Violation> {
+    simulate_among(&Kind::ALL, seed, trace)
+}
+
+fn simulate_among(
+    kinds: &[Kind],
+    seed: u64,
+    trace: Option<Box<Trace>>,
+) -> Result<Report, Violation> {
     let mut dice = Dice::new(seed);
-    let (drawn, in_turn) = Kind::ALL.split_at(DRAWN_KINDS);
+    let (drawn, in_turn) = kinds.split_at(DRAWN_KINDS);
     let first = *dice.pick(drawn);
     let mut kinds = Vec::from_iter(
         drawn
@@ -301,7 +309,8 @@ mod tests {
 
     #[test]
     fn a_base_is_found_from_an_earlier_value_where_later_changes_are_forgotten() {
-        assert_eq!(simulate(175_102, None).err(), None);
+        let drawn = &Kind::ALL[..DRAWN_KINDS];
+        assert_eq!(simulate_among(drawn, 175_102, None).err(), None);
     }
 
     #[test]

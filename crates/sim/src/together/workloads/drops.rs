@@ -171,7 +171,13 @@ impl Workload for Drafts {
     fn check_at_rest(&mut self, store: &mut Trio) -> Result<(), Violation> {
         let rows = |place: usize| {
             let drops = &store.region(place).catalog().dropped.drops;
-            Vec::from_iter(drops.0.values().flat_map(|name| name.all.clone()))
+            Vec::from_iter(
+                drops
+                    .0
+                    .get(&self.specs[0].name)
+                    .into_iter()
+                    .flat_map(|name| name.all.clone()),
+            )
         };
         equal("drop-has-a-row", &self.drops.len(), &rows(0).len())?;
         for place in 1..REGIONS {

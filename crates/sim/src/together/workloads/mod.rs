@@ -5,6 +5,7 @@ mod drops;
 pub(super) mod expiry;
 mod majority;
 mod merges;
+mod mixed;
 mod revisions;
 pub(super) mod rights;
 mod rules;
@@ -43,11 +44,13 @@ pub enum Kind {
     Majority,
     /// Counters that stay at zero or above.
     Rights,
+    /// Redis' commands, with expiry and drops.
+    Mixed,
 }
 
 impl Kind {
     /// In the order of their numbers.
-    pub const ALL: [Kind; 10] = [
+    pub const ALL: [Kind; 11] = [
         Kind::Rules,
         Kind::Revisions,
         Kind::Texts,
@@ -58,6 +61,7 @@ impl Kind {
         Kind::Users,
         Kind::Majority,
         Kind::Rights,
+        Kind::Mixed,
     ];
 
     pub(super) fn draw(self, dice: Dice) -> Result<Box<dyn Workload>, Violation> {
@@ -72,6 +76,7 @@ impl Kind {
             Kind::Users => Box::new(users::Users::new(dice)),
             Kind::Majority => Box::new(majority::Bank::new(dice)?),
             Kind::Rights => Box::new(rights::Tickets::new(dice)?),
+            Kind::Mixed => Box::new(mixed::Cache::new(dice)?),
         })
     }
 }

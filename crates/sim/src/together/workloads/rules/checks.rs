@@ -36,7 +36,9 @@ impl People {
     pub(super) fn indexes_follow_documents(&self, store: &mut Trio) -> Result<(), Violation> {
         let indexes = |store: &Trio, place| {
             let mut records = store.records(place, Family::Meta, b"field/")?;
-            records.retain(|(key, _)| !key.starts_with(b"field/drafts"));
+            records.retain(|(key, _)| {
+                !key.starts_with(b"field/drafts") && !key.starts_with(b"field/cache")
+            });
             Ok::<_, Violation>(records)
         };
         let first = indexes(store, 0)?;
@@ -82,7 +84,9 @@ impl People {
 /// Lookups find, and the ledger lists, exactly what readers see. Answers with the number of rows.
 fn rows_follow_documents(region: &Region) -> Result<u64, Violation> {
     let (catalog, read, mut rows) = (region.catalog(), &**region.engine(), 0);
-    for index in (catalog.indexes.iter()).filter(|index| index.collection.as_str() != "drafts") {
+    for index in (catalog.indexes.iter())
+        .filter(|index| !["drafts", "cache"].contains(&index.collection.as_str()))
+    {
         let (pointer, all) = (
             index.field.path.pointer(),
             documents(region, &index.collection, true)?,
