@@ -96,7 +96,7 @@ lane-computes:
 	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES) || failed=1; \
 	exit $$failed
 
-clients: build ## PouchDB, Yjs and our Python and TypeScript packages against a store on this machine; ONLY=couch|sdks|live|stories|generated|access|console|majority HISTORIES=…
+clients: build ## PouchDB, Yjs, Redis' clients and our Python and TypeScript packages against a store on this machine; ONLY=couch|sdks|live|stories|generated|access|console|majority|redis HISTORIES=…
 	@clients/run "$(CARGO_TARGET_DIR)/debug/atoll" $(ONLY)
 
 sim: setup ## simulate N=… schedules, or replay one with SEED=…
@@ -144,7 +144,7 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority BENCH_ARGS="…"
+bench: setup ## release build, then benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority|redis BENCH_ARGS="…"
 	$(CARGO_RELEASE)
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
@@ -152,6 +152,9 @@ else ifeq ($(PART),views)
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node clients/couch/bench.mjs
 else ifeq ($(PART),access)
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node clients/access/bench.mjs
+else ifeq ($(PART),redis)
+	clients/redis/install
+	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node clients/redis/bench.mjs
 else ifeq ($(PART),majority)
 	@clients/install majority
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node clients/majority/bench.mjs

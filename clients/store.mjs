@@ -147,7 +147,7 @@ export async function dev(manifest = "store.yaml", ...flags) {
   await until("atoll dev prints its addresses", () => {
     const printed = readFileSync(join(store.directory, "dev.log"), "utf8");
     for (const [, region, server] of printed.matchAll(/^(\w+) .*(http:\/\/[\d.:]+)$/gm)) store.servers[region] = server;
-    return printed.includes("Try it");
+    if (!printed.includes("Try it")) throw new Error(`it has printed: ${printed.slice(-2000)}`);
   });
   const control = readdirSync(store.directory, { recursive: true }).find((file) => /^atoll[^/]*\/.*\.json$/.test(file));
   store.token = control && JSON.parse(readFileSync(join(store.directory, control))).token;
@@ -157,9 +157,9 @@ export async function dev(manifest = "store.yaml", ...flags) {
 /**
  * A process for each node, so that one can be killed. `nodes` are named by their region, further ones of a region `eu-1`,
  * `eu-2`. `programs` names those that run another program. `through` gives the address by which other regions reach a node.
- * The rest goes into each node's file.
+ * The rest goes into each node's file, and so does what `ofNode` gives for it.
  */
-export async function processes({ nodes = REGIONS, topology = "AllToAll", programs = {}, through = (server) => server, token, ...settings } = {}) {
+export async function processes({ nodes = REGIONS, topology = "AllToAll", programs = {}, through = (server) => server, token, ofNode = () => ({}), ...settings } = {}) {
   const store = Object.assign(new Store(), { token });
   for (const node of nodes) store.servers[node] = `http://127.0.0.1:${await takePort()}`;
   const endpoints = {};
@@ -179,6 +179,7 @@ export async function processes({ nodes = REGIONS, topology = "AllToAll", progra
       objectives: { maxClockSkew: "10s" },
       collections: programs[node] ? [] : [{ name: "notes", type: "Revisions" }, { name: "pads", type: "Text" }],
       ...settings,
+      ...ofNode(node),
     }));
     store.start(node, programs[node]);
   }
