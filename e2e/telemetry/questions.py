@@ -15,6 +15,7 @@ VARIABLES = {
 EXEMPT = {
     "atoll_tls_refused_total": "has a zero beside it in panels",
     "atoll_index_pending": "no collection here is of type Revisions",
+    "atoll_redis_command_duration_seconds": "no store here declares redis; clients/redis reads it from a node",
     **dict.fromkeys(
         ["atoll_live_update_duration_seconds", "atoll_ephemeral_messages_total"],
         "no collection here is of type Text; clients/live reads them from a node",

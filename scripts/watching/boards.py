@@ -152,6 +152,11 @@ NODES = Board("atoll-node", "Atoll: Node", "One node: requests, its part in the 
         Panel("Keystroke to disk", "99th percentile.", "timeseries", "s", [(quantile(0.99, "atoll_live_update_duration_seconds", N, "instance") + " or on () vector(0)", "{{instance}}")], 8),
         Panel("Cursors", "Messages a second.", "timeseries", "cps", [(f"sum by (result) (rate(atoll_ephemeral_messages_total{{{N}}}[{WINDOW}])) or on () vector(0)", "{{result}}")], 8),
     ]),
+    Row("Redis' protocol", [
+        Panel("Redis' clients", "Connections now.", "timeseries", "short", [(f"sum by (instance) (atoll_redis_connections{{{N}}})", "{{instance}}")], 8),
+        Panel("Redis' commands", "A second, by their result.", "timeseries", "cps", [(f"sum by (result) (rate(atoll_redis_command_duration_seconds_count{{{N}}}[{WINDOW}])) or on () vector(0)", "{{result}}")], 8),
+        Panel("Time of a command", "99th percentile. Blocking pops take as long as they wait.", "timeseries", "s", [(quantile(0.99, "atoll_redis_command_duration_seconds", N, "command") + " or on () vector(0)", "{{command}}")], 8),
+    ]),
     Row("The region's group", [
         Panel("Leads", "Which node does.", "timeseries", "short", [(f"max by (instance) (atoll_raft_leads{{{N}}})", "{{instance}}")], 8),
         Panel("Commit", "Median and 99th percentile.", "timeseries", "s", [(quantile(0.5, "atoll_raft_commit_seconds", N, "instance"), "{{instance}} median"), (quantile(0.99, "atoll_raft_commit_seconds", N, "instance"), "{{instance}} p99")], 8),
