@@ -51,6 +51,26 @@ test("a refused command names its way out, and spares its pipeline", async () =>
   assert.equal(await redis("exists half"), 0);
 });
 
+/** The node finds the commands of all these clients at once. */
+async function atOnce(clients, line) {
+  await Promise.all(clients.map((one) => one("ping")));
+  store.processes.eu.kill("SIGSTOP");
+  const replies = Promise.all(clients.map((one, n) => one(line(n))));
+  store.processes.eu.kill("SIGCONT");
+  return replies;
+}
+
+test("clients that write at once get their own replies and refusals", async () => {
+  const clients = await Promise.all(Array.from({ length: 20 }, () => store.client()));
+  const numbers = [...clients.keys()];
+  assert.deepEqual(await atOnce(clients, (n) => `incrby own:${n} ${n}`), numbers);
+  const [refused, ...others] = await atOnce(clients, (n) => (n ? `incrby own:${n} ${n}` : `del own:0 ${"k".repeat(1025)}`));
+  assert.match(refused, /1,024 bytes/);
+  assert.deepEqual(others, numbers.slice(1).map((n) => 2 * n));
+  await clients[1]("hello 3");
+  assert.deepEqual(await atOnce(clients.slice(0, 3), (n) => `zincrby own 2 ${n}`), ["2", ",2", "2"]);
+});
+
 test("a script beyond its bounds writes nothing", async () => {
   for (const [script, said] of [
     ["while true do pcall(function() while true do end end) end", /two seconds/],
@@ -97,6 +117,9 @@ test("a closed store lets users reach their own keys, for as long as they are us
   assert.deepEqual(await codes(["rpush ann:l n", "set all:x 1", "exists all:x"]), ["1", "-NOPERM", "0"]);
   const others = ["get n", "copy n ann:n", "keys *", "flushall", "sort ann:l by x get *", "psubscribe *", "publish all:x 1", "blpop jobs 1", "watch n"];
   for (const line of [...others, ["eval", "return redis.call('get', 'n')", 0]]) assert.deepEqual(await codes([line]), ["-NOPERM"], line);
+  const root = await store.client();
+  await root(`auth ${store.token}`);
+  assert.match(String(await atOnce([root, redis], () => "incr all:n")), /^1,-NOPERM/);
   await store.call("DELETE", "eu", "/v1/access/users/ann");
   assert.deepEqual(await codes(["llen ann:l"]), ["-NOAUTH"]);
 });

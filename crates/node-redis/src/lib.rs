@@ -5,6 +5,7 @@
 //! | this one | accepts connections |
 //! | [`connection`] | takes one client's commands from its [`socket`] and [`parser`], within [`memory`] |
 //! | [`pipeline`], [`transaction`], [`blocking`] | commands on keys: in a row, in `MULTI`, and [`pops`] that wait in [`lines`] |
+//! | [`sharing`] | makes one entry of the writes of several clients |
 //! | [`scripts`] | keeps scripts, and commits what [`lua`] makes of them |
 //! | [`subscribing`] | a client's part in [`channels`] |
 //! | [`client`], [`about`] | who asks, and what the node says of itself |
@@ -23,6 +24,7 @@ mod pipeline;
 mod pops;
 mod refusals;
 mod scripts;
+mod sharing;
 mod socket;
 mod subscribing;
 mod transaction;
@@ -62,6 +64,7 @@ pub struct Redis {
     connections: TaskTracker,
     blocked: TaskTracker,
     memory: memory::Memory,
+    sharing: sharing::Sharing,
     pops: pops::Pops,
     channels: channels::Channels,
     scripts: scripts::Scripts,
@@ -84,6 +87,7 @@ impl Redis {
             connections: TaskTracker::new(),
             blocked: TaskTracker::new(),
             memory: memory::Memory::default(),
+            sharing: sharing::Sharing::default(),
             pops: pops::Pops::default(),
             channels: channels::Channels::default(),
             scripts: scripts::Scripts::default(),

@@ -13,23 +13,26 @@ use crate::client::Client;
 use crate::connection::Connection;
 use crate::refusals::{self, Answer, Refused};
 
+/// The replies to commands in a row. None if nothing was written, and each is to be tried alone.
+pub(crate) type Row = Answer<Vec<Bytes>>;
+
 impl Connection {
     pub(crate) async fn answer_row(&mut self, calls: Vec<Call>) -> Answer<()> {
         if calls.is_empty() {
             return Ok(());
         }
         let (began, batch) = (Instant::now(), self.client.batch(calls));
-        let (mut replies, refused) = match self.client.run(&batch).await {
-            Ok(replies) => (replies.into_iter(), None),
-            Err(error) if batch.calls.len() > 1 && may_spare_some(&error) => Default::default(),
-            Err(error) => (Default::default(), Some(Refused::from(error))),
+        let row = match self.client.may_share(&batch.calls) {
+            true => Box::pin(self.client.run_shared(&batch)).await,
+            false => self.client.run_row(&batch).await,
         };
+        let mut row = row.map(Vec::into_iter);
         for call in batch.calls {
             let name = call.command.name;
-            let answer = match (replies.next(), &refused) {
-                (Some(reply), _) => Ok(reply),
-                (None, Some(refused)) => Err(refused.clone()),
-                (None, None) => Box::pin(self.client.run_one(call)).await,
+            let answer = match row.as_mut().map(Iterator::next) {
+                Ok(Some(reply)) => Ok(reply),
+                Ok(None) => Box::pin(self.client.run_one(call)).await,
+                Err(refused) => Err(refused.clone()),
             };
             self.conclude(name, began, answer).await?;
         }
@@ -40,22 +43,15 @@ impl Connection {
 /// Whether nothing was written, and some of the calls may do well alone.
 fn may_spare_some(error: &DataError) -> bool {
     use Reason::{
-        ClockSkew, DiskFull, Forbidden, InvalidValue, SeveralHomes, TooLarge, TypeMismatch,
-        Unauthorized, UnknownCollection, WrongState,
+        ClockSkew, DiskFull, Forbidden, TooLarge, Unauthorized, UnknownCollection, WrongState,
     };
-    matches!(
-        error.reason(),
-        ClockSkew
-            | DiskFull
-            | Forbidden
-            | InvalidValue
-            | SeveralHomes
-            | TooLarge
-            | TypeMismatch
-            | Unauthorized
-            | UnknownCollection
-            | WrongState
-    )
+    match error.reason() {
+        // Each would wait again.
+        Reason::HomeAway | Reason::NotInForce => false,
+        ClockSkew | DiskFull | Forbidden | TooLarge | Unauthorized | UnknownCollection
+        | WrongState => true,
+        _ => refusals::is_rejection(error),
+    }
 }
 
 impl Client {
@@ -87,6 +83,13 @@ impl Client {
             Box::pin(self.redis.pops.served(&fed)).await;
         }
         Ok(written.replies)
+    }
+
+    pub(crate) async fn run_row(&mut self, batch: &Batch) -> Row {
+        match self.run(batch).await {
+            Err(error) if batch.calls.len() > 1 && may_spare_some(&error) => Ok(Vec::new()),
+            replies => Ok(replies?),
+        }
     }
 
     pub(crate) async fn run_one(&mut self, call: Call) -> Answer<Bytes> {

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use atoll_api::http::Reason;
 use atoll_core::types::mixed::{Call, Command, Fault, names, numbers};
-use atoll_node_data::DataError;
+use atoll_node_data::{DataError, WriteError};
 
 pub(crate) const NEEDS_TLS: &str =
     "-ERR this port speaks TLS: write rediss:// instead of redis://, or give redis-cli --tls\r\n";
@@ -96,7 +96,11 @@ impl From<DataError> for Refused {
     fn from(error: DataError) -> Refused {
         let code = match error.reason() {
             Reason::OutcomeUnknown => return Refused::Close,
-            Reason::StorageFailed if matches!(error, DataError::Write(_)) => return Refused::Close,
+            Reason::StorageFailed
+                if matches!(error, DataError::Write(_)) && !is_rejection(&error) =>
+            {
+                return Refused::Close;
+            }
             Reason::Unauthorized => "NOAUTH Authentication required.",
             Reason::Forbidden => "NOPERM",
             Reason::WrongState => "READONLY",
@@ -115,6 +119,11 @@ impl From<DataError> for Refused {
         };
         format!("{code} {error}").into()
     }
+}
+
+/// Whether the store has judged the commands, and written nothing.
+pub(crate) fn is_rejection(error: &DataError) -> bool {
+    matches!(error, DataError::Write(WriteError::Rejected(_)))
 }
 
 /// The call that these words are. There is at least one.
