@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 
-const MIDDLE: u64 = 1 << 63;
+/// A new list has at least so much room at either end.
+const MARGIN: u64 = 1 << 62;
 const STEP: u64 = 1 << 16;
 /// There is room above it, so no position ever has to begin with another.
 const LAST_BYTE: u8 = 0x80;
@@ -12,7 +13,8 @@ const BYTES_MAX: usize = 512;
 pub(super) fn between(before: Option<&[u8]>, after: Option<&[u8]>, drawn: u64) -> Option<Bytes> {
     let head = |position: &[u8]| position.first_chunk().copied().map(u64::from_be_bytes);
     let mut position = match (before, after) {
-        (None, None) => MIDDLE.to_be_bytes().to_vec(),
+        // Elsewhere each time: a queue that runs empty would otherwise stand among the deleted rows of all its past.
+        (None, None) => (MARGIN + drawn / 2).to_be_bytes().to_vec(),
         (Some(before), None) => head(before)?.checked_add(STEP)?.to_be_bytes().to_vec(),
         (None, Some(after)) => head(after)?.checked_sub(STEP)?.to_be_bytes().to_vec(),
         (Some(before), Some(after)) => inside(before, after)?,

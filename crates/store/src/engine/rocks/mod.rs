@@ -18,7 +18,10 @@ use std::{
     io,
     ops::{Bound, ControlFlow},
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicUsize, Ordering},
+    },
 };
 
 use atoll_core::Level;
@@ -403,17 +406,36 @@ fn scan(
     }
     while let Some((key, value)) = pairs.item() {
         if visit(key, value) == ControlFlow::Break(()) {
-            return Ok(());
+            break;
         }
         match direction {
             Direction::Forward => pairs.next(),
             Direction::Backward => pairs.prev(),
         }
     }
-    pairs.status().map_err(|error| match error.kind() {
+    let status = pairs.status();
+    if family == Family::Meta && direction == Direction::Backward && status.is_ok() {
+        retrace_now_and_then(&mut pairs);
+    }
+    status.map_err(|error| match error.kind() {
         ErrorKind::Incomplete => EngineError::OverBudget,
         _ => engine_error(database.path(), "read", error),
     })
+}
+
+/// Only on the way forward does RocksDB count the deleted records that it passes, and flush them.
+fn retrace_now_and_then(pairs: &mut rocksdb::DBRawIteratorWithThreadMode<'_, Database>) {
+    /// A prime, so that scans that take turns are all met.
+    const ONE_IN: usize = 31;
+    static SCANS: AtomicUsize = AtomicUsize::new(0);
+    if SCANS.fetch_add(1, Ordering::Relaxed).is_multiple_of(ONE_IN) {
+        if !pairs.valid() {
+            pairs.seek_to_first();
+        }
+        while pairs.valid() {
+            pairs.next();
+        }
+    }
 }
 
 /// The smallest key above `key`.

@@ -210,7 +210,12 @@ fn of_family(settings: &Settings, family: Family) -> Options {
         Family::State => "block_based_table_factory={block_size_deviation=99}",
         // Each file of the last level would be written once more, only to clear its sequence numbers. Most are gone in a day.
         Family::Log | Family::Arrival => "bottommost_file_compaction_delay=86400",
-        Family::Raft | Family::Meta | Family::History | Family::Ledger => return options,
+        // Rows of indexes come and go. A scan that passes a run of deleted ones, each with what it hides, has them flushed.
+        Family::Meta => &format!(
+            "memtable_op_scan_flush_trigger={};memtable_avg_op_scan_flush_trigger=32",
+            2 * DELETED_RUN
+        ),
+        Family::Raft | Family::History | Family::Ledger => return options,
     };
     options
         .get_options_from_string(more)

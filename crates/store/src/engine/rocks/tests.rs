@@ -577,3 +577,32 @@ fn a_checkpoint_has_all_that_was_written_before() {
         assert!(found.unwrap().is_some(), "{key:?}");
     });
 }
+
+#[test]
+fn deleted_rows_that_scans_keep_passing_are_compacted_away() {
+    for direction in [Direction::Forward, Direction::Backward] {
+        let directory = tempfile::tempdir().unwrap();
+        let engine = RocksEngine::open(directory.path(), &Settings::default()).unwrap();
+        let (mut passing, mut staying) = (Batch::new(), Batch::new());
+        for row in (0..5000_u16).map(u16::to_be_bytes) {
+            passing.put(Family::Meta, &row, b"");
+            passing.delete(Family::Meta, &row);
+        }
+        engine.commit(&passing).unwrap();
+        staying.put(Family::Meta, b"last", b"");
+        let (all, mut visit) = (Bound::Unbounded, |_: &[u8], _: &[u8]| {
+            ControlFlow::Continue(())
+        });
+        let are_gone = (0..3000).any(|_| {
+            engine
+                .scan(Family::Meta, all, all, direction, &mut visit)
+                .unwrap();
+            engine.commit(&staying).unwrap();
+            thread::sleep(Duration::from_millis(10));
+            engine
+                .short_scan(Family::Meta, all, all, direction, &mut visit)
+                .is_ok()
+        });
+        assert!(are_gone, "{direction:?}");
+    }
+}
