@@ -422,6 +422,16 @@ fn collection_cases() -> Vec<Case> {
             ),
         ),
         case(
+            "Mixed keys merge by themselves",
+            with(
+                collection(),
+                &[
+                    ("/spec/type", json!("Mixed")),
+                    ("/spec/expiresAfter", json!("1h")),
+                ],
+            ),
+        ),
+        case(
             "home and whenAway",
             with(
                 collection(),
