@@ -588,8 +588,12 @@ fn deleted_rows_that_scans_keep_passing_are_compacted_away() {
             passing.put(Family::Meta, &row, b"");
             passing.delete(Family::Meta, &row);
         }
-        engine.commit(&passing).unwrap();
+        // A file that overlaps no other would be moved down as it is.
         staying.put(Family::Meta, b"last", b"");
+        staying.put(Family::Meta, b"\0", b"");
+        engine.commit(&staying).unwrap();
+        engine.flush().unwrap();
+        engine.commit(&passing).unwrap();
         let (all, mut visit) = (Bound::Unbounded, |_: &[u8], _: &[u8]| {
             ControlFlow::Continue(())
         });
@@ -603,6 +607,10 @@ fn deleted_rows_that_scans_keep_passing_are_compacted_away() {
                 .short_scan(Family::Meta, all, all, direction, &mut visit)
                 .is_ok()
         });
-        assert!(are_gone, "{direction:?}");
+        assert!(
+            are_gone,
+            "{direction:?}: {:?}",
+            engine.database.live_files()
+        );
     }
 }

@@ -23,6 +23,7 @@ mod level_eight;
 mod levels;
 mod log;
 mod members;
+mod mixed;
 mod pages;
 mod recovery;
 mod regions;
