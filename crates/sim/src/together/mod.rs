@@ -308,6 +308,14 @@ mod tests {
     }
 
     #[test]
+    fn a_returning_update_may_lose_to_a_delete_that_its_region_has_heard_of() {
+        assert_eq!(
+            simulate(20_009, None).map(|report| report.conflicts > 0),
+            Ok(true)
+        );
+    }
+
+    #[test]
     fn a_base_is_found_from_an_earlier_value_where_later_changes_are_forgotten() {
         let drawn = &Kind::ALL[..DRAWN_KINDS];
         assert_eq!(simulate_among(drawn, 175_102, None).err(), None);

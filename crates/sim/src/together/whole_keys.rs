@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use atoll_core::state::SlotName;
 use atoll_core::view::Answer;
-use atoll_core::{DataType, Operation, SlotWrite, VersionVector, expiry};
+use atoll_core::{DataType, Entry, Operation, SlotWrite, UpdateDelete, VersionVector, expiry};
 use atoll_store::query;
 
 use super::trio::Trio;
@@ -63,7 +63,11 @@ impl Before {
                 .all(|other| is_one_object && only_deletes(other));
             // The drops workload judges its own keys.
             let is_plain = is_plain && at.collection.as_str() != "drafts";
-            if is_plain && is_untouched && !has_old_context {
+            if is_plain
+                && is_untouched
+                && !has_old_context
+                && !loses_to_a_known_delete(store, place, &theirs, &at)
+            {
                 keys.push(Shown {
                     answer: store.answer(place, &at, store.now_ms)?,
                     is_deleted_elsewhere: !others.is_empty(),
@@ -121,6 +125,45 @@ impl Before {
         Ok(spec.is_some_and(|spec| expiry::has_marks(spec.data_type))
             && marks.any(|mark| mark.provenance.expires.is_none() && !self.seen.covers(mark.dot)))
     }
+}
+
+/// Whether a returning write had not seen that the key was deleted and made anew, which its region has heard of since. The store
+/// has nothing where it updates, so it meets a tombstone there, gets a ledger row, and is hidden where deletes win.
+fn loses_to_a_known_delete(
+    store: &Trio,
+    place: usize,
+    theirs: &VersionVector,
+    at: &SlotName,
+) -> bool {
+    let spec = store
+        .region(place)
+        .catalog()
+        .collections
+        .get(&at.collection);
+    let is_of_key = |one: &&Operation| one.collection == at.collection && one.key == at.key;
+    let has = |entry: &Entry, wanted: fn(&SlotWrite) -> bool| {
+        entry
+            .operations
+            .iter()
+            .filter(is_of_key)
+            .flat_map(|one| &one.writes)
+            .any(wanted)
+    };
+    let (shared, returning): (Vec<_>, Vec<_>) = store
+        .written_within(store.applied(place))
+        .filter(|entry| has(entry, |_| true))
+        .partition(|entry| theirs.covers(entry.dot));
+    let mut remakes = shared.iter().filter(|entry| {
+        has(entry, |write| {
+            matches!(write, SlotWrite::Assign { clear: true, .. })
+        })
+    });
+    spec.is_some_and(|spec| spec.update_delete == UpdateDelete::DeleteWins)
+        && remakes.any(|remake| {
+            returning
+                .iter()
+                .any(|own| !own.dependencies.covers(remake.dot))
+        })
 }
 
 fn only_deletes(operation: &Operation) -> bool {
