@@ -38,8 +38,8 @@ def main() -> None:
         check([tools / "ruff", "check", "--quiet", "--no-cache", "--config", SETTINGS / "ruff.toml"], python),
         check([tools / "mypy", "--config-file", SETTINGS / "mypy.ini", "--cache-dir", CACHE / "mypy"], typed),
         check(["shellcheck", "--external-sources", "--source-path=SCRIPTDIR"], shell),
-        check(["npx", "--yes", "--prefer-offline", "--cache", CACHE / "npm", OXLINT, "--deny-warnings", "--config", SETTINGS / "oxlint.json"], javascript),
-        check(["npx", "--yes", "--prefer-offline", "--cache", CACHE / "npm", "--package", TYPESCRIPT, "tsc", "--project"], ["crates/console"]),
+        check(["npx", "--yes", "--cache", CACHE / "npm", OXLINT, "--deny-warnings", "--config", SETTINGS / "oxlint.json"], javascript),
+        check(["npx", "--yes", "--cache", CACHE / "npm", "--package", TYPESCRIPT, "tsc", "--project"], ["crates/console"]),
     ]
     if not all(passed):
         sys.exit(1)
