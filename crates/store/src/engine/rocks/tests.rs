@@ -425,6 +425,12 @@ fn a_long_value_enters_the_cache_only_when_it_is_asked_to() {
     const LONG: usize = 1 << 20;
     let (directory, settings) = (tempfile::tempdir().unwrap(), Settings::default());
     let engine = RocksEngine::open(directory.path(), &settings).unwrap();
+    // The end of a snapshot starts a compaction, and the cache counts a block while that reads it.
+    let no_compactions = [("disable_auto_compactions", "true")];
+    engine
+        .database
+        .set_options_cf(engine.handle(Family::State), &no_compactions)
+        .unwrap();
     let mut batch = Batch::new();
     batch.put(Family::State, b"a", &[1; 100]);
     batch.put(Family::State, b"b", &vec![2; LONG]);
