@@ -74,7 +74,7 @@ impl Rig for MemoryRig {
 }
 
 pub(super) struct RocksRig {
-    engine: RocksEngine,
+    pub(super) engine: RocksEngine,
     pub(super) directory: TempDir,
 }
 

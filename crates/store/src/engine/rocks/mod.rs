@@ -8,6 +8,7 @@ mod checkpoint;
 mod figures;
 mod open;
 mod options;
+mod tail;
 #[cfg(test)]
 mod tests;
 mod wal;
@@ -51,6 +52,7 @@ pub struct RocksEngine {
     default_read: ReadOptions,
     logged: WriteOptions,
     unlogged: WriteOptions,
+    tail: tail::Tail,
     /// One flush at a time: see [`Engine::flush`] below.
     flushing: Mutex<()>,
     /// What the directory says of its format.
@@ -76,19 +78,28 @@ impl RocksEngine {
             !batch.borrow().touches(Family::Raft),
             "the Raft family is appended to, never committed"
         );
-        self.write(batch, &self.unlogged)
+        self.write(batch, None, &self.unlogged).map(drop)
     }
 
-    fn write(&self, given: impl Borrow<Batch>, options: &WriteOptions) -> Result<(), EngineError> {
+    /// Answers with the size of what was written.
+    fn write(
+        &self,
+        given: impl Borrow<Batch>,
+        note: Option<wal::Note>,
+        options: &WriteOptions,
+    ) -> Result<usize, EngineError> {
         let batch = given.borrow();
         if batch.is_empty() {
-            return Ok(());
+            return Ok(0);
         }
         let mut handles = [None; Family::ALL.len()];
         let mut handle =
             |family: Family| *handles[family.ordinal()].get_or_insert_with(|| self.handle(family));
-        // RocksDB writes its own 12 bytes, and at most 12 with each change.
-        let mut write = WriteBatch::with_capacity_bytes(12 + batch.size_bytes() + 12 * batch.len());
+        // RocksDB writes its own 12 bytes, and at most 12 for the note and with each change.
+        let mut write = WriteBatch::with_capacity_bytes(24 + batch.size_bytes() + 12 * batch.len());
+        if let Some(note) = note {
+            write.put_log_data(note);
+        }
         for change in batch.changes() {
             match change {
                 Change::Put { family, key, value } => write.put_cf(handle(family), key, value),
@@ -99,9 +110,11 @@ impl RocksEngine {
             }
         }
         drop(given);
+        let bytes = write.size_in_bytes();
         self.database
             .write_opt(write, options)
-            .map_err(|error| self.error("write to", error))
+            .map_err(|error| self.error("write to", error))?;
+        Ok(bytes)
     }
 
     fn error(&self, action: &'static str, error: rocksdb::Error) -> EngineError {
@@ -198,10 +211,13 @@ impl Engine for RocksEngine {
             batch.touches_only(Family::Raft),
             "only the Raft family is appended to"
         );
-        self.write(batch, &self.logged)?;
+        if !batch.is_empty() {
+            let write = |note| self.write(batch, note, &self.logged);
+            self.tail.append(&self.directory, write)?;
+        }
         if sync {
-            self.database
-                .flush_wal(true)
+            self.tail
+                .sync(|| self.database.flush_wal(true))
                 .map_err(|error| self.error("sync", error))?;
         }
         Ok(())

@@ -10,7 +10,8 @@ use std::{
 use rocksdb::{ReadOptions, WriteOptions};
 
 use super::{
-    Database, EngineError, OpenError, RocksEngine, Settings, checkpoint, engine_error, options, wal,
+    Database, EngineError, OpenError, RocksEngine, Settings, checkpoint, engine_error, options,
+    tail::Tail, wal,
 };
 use crate::damage;
 use crate::format::{self, Standing};
@@ -50,6 +51,7 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
         default_read: ReadOptions::default(),
         logged: WriteOptions::default(),
         unlogged: options::unlogged(),
+        tail: Tail::default(),
         flushing: Mutex::new(()),
         format: Mutex::new(found),
         _lock: lock,

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "a failed step is a failed test")]
 
+mod power_cuts;
+
 use std::{collections::BTreeMap, os::unix::fs::PermissionsExt as _, thread, time::Duration};
 
 use rocksdb::{ColumnFamilyDescriptor, DB, DBRecoveryMode, Options, ReadTier};

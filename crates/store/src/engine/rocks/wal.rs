@@ -5,6 +5,7 @@
 //! a damaged type byte makes it spin; "point in time" drops the same on any damage. So damage with a whole
 //! record behind it in the file is corruption, which touches nothing; damage with none is what a crash
 //! leaves, and the file is cut after its last whole record. RocksDB then opens in "absolute consistency".
+//! A crash also leaves a hole: a sector of zeroes, behind which every record [notes](Note) that it was not synced yet.
 //!
 //! The layout is RocksDB's `db/log_format.h`: blocks of 32 KiB; physical records of CRC (masked CRC32C of all
 //! that follows the length), length, type, for some types a log number, payload; a record is one `Full`, or
@@ -21,32 +22,47 @@ use super::super::EngineError;
 
 /// Cuts the torn tail that a crash left, if there is one.
 ///
-/// Only the tail of the last file that holds records is cut. The tail of an older one is left to RocksDB,
+/// Only the tails from the last file that holds records on are cut. The tail of an older one is left to RocksDB,
 /// which knows whether that file is still needed (and how much of it was synced) and refuses if so.
 ///
 /// # Errors
 /// [`EngineError::Corrupt`] with the offset, when whole records lie behind the damage.
 pub(super) fn settle(directory: &Path) -> Result<(), EngineError> {
-    let mut torn = None;
+    let (mut torn, mut holed) = (Vec::new(), None);
     for path in files(directory)? {
         let verdict = File::open(&path)
             .and_then(judge)
             .map_err(|error| EngineError::io("read", path.clone(), &error))?;
         if verdict.whole_bytes > 0 {
-            torn = None;
+            // RocksDB would pass over a hole, and go on with these records.
+            holed.take().map_or(Ok(()), Err)?;
+            torn.clear();
         }
+        let corrupt = |at, next| EngineError::Corrupt {
+            file: path.clone(),
+            detail: format!(
+                "record at offset {at} is not whole, and a whole one follows at {next}"
+            ),
+        };
         match verdict.rest {
-            Rest::Nothing => {}
-            Rest::Torn => torn = torn.or(Some((path, verdict.whole_bytes))),
-            Rest::Corrupt { at, next } => {
-                let detail = format!(
-                    "record at offset {at} is not whole, and a whole one follows at {next}"
-                );
-                return Err(EngineError::Corrupt { file: path, detail });
-            }
+            Rest::Nothing => continue,
+            Rest::Torn => {}
+            Rest::Hole { at, next } => holed = holed.or(Some(corrupt(at, next))),
+            Rest::Corrupt { at, next } => return Err(corrupt(at, next)),
         }
+        torn.push((path, verdict.whole_bytes));
     }
-    torn.map_or(Ok(()), |(path, keep)| cut(&path, keep))
+    torn.iter().try_for_each(|(path, keep)| cut(path, *keep))
+}
+
+/// How many bytes before a record may not have been synced when it was written, little-endian. Without a note, all were.
+///
+/// It is the first item of the record's batch, as "log data", which RocksDB passes over when it recovers.
+pub(super) type Note = [u8; 8];
+
+/// What a record of this size takes in a file at most: a header for each piece, and the trailer of a block.
+pub(super) fn stored_bytes_max(bytes: usize) -> usize {
+    bytes + HEADER * (bytes / (BLOCK - HEADER) + 3)
 }
 
 /// Write-ahead files, oldest first.
@@ -76,9 +92,15 @@ fn cut(path: &Path, keep: u64) -> Result<(), EngineError> {
         .map_err(|error| EngineError::io("cut the torn end of", path, &error))
 }
 
-const BLOCK: usize = 32 * 1024;
-const HEADER: usize = 7;
+pub(super) const BLOCK: usize = 32 * 1024;
+pub(super) const HEADER: usize = 7;
 const HEADER_WITH_NUMBER: usize = 11;
+/// The least that a disk writes whole.
+const SECTOR: usize = 512;
+/// A batch begins with its sequence number and its count.
+const BATCH_HEADER: usize = 12;
+/// The tag of log data, and the length of a [`Note`].
+const NOTE_HEADER: [u8; 2] = [3, 8];
 
 #[derive(Debug, PartialEq, Eq)]
 struct Verdict {
@@ -91,6 +113,7 @@ struct Verdict {
 enum Rest {
     Nothing,
     Torn,
+    Hole { at: u64, next: u64 },
     Corrupt { at: u64, next: u64 },
 }
 
@@ -101,6 +124,8 @@ fn judge(mut source: impl io::Read) -> io::Result<Verdict> {
         whole_bytes: 0,
         inside: false,
         damage: None,
+        is_blank: false,
+        next: None,
     };
     loop {
         let length = fill(&mut source, &mut block)?;
@@ -111,8 +136,11 @@ fn judge(mut source: impl io::Read) -> io::Result<Verdict> {
             });
         }
         if length < BLOCK {
-            let torn = walk.inside || walk.damage.is_some();
-            let rest = if torn { Rest::Torn } else { Rest::Nothing };
+            let rest = match (walk.damage, walk.next) {
+                (Some(at), Some(next)) => Rest::Hole { at, next },
+                (None, _) if !walk.inside => Rest::Nothing,
+                _ => Rest::Torn,
+            };
             return Ok(Verdict {
                 whole_bytes: walk.whole_bytes,
                 rest,
@@ -128,10 +156,14 @@ struct Walk {
     /// A `First` was seen and its `Last` not yet.
     inside: bool,
     damage: Option<u64>,
+    /// Whether the damage has a sector that may never have been written.
+    is_blank: bool,
+    /// The first whole record behind it.
+    next: Option<u64>,
 }
 
 impl Walk {
-    /// Goes through one block; ends the walk when a whole record follows damage.
+    /// Goes through one block; ends the walk when a whole record shows that no crash did the damage.
     fn block(&mut self, block: &[u8]) -> Option<Rest> {
         let mut place = 0;
         while self.damage.is_none() && place < block.len() {
@@ -150,13 +182,24 @@ impl Walk {
             }
         }
         let at = self.damage?;
-        let begins = |place: &usize| {
-            Physical::parse(&block[*place..])
-                .is_some_and(|record| matches!(record.piece, Piece::Full | Piece::First))
+        let beginning = |place: usize| {
+            Physical::parse(&block[place..])
+                .filter(|record| matches!(record.piece, Piece::Full | Piece::First))
+                .map(|record| (place, record))
         };
-        let behind = if at < self.block_start { 0 } else { place + 1 };
-        let next = self.block_start + (behind..block.len()).find(begins)? as u64;
-        Some(Rest::Corrupt { at, next })
+        let is_here = at >= self.block_start;
+        let behind = if is_here { place + 1 } else { 0 };
+        let mut records = (behind..block.len()).filter_map(beginning).peekable();
+        if is_here {
+            let end = records.peek().map_or(block.len(), |(place, _)| *place);
+            self.is_blank = has_blank_sector(&block[..end], place);
+        }
+        records.find_map(|(place, record)| {
+            let offset = self.block_start + place as u64;
+            let next = *self.next.get_or_insert(offset);
+            let was_synced = offset - at > record.unsynced_bytes;
+            (was_synced || !self.is_blank).then_some(Rest::Corrupt { at, next })
+        })
     }
 
     fn fits(&self, piece: Piece) -> bool {
@@ -167,10 +210,19 @@ impl Walk {
     }
 }
 
+/// Whether one of the sectors that end in `block` has only zeroes from `from` on.
+fn has_blank_sector(block: &[u8], from: usize) -> bool {
+    let ends = (from / SECTOR + 1..=block.len() / SECTOR).map(|count| count * SECTOR);
+    ends.map(|end| &block[from.max(end - SECTOR)..end])
+        .any(|sector| sector.iter().all(|byte| *byte == 0))
+}
+
 struct Physical {
     piece: Piece,
     /// With its header.
     length: usize,
+    /// As its [`Note`] says, if it begins a record.
+    unsynced_bytes: u64,
 }
 
 #[derive(Clone, Copy)]
@@ -204,7 +256,24 @@ impl Physical {
         };
         let length = header_length + payload;
         let summed = bytes.get(HEADER - 1..length)?;
-        (mask(crc32c::crc32c(summed)) == u32::from_le_bytes(*crc)).then_some(Self { piece, length })
+        (mask(crc32c::crc32c(summed)) == u32::from_le_bytes(*crc)).then(|| Self {
+            piece,
+            length,
+            unsynced_bytes: noted(piece, &bytes[header_length..length]),
+        })
+    }
+}
+
+fn noted(piece: Piece, payload: &[u8]) -> u64 {
+    let first_item = payload.get(BATCH_HEADER..).unwrap_or_default();
+    let note = first_item.strip_prefix(&NOTE_HEADER);
+    match (note.and_then(<[u8]>::first_chunk), piece) {
+        (Some(note), _) => u64::from_le_bytes(*note),
+        // Its note may be in the next block, so it shows nothing.
+        (None, Piece::First) if first_item.len() < NOTE_HEADER.len() + size_of::<Note>() => {
+            u64::MAX
+        }
+        (None, _) => 0,
     }
 }
 
@@ -314,6 +383,7 @@ mod tests {
                         "corrupt"
                     }
                     Rest::Torn => "torn",
+                    Rest::Hole { .. } => "holed",
                     Rest::Nothing => "whole",
                 };
                 assert_eq!(found, rest, "bit {bit} of byte {place}");

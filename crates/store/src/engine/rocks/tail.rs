@@ -1,0 +1,90 @@
+//! The end of the write-ahead log: zeroes lie ahead of it, and records say how much before them was not synced.
+//!
+//! A sync of a file that has grown writes the file's size and extents too, one after the other. One of blocks that were there
+//! already writes only those. The disk may then take the sectors of one sync in any order, so a power cut can leave a hole with whole
+//! records behind it. [`wal`] tells that from damage by what those records say.
+
+use std::{
+    fs::OpenOptions,
+    io::{self, Write as _},
+    path::Path,
+    sync::{
+        Mutex, PoisonError,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use super::wal;
+
+/// About so many zeroes are added at once. A new log gets its first when it has that much.
+pub(super) const ZEROES_BYTES: usize = 256 << 10;
+/// Zeroes are written to the disk too, which pays only where so many records share them.
+const RECORDS_MIN: usize = 16;
+
+/// All records of the log are written through it.
+#[derive(Default)]
+pub(super) struct Tail {
+    /// Locked while a record is written, so they are counted in their order.
+    stretch: Mutex<Stretch>,
+    /// Bytes since the engine was opened, rounded up; and those of them that are known to be on the disk.
+    written: AtomicU64,
+    synced: AtomicU64,
+}
+
+/// What was written since zeroes were last due.
+struct Stretch {
+    /// Until they are due again. Records count rounded down, so the zeroes are used up before there are more.
+    bytes_left: usize,
+    records: usize,
+}
+
+impl Default for Stretch {
+    fn default() -> Self {
+        Stretch {
+            bytes_left: ZEROES_BYTES,
+            records: 0,
+        }
+    }
+}
+
+impl Tail {
+    /// Has `write` write a record that begins with the note it is given, and answer with the record's size.
+    pub(super) fn append<E>(
+        &self,
+        directory: &Path,
+        write: impl FnOnce(Option<wal::Note>) -> Result<usize, E>,
+    ) -> Result<(), E> {
+        let mut stretch = self.stretch.lock().unwrap_or_else(PoisonError::into_inner);
+        let unsynced = self.written.load(Ordering::Acquire) - self.synced.load(Ordering::Acquire);
+        let bytes = write((unsynced > 0).then(|| unsynced.to_le_bytes()))?;
+        self.written
+            .fetch_add(wal::stored_bytes_max(bytes) as u64, Ordering::Release);
+        stretch.bytes_left = stretch.bytes_left.saturating_sub(wal::HEADER + bytes);
+        stretch.records += 1;
+        if stretch.bytes_left == 0 && std::mem::take(&mut *stretch).records >= RECORDS_MIN {
+            // Without zeroes, syncs only take longer.
+            stretch.bytes_left = add_zeroes(directory).unwrap_or(ZEROES_BYTES);
+        }
+        Ok(())
+    }
+
+    /// Has `sync` bring all records to the disk. Others may be appended meanwhile.
+    pub(super) fn sync<E>(&self, sync: impl FnOnce() -> Result<(), E>) -> Result<(), E> {
+        let written = self.written.load(Ordering::Acquire);
+        sync()?;
+        self.synced.fetch_max(written, Ordering::Release);
+        Ok(())
+    }
+}
+
+/// Answers how many. They go behind all that the file has, so they can overwrite nothing; RocksDB writes on at its own position.
+fn add_zeroes(directory: &Path) -> io::Result<usize> {
+    let newest = wal::files(directory).map_err(io::Error::other)?.pop();
+    let newest = newest.ok_or(io::ErrorKind::NotFound)?;
+    let mut file = OpenOptions::new().append(true).open(newest)?;
+    // RocksDB takes a few bytes at the end for a torn header, unless they end a block.
+    let beyond_block = file.metadata()?.len() % wal::BLOCK as u64;
+    let count = ZEROES_BYTES - usize::try_from(beyond_block).map_err(io::Error::other)?;
+    file.write_all(&vec![0; count])?;
+    Ok(count)
+}
