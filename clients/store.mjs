@@ -116,7 +116,12 @@ class Store {
   async ready() {
     for (const region of Object.keys(this.servers)) {
       // A process's first fetch may never end when it meets a node that is starting.
-      await until(`${region} is ready`, () => Promise.race([call("GET", `${this.servers[region]}/readyz`), sleep(1000, false)]));
+      await until(`${region} is ready`, () => Promise.race([call("GET", `${this.servers[region]}/readyz`), sleep(1000, false)])).catch((cause) => {
+        const name = region in this.processes ? region : "dev";
+        const { exitCode, signalCode } = this.processes[name];
+        const printed = readFileSync(join(this.directory, `${name}.log`), "utf8").slice(-2000);
+        throw new Error(`${name} is not ready (exit: ${exitCode ?? signalCode}); it has printed: ${printed}`, { cause });
+      });
     }
     await this.settle();
     return this;

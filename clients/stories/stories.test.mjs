@@ -15,7 +15,7 @@ const store = await processes({
     { name: "votes", type: "Counter" },
   ],
 });
-const three = await processes({ nodes: ["ap-0", "ap-1", "ap-2"], collections: [{ name: "pages", type: "Register" }] });
+const three = await processes({ nodes: ["ap", "ap-1", "ap-2"], collections: [{ name: "pages", type: "Register" }] });
 const { eu, us } = store.servers;
 const keys = (items) => items.map(({ key }) => key);
 const refused = (promise, reason) => assert.rejects(promise, { reason });
