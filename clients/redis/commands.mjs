@@ -71,6 +71,8 @@ export function generator(below) {
     if (!below(14)) return drawn(pick(unspoiled));
     const words = drawn(pick(plain));
     if (!below(16)) words.splice(1 + below(words.length), below(2), ...(below(2) ? [pick(/^z.*(range|count)/i.test(words[0]) ? WRONG.slice(2) : WRONG)] : []));
+    // Redis rounds a sum of 20 digits.
+    if (/float/i.test(words[0]) && words.includes(WRONG.at(-1))) return command();
     // Keys have a limit here, and Lua's numbers have 53 bits.
     if (words[1]?.length > LONG.length || (/^smove/i.test(words[0]) && words[2]?.length > LONG.length)) return command();
     return below(30) || /incr|decr|bitfield/i.test(words[0]) ? words : ["eval", "return redis.pcall(unpack(ARGV))", "0", ...words];
