@@ -119,7 +119,7 @@ class Store {
       await until(`${region} is ready`, () => Promise.race([call("GET", `${this.servers[region]}/readyz`), sleep(1000, false)])).catch((cause) => {
         const name = region in this.processes ? region : "dev";
         const { exitCode, signalCode } = this.processes[name];
-        const printed = readFileSync(join(this.directory, `${name}.log`), "utf8").slice(-2000);
+        const printed = this.printed(name).slice(-2000);
         throw new Error(`${name} is not ready (exit: ${exitCode ?? signalCode}); it has printed: ${printed}`, { cause });
       });
     }
@@ -132,6 +132,11 @@ class Store {
     const env = { ...process.env, XDG_RUNTIME_DIR: this.directory, XDG_STATE_HOME: this.directory, NO_COLOR: "1" };
     this.processes[name] = spawn(program, words, { env, stdio: ["ignore", log, log] });
     this.processes[name].unref();
+  }
+
+  /** What a process has written so far. */
+  printed(name) {
+    return readFileSync(join(this.directory, `${name}.log`), "utf8");
   }
 
   /** Of a store of processes. */
@@ -150,7 +155,7 @@ export async function dev(manifest = "store.yaml", ...flags) {
   const store = new Store();
   store.run("dev", ["dev", "-f", manifest, "--port", "0", "--data", join(store.directory, "data"), ...flags]);
   await until("atoll dev prints its addresses", () => {
-    const printed = readFileSync(join(store.directory, "dev.log"), "utf8");
+    const printed = store.printed("dev");
     for (const [, region, server] of printed.matchAll(/^(\w+) .*(http:\/\/[\d.:]+)$/gm)) store.servers[region] = server;
     if (!printed.includes("Try it")) throw new Error(`it has printed: ${printed.slice(-2000)}`);
   });

@@ -1,9 +1,7 @@
 // Where users meet the store's other features, and what is refused.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { connect } from "node:net";
-import { join } from "node:path";
 import { test } from "node:test";
 
 import { KINDS, leaveAll, open } from "../live/editors.mjs";
@@ -133,7 +131,7 @@ test("in a closed store", async (t) => {
     store.processes.eu.ref();
     store.processes.eu.kill("SIGTERM");
     await once(store.processes.eu, "exit");
-    const log = readFileSync(join(store.directory, "eu.log"), "utf8");
+    const log = store.printed("eu");
     assert.match(log, /"event":"change","who":"root".*"path":"\/v1\/access\/users\/slow"/);
     assert.match(log, /"event":"refusal","who":"ann".*"status":403/);
     assert.doesNotMatch(log, /MARK|atoll_(ann|root)_|another one/);

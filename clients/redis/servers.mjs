@@ -1,6 +1,5 @@
 // Stores that speak Redis' protocol, and Redis itself.
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
 import { dev, processes, takePort, until } from "../store.mjs";
@@ -21,7 +20,7 @@ async function serving(store, ports) {
 
 export async function devStore(...words) {
   const store = await dev(...words);
-  const printed = [...readFileSync(join(store.directory, "dev.log"), "utf8").matchAll(/redis:\/\/[\d.]+:(\d+)/g)];
+  const printed = [...store.printed("dev").matchAll(/redis:\/\/[\d.]+:(\d+)/g)];
   return serving(store, Object.fromEntries(store.regions.map((region, at) => [region, Number(printed[at][1])])));
 }
 
