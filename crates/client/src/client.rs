@@ -29,6 +29,7 @@ use crate::redirect;
 use crate::request::{Answer, Request};
 use crate::resend::Resends;
 use crate::session::Session;
+use crate::stranded::stranded;
 use crate::tls::Protocols;
 
 /// Connections kept open while nobody uses them.
@@ -446,11 +447,14 @@ impl Client {
     ) -> Result<Response<Incoming>, ClientError> {
         let mut resends = Resends::default();
         loop {
-            match self
-                .http
-                .request(self.message(request, url, headers)?)
-                .await
-            {
+            let mut message = self.message(request, url, headers)?;
+            let connection = legacy::connect::capture_connection(&mut message);
+            let sent = tokio::select! {
+                biased;
+                sent = self.http.request(message) => sent,
+                error = stranded(&connection, server) => return Err(error),
+            };
+            match sent {
                 Err(error) if resends.allow(&error) => {}
                 sent => return sent.map_err(|error| ClientError::from_call(&error, server)),
             }

@@ -18,6 +18,7 @@ use tokio_rustls::TlsConnector;
 use tower::Service;
 
 use crate::network::{Network, Stream};
+use crate::stranded::Pooled;
 use crate::tls::{Credentials, Expected, Material, Protocols, TlsStream};
 
 /// How connections are made, and with which credentials.
@@ -139,9 +140,9 @@ pub(crate) struct Connector {
 }
 
 impl Service<Uri> for Connector {
-    type Response = TokioIo<Stream>;
+    type Response = TokioIo<Pooled>;
     type Error = io::Error;
-    type Future = Pin<Box<dyn Future<Output = io::Result<TokioIo<Stream>>> + Send>>;
+    type Future = Pin<Box<dyn Future<Output = io::Result<TokioIo<Pooled>>> + Send>>;
 
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
@@ -156,7 +157,7 @@ impl Service<Uri> for Connector {
         Box::pin(async move {
             let dialing = dialer.dial(&address, protocols);
             match tokio::time::timeout(connect_timeout, dialing).await {
-                Ok(dialed) => dialed.map(|dialed| TokioIo::new(dialed.stream)),
+                Ok(dialed) => dialed.map(|dialed| TokioIo::new(dialed.stream.into())),
                 Err(_) => Err(io::ErrorKind::TimedOut.into()),
             }
         })

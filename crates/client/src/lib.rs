@@ -43,6 +43,7 @@ mod request;
 mod resend;
 mod rules;
 mod session;
+mod stranded;
 mod texts;
 pub mod tls;
 #[cfg(feature = "web")]

@@ -33,12 +33,16 @@ pub struct TlsStream {
 pub(crate) struct Ended(Arc<OnceLock<TlsFault>>);
 
 impl Ended {
+    pub(crate) fn fault(&self) -> Option<TlsFault> {
+        self.0.get().cloned()
+    }
+
     /// The fault of the connection that a call ended with, or of the attempt to make one.
     pub(crate) fn of_call(error: &legacy::Error) -> Option<TlsFault> {
         let of_connection = || {
             let mut kept = http::Extensions::new();
             error.connect_info()?.get_extras(&mut kept);
-            kept.remove::<Ended>()?.0.get().cloned()
+            kept.get::<Ended>()?.fault()
         };
         let of_attempt = || TlsFault::in_chain(error.source()?);
         of_attempt().or_else(of_connection)
