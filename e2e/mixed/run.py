@@ -16,6 +16,7 @@ from elections import elect_across_versions
 from long_commands import rolled_back
 from nodes import PATIENCE_SECONDS, Node, key_path, settle, until
 from writers import load
+from young import keeps_its_window
 
 REGIONS = ["eu", "us", "ap"]
 NODES = 3
@@ -135,6 +136,7 @@ def main() -> None:
     if arguments.level == 1:
         passed_on(root, arguments.old, arguments.new)
     rolled_back(root, arguments.old, arguments.new)
+    keeps_its_window(root, arguments.old, arguments.level, arguments.new)
     store = Store(root, arguments.new)
     try:
         there_and_back(store, arguments.old, arguments.new, arguments.level)

@@ -207,10 +207,13 @@ impl NodeLevels {
 
     pub(super) fn note(&self) -> LevelNote {
         let kept = lock(&self.kept).clone();
+        // An earlier version has raised it. When the node was opened, that may have been in its log alone.
+        let level = self.published.catalog().level;
+        let is_upgraded = Level::FIRST < level && level < Level::NEWEST;
         LevelNote {
             level: Level::NEWEST.0.into(),
             uptime_seconds: self.clock.elapsed().as_secs(),
-            is_new: kept.new_since_ms.is_some(),
+            is_new: kept.new_since_ms.is_some() && !is_upgraded,
             settings: kept.settings,
         }
     }
