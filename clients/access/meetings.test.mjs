@@ -150,8 +150,7 @@ test("an open store takes all, tells who came without credentials, and is not cl
 test("a store is not closed while a region would not enforce it", { skip: !process.env.OLD_ATOLL }, async (t) => {
   const store = await processes({ programs: { us: process.env.OLD_ATOLL } });
   t.after(() => store.stop());
-  for (const region of store.regions) await store.call("PUT", region, "/v1/admin/settings", { rollbackWindow: "0s" });
-  await until("only us holds the level", async () => (await store.call("GET", "eu", "/v1/status")).level.now === 7);
+  await until("all regions are heard", async () => !(await store.call("GET", "eu", "/v1/status")).level.waitingFor?.includes("ap"));
   for (const [path, body] of [["/v1/access", { closed: true }], ["/v1/access/users/ann", {}]]) {
     const { status, json } = await ask("PUT", store.servers.eu + path, body);
     assert.deepEqual([status, json.reason, /\bus\b/.test(json.detail)], [409, "RegionTooOld", true], json.detail);
@@ -161,6 +160,7 @@ test("a store is not closed while a region would not enforce it", { skip: !proce
   await once(store.processes.us, "exit");
   store.start("us");
   await store.ready();
+  for (const region of store.regions) await store.call("PATCH", region, "/v1/admin/settings", { rollbackWindow: "0s" });
   store.token = await admit(store, "root", { administration: "Grant" });
   assert.equal(await store.atoll("eu", "access", "close"), "the store is closed in ap, eu and us\n");
   assert.equal((await ask("GET", `${store.servers.us}/v1/status`)).status, 401);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use atoll_api::http::{LevelStatus, RegionSettings};
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{CollectionSpec, Level};
-use atoll_replication::level::{self, Next};
+use atoll_replication::level::{self, Next, Offer};
 use atoll_store::Command;
 
 use crate::node::LocalRegion;
@@ -113,10 +113,22 @@ impl LocalRegion {
         }
     }
 
-    /// `None` at the newest level, and where it is not known: only a leader that has its state hears everybody.
+    /// The nodes and regions that do not know a level, or are not heard.
+    pub(crate) fn behind(&self, level: Level) -> Vec<String> {
+        let offers = self.all_offers().into_iter().flatten();
+        let behind = offers.filter(|(_, offer)| offer.level < level);
+        behind.map(|(name, _)| name).collect()
+    }
+
+    /// `None` at the newest level, and where it is not known.
     fn next_level(&self) -> Option<Next<String>> {
-        let level = self.published.catalog().level;
-        if level >= Level::NEWEST || !self.group.leads() || !self.group.is_whole() {
+        let level = Some(self.published.catalog().level).filter(|now| *now < Level::NEWEST)?;
+        Some(level::next(level, &self.all_offers()?))
+    }
+
+    /// Only a leader that has its state hears everybody.
+    fn all_offers(&self) -> Option<Vec<(String, Offer)>> {
+        if !self.group.leads() || !self.group.is_whole() {
             return None;
         }
         let now = self.clock.elapsed();
@@ -127,7 +139,7 @@ impl LocalRegion {
                 .iter()
                 .map(|(name, offer)| (name.to_string(), *offer)),
         );
-        Some(level::next(level, &offers))
+        Some(offers)
     }
 
     async fn propose_level(&self, level: Level) -> Result<(), WriteError> {

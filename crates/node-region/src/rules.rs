@@ -64,17 +64,16 @@ impl LocalRegion {
 
     /// Refuses `what` until the store has reached a level.
     pub fn check_level(&self, needed: Level, what: &str) -> Result<(), Rejection> {
-        if self.published.catalog().level >= needed {
+        let now = self.published.catalog().level;
+        if now >= needed {
             return Ok(());
         }
-        let level = self.level_status();
-        let until = match level.waiting_for.as_slice() {
+        let until = match self.behind(needed).as_slice() {
             [] => "the roll-back window is over".to_owned(),
             names => format!("these run the new version: {}", names.join(", ")),
         };
         Err(Refusal::RegionTooOld.because(format!(
-            "{what} need level {needed}, and the store stays at level {} until {until}",
-            level.now
+            "{what} need level {needed}, and the store stays at level {now} until {until}"
         )))
     }
 
