@@ -78,6 +78,9 @@ impl RocksEngine {
             !batch.borrow().touches(Family::Raft),
             "the Raft family is appended to, never committed"
         );
+        if batch.borrow().is_empty() {
+            return Ok(());
+        }
         self.write(batch, None, &self.unlogged).map(drop)
     }
 
@@ -89,9 +92,6 @@ impl RocksEngine {
         options: &WriteOptions,
     ) -> Result<usize, EngineError> {
         let batch = given.borrow();
-        if batch.is_empty() {
-            return Ok(0);
-        }
         let mut handles = [None; Family::ALL.len()];
         let mut handle =
             |family: Family| *handles[family.ordinal()].get_or_insert_with(|| self.handle(family));

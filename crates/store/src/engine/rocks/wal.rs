@@ -96,7 +96,7 @@ pub(super) const BLOCK: usize = 32 * 1024;
 pub(super) const HEADER: usize = 7;
 const HEADER_WITH_NUMBER: usize = 11;
 /// The least that a disk writes whole.
-const SECTOR: usize = 512;
+pub(super) const SECTOR: usize = 512;
 /// A batch begins with its sequence number and its count.
 const BATCH_HEADER: usize = 12;
 /// The tag of log data, and the length of a [`Note`].

@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use super::*;
 use crate::engine::rocks::tail::ZEROES_BYTES;
+use crate::engine::rocks::wal::SECTOR;
 
-const SECTOR: usize = 512;
 const VALUE_BYTES: usize = 700;
 /// So many fill the log until it gets zeroes.
 const SYNCED: u16 = 400;
