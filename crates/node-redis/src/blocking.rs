@@ -14,7 +14,7 @@ use atoll_core::types::mixed::{Call, Keys, Kind, Reply};
 use crate::client::Client;
 use crate::connection::Connection;
 use crate::memory::REQUEST_BYTES_MAX;
-use crate::pops::Rest;
+use crate::pops::{Place, Rest};
 use crate::refusals::{self, Answer, Refused};
 
 const FOR_EVER: Duration = Duration::from_secs(10 * 365 * 86_400);
@@ -39,15 +39,21 @@ impl Connection {
         if names.len() > KEYS_MAX {
             return Err("ERR a pop waits for at most 1,000 keys; use several connections".into());
         }
+        // What is wrong with a name, the first try says.
+        let places = Vec::from_iter(names.into_iter().filter_map(|name| {
+            let root = client.scope().locate(name).ok()?;
+            Some((name, client.redis.pops.place(root, kind)))
+        }));
         let reply = self.client.run_one(call.clone()).await?;
         if is_something(&reply) {
             return Ok(reply);
         }
         let until = deadline(call.timeout()?);
         let mut chances = stream::SelectAll::new();
-        for name in names {
+        for (name, place) in places {
             chances.push(Box::pin(chances_at(
                 &client,
+                place,
                 name,
                 kind,
                 call.keys().nth(sources),
@@ -117,29 +123,24 @@ fn deadline(timeout: Option<Duration>) -> Instant {
 /// Yields whenever the client is first in line, and the key has got elements.
 fn chances_at<'a>(
     client: &'a Client,
+    place: Place<'a>,
     name: &'a Bytes,
     kind: Kind,
     target: Option<&Bytes>,
 ) -> Answer<impl Stream<Item = Answer<()>> + use<'a>> {
-    let root = client.scope().locate(name)?;
     let target = target.map(|name| client.scope().locate(name)).transpose()?;
     let rest = Rest {
-        pushes: client.data.pushes(root.clone()),
+        pushes: client.data.pushes(client.scope().locate(name)?),
         target,
     };
-    Ok(
-        stream::once(client.redis.pops.turn(root, kind, rest)).flat_map(move |turn| {
-            stream::unfold(turn, move |mut turn| async move {
-                loop {
-                    turn.pushed().await?;
-                    match Box::pin(client.ask(client.scope(), vec!["type".into(), name.clone()]))
-                        .await
-                    {
-                        Ok(shown) if shown != Reply::Status(kind.name().into()) => {}
-                        found => return Some((found.map(drop), turn)),
-                    }
-                }
-            })
-        }),
-    )
+    let next = move |(mut place, mut rest): (Place<'a>, Rest)| async move {
+        loop {
+            place.pushed(&mut rest).await?;
+            match Box::pin(client.ask(client.scope(), vec!["type".into(), name.clone()])).await {
+                Ok(shown) if shown != Reply::Status(kind.name().into()) => {}
+                found => return Some((found.map(drop), (place, rest))),
+            }
+        }
+    };
+    Ok(stream::unfold((place, rest), next))
 }

@@ -1,8 +1,11 @@
 //! Blocked pops stand in line for each of their keys. As in Redis, they are served before whoever has pushed is answered.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use tokio::sync::{Notify, OwnedMutexGuard, watch};
 
 use atoll_core::state::SlotName;
@@ -25,6 +28,8 @@ pub(crate) struct Pops {
 #[derive(Default)]
 pub(crate) struct Line {
     turns: Arc<tokio::sync::Mutex<()>>,
+    /// How many of its pops have tried, and found nothing.
+    blocked: AtomicUsize,
     /// What its first had seen when it last found nothing.
     rest: Mutex<Option<Rest>>,
 }
@@ -36,24 +41,25 @@ pub(crate) struct Rest {
     pub(crate) target: Option<SlotName>,
 }
 
-/// The first place in a line.
-pub(crate) struct Turn<'a> {
+/// A place in a line.
+pub(crate) struct Place<'a> {
     pops: &'a Pops,
     line: Arc<Line>,
-    held: Option<OwnedMutexGuard<()>>,
-    rest: Rest,
+    turn: MaybeDone<BoxFuture<'static, OwnedMutexGuard<()>>>,
+    is_blocked: bool,
 }
 
 impl Pops {
-    pub(crate) async fn turn(&self, root: SlotName, kind: Kind, mut rest: Rest) -> Turn<'_> {
+    /// A pop takes it before it first tries its keys, since tries end in any order.
+    pub(crate) fn place(&self, root: SlotName, kind: Kind) -> Place<'_> {
         let line = self.lines.join((root, kind));
-        let held = Some(Arc::clone(&line.turns).lock_owned().await);
-        rest.pushes.mark_changed();
-        Turn {
+        let mut turn = maybe_done(Arc::clone(&line.turns).lock_owned().boxed());
+        (&mut turn).now_or_never();
+        Place {
             pops: self,
             line,
-            held,
-            rest,
+            turn,
+            is_blocked: false,
         }
     }
 
@@ -100,24 +106,56 @@ impl Pops {
 
 impl Line {
     fn is_served(&self) -> bool {
-        self.turns.try_lock().is_ok()
+        self.blocked.load(Ordering::Relaxed) == 0
             || (locked(&self.rest).as_ref())
                 .is_some_and(|rest| !rest.pushes.has_changed().unwrap_or(false))
     }
 }
 
-impl Turn<'_> {
-    /// Waits until the key may have elements. The first time it may.
-    pub(crate) async fn pushed(&mut self) -> Option<()> {
-        *locked(&self.line.rest) = Some(self.rest.clone());
+impl Place<'_> {
+    /// Waits until this is the first place, and the key may have elements.
+    pub(crate) async fn pushed(&mut self, rest: &mut Rest) -> Option<()> {
+        if !std::mem::replace(&mut self.is_blocked, true) {
+            self.line.blocked.fetch_add(1, Ordering::Relaxed);
+            rest.pushes.mark_changed();
+        }
+        (&mut self.turn).await;
+        *locked(&self.line.rest) = Some(rest.clone());
         self.pops.moved.notify_waiters();
-        self.rest.pushes.changed().await.ok()
+        rest.pushes.changed().await.ok()
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for Place<'_> {
     fn drop(&mut self) {
-        self.held.take();
-        self.pops.moved.notify_waiters();
+        if self.is_blocked {
+            self.line.blocked.fetch_sub(1, Ordering::Relaxed);
+            self.pops.moved.notify_waiters();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    use super::*;
+
+    /// Caught: two pops whose first tries ended the other way round.
+    #[test]
+    fn the_pop_that_came_first_is_served_first_whenever_its_try_ends() {
+        let root = SlotName::root(&"cache".parse().unwrap(), &"jobs".parse().unwrap());
+        let pops = Pops::default();
+        let [mut first, mut second] = [(); 2].map(|()| pops.place(root.clone(), Kind::List));
+        let (_pusher, pushes) = watch::channel(());
+        let [mut of_first, mut of_second] = [(); 2].map(|()| Rest {
+            pushes: pushes.clone(),
+            target: None,
+        });
+        assert!(first.line.is_served(), "no push waits for a first try");
+
+        assert!(second.pushed(&mut of_second).now_or_never().is_none());
+        assert!(first.pushed(&mut of_first).now_or_never().is_some());
+        drop(first);
+        assert!(second.pushed(&mut of_second).now_or_never().is_some());
     }
 }
