@@ -195,7 +195,10 @@ pub(crate) async fn info(client: &Client, asked: &[Bytes]) -> Answer<Reply> {
         ),
         (
             "Memory",
-            "maxmemory:0\nmaxmemory_policy:noeviction\n".into(),
+            format!(
+                "maxmemory:0\nmaxmemory_policy:noeviction\nnumber_of_cached_scripts:{}\n",
+                redis.scripts.count()
+            ),
         ),
         ("Persistence", "loading:0\naof_enabled:1\n".into()),
         ("Replication", "role:master\nconnected_slaves:0\n".into()),

@@ -10,7 +10,8 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use mlua::chunk::{ChunkMode, Compiler};
-use mlua::{Lua, LuaOptions, LuaString, StdLib, Value, Variadic, VmState};
+use mlua::state::{GcIncParams, GcMode};
+use mlua::{Function, Lua, LuaOptions, LuaString, StdLib, Value, Variadic, VmState};
 
 use atoll_core::intent::Rejection;
 use atoll_core::types::mixed::{Outcome, Reply};
@@ -20,11 +21,9 @@ use crate::about::VERSION;
 const SOURCE_BYTES_MAX: usize = 512 << 10;
 const MEMORY_BYTES_MAX: usize = 32 << 20;
 
-static LIBRARY: LazyLock<Vec<u8>> = LazyLock::new(|| {
-    Compiler::new()
-        .compile(include_str!("lua/library.lua"))
-        .expect("it is valid")
-});
+static LIBRARY: LazyLock<Vec<u8>> = LazyLock::new(|| compiled(include_str!("lua/library.lua")));
+static CJSON: LazyLock<Vec<u8>> = LazyLock::new(|| compiled(include_str!("lua/cjson.lua")));
+static CMSGPACK: LazyLock<Vec<u8>> = LazyLock::new(|| compiled(include_str!("lua/cmsgpack.lua")));
 
 type Caller<'a> = dyn FnMut(Vec<Bytes>) -> Outcome<Reply> + 'a;
 
@@ -114,6 +113,9 @@ impl Script {
             LuaOptions::new(),
         )?;
         lua.set_memory_limit(MEMORY_BYTES_MAX)?;
+        // Garbage counts towards the limit. By default, it may be as much as all else.
+        let collecting = GcIncParams::default().goal(125).step_multiplier(500);
+        lua.gc_set_mode(GcMode::Incremental(collecting));
         lua.set_interrupt(move |_| {
             (Instant::now() < until)
                 .then_some(VmState::Continue)
@@ -139,6 +141,10 @@ impl Script {
                 values::of_json_text(lua, &text.as_bytes())
             })?,
         )?;
+        host.set(
+            "module",
+            lua.create_function(|lua, name: LuaString| module(lua, &name.as_bytes()))?,
+        )?;
         let script = lua
             .load(&self.code)
             .set_mode(ChunkMode::Binary)
@@ -157,12 +163,27 @@ impl Script {
                     )
                 })?;
             host.set("call", called)?;
-            lua.load(&*LIBRARY)
-                .set_mode(ChunkMode::Binary)
-                .set_name("=library")
-                .call((&host, &globals, script))
+            loaded(&lua, &LIBRARY)?.call((&host, &globals, script))
         })?;
         values::reply(&result, is_resp3)
+    }
+}
+
+fn compiled(source: &str) -> Vec<u8> {
+    Compiler::new().compile(source).expect("it is valid")
+}
+
+fn loaded(lua: &Lua, code: &[u8]) -> mlua::Result<Function> {
+    let chunk = lua.load(code).set_mode(ChunkMode::Binary);
+    chunk.set_name("=library").into_function()
+}
+
+/// What is loaded only for a script that names it.
+fn module(lua: &Lua, name: &[u8]) -> mlua::Result<Option<Function>> {
+    match name {
+        b"cjson" => loaded(lua, &CJSON).map(Some),
+        b"cmsgpack" => loaded(lua, &CMSGPACK).map(Some),
+        _ => Ok(None),
     }
 }
 

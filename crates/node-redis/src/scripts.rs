@@ -66,6 +66,10 @@ impl Default for Scripts {
 }
 
 impl Scripts {
+    pub(crate) fn count(&self) -> usize {
+        locked(&self.kept).by_digest.len()
+    }
+
     fn named(&self, digest: &[u8]) -> Option<Arc<Script>> {
         locked(&self.kept).by_digest.get(&lower(digest)).cloned()
     }

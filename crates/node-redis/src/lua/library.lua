@@ -45,37 +45,6 @@ end
 -- A node's log holds no values.
 function redis.log() end
 
-local ESCAPES = { ['"'] = '\\"', ["\\"] = "\\\\", ["/"] = "\\/", ["\b"] = "\\b", ["\f"] = "\\f", ["\n"] = "\\n", ["\r"] = "\\r", ["\t"] = "\\t" }
-
-local function escape(letter)
-  return ESCAPES[letter] or string.format("\\u%04x", string.byte(letter))
-end
-
--- Zero for a table that is an object.
-local function array_length(value)
-  local length, count = 0, 0
-  for key in next, value do
-    if type(key) ~= "number" or key < 1 or key % 1 ~= 0 then return 0 end
-    length, count = math.max(length, key), count + 1
-  end
-  if length > 10 and length > 2 * count then error("Cannot serialise table: excessively sparse array", 0) end
-  return length
-end
-
-local function encode(value)
-  local kind = type(value)
-  if value == nil or value == host.null then return "null" end
-  if kind == "boolean" then return tostring(value) end
-  if kind == "string" then return '"' .. string.gsub(value, '[%c"\\/]', escape) .. '"' end
-  if kind == "number" and value - value == 0 then return string.format("%.14g", value) end
-  if kind ~= "table" then error("Cannot serialise " .. kind .. ": " .. tostring(value), 0) end
-  local parts = {}
-  for index = 1, array_length(value) do parts[index] = encode(value[index]) end
-  if #parts > 0 then return "[" .. table.concat(parts, ",") .. "]" end
-  for key, field in next, value do table.insert(parts, encode(key .. "") .. ":" .. encode(field)) end
-  return "{" .. table.concat(parts, ",") .. "}"
-end
-
 -- Its results have a sign, and its shifts go round after 32.
 local bit = {}
 
@@ -108,18 +77,24 @@ end
 local known = {
   KEYS = host.keys, ARGV = host.values, _G = globals, _VERSION = "Lua 5.1",
   redis = table.freeze(redis), server = redis, bit = table.freeze(bit),
-  cjson = table.freeze({ encode = encode, decode = host.decode, null = host.null }),
   math = math, string = string, table = table,
   assert = assert, error = error, getmetatable = getmetatable, ipairs = ipairs, next = next, pairs = pairs,
   pcall = function(...) return with_text(pcall(...)) end,
   rawequal = rawequal, rawget = rawget, rawset = rawset, select = select, setmetatable = setmetatable,
   tonumber = tonumber, tostring = tostring, type = type, unpack = unpack, xpcall = xpcall,
 }
-local WAYS_OUT = { cmsgpack = "; use cjson", struct = "; use string.pack" }
+local WAYS_OUT = { struct = "; use string.pack" }
+
+local function load_module(name)
+  local module = type(name) == "string" and host.module(name)
+  if not module then return nil end
+  known[name] = table.freeze(module(host))
+  return known[name]
+end
 
 table.freeze(setmetatable(globals, table.freeze({
   __index = function(_, name)
-    return known[name] or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'" .. (WAYS_OUT[name] or ""), 2)
+    return known[name] or load_module(name) or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'" .. (WAYS_OUT[name] or ""), 2)
   end,
 })))
 
