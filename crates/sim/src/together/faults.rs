@@ -21,7 +21,7 @@ pub enum Fault {
     Truncation,
     /// Regions compare their slots.
     Comparing,
-    /// The store begins at the lowest level that its workloads allow.
+    /// The store begins at the lowest level that its workloads allow, or those of them that begin with it.
     RisingLevel,
     /// One region learns of the collections after entries of them.
     LateDeclaration,

@@ -26,6 +26,8 @@ const HOURS_MS: u64 = 2 * 3_600_000;
 /// Rounds in which regions at rest must have cleared up.
 const ROUNDS_MAX: usize = 16;
 const ARCHIVED_ONE_IN: u64 = 4;
+/// Of the schedules whose level is to rise: workloads that need the newest begin only then.
+const UPGRADED_ONE_IN: u64 = 7;
 /// The other workloads join by turns, so the seeds that tests name keep their schedules.
 const DRAWN_KINDS: usize = 7;
 const TURNS: u64 = 5;
@@ -33,22 +35,18 @@ const TURNS: u64 = 5;
 /// In how many schedules each [`Kind`] of workload has met each [`Fault`].
 pub type Pairs = [[u64; Fault::ALL.len()]; Kind::ALL.len()];
 
-/// Whether every workload has met every fault that it can. One that needs the newest level sees none rise.
+/// Whether every workload has met every fault.
 #[must_use]
 pub fn have_all_met(pairs: &Pairs) -> bool {
-    Kind::ALL.into_iter().all(|kind| {
-        let drawn = kind.draw(Dice::new(0));
-        let needs_newest = drawn.is_ok_and(|workload| workload.level() == Level::NEWEST);
-        Fault::ALL.into_iter().all(|fault| {
-            pairs[kind as usize][fault as usize] > 0 || needs_newest && fault == Fault::RisingLevel
-        })
-    })
+    pairs.as_flattened().iter().all(|schedules| *schedules > 0)
 }
 
 struct World {
     dice: Dice,
     store: Trio,
     workloads: Vec<Box<dyn Workload>>,
+    /// They join the others once the store is upgraded.
+    later: Vec<Box<dyn Workload>>,
     faults: Vec<Fault>,
     /// What the store begins with, unless its level is to rise.
     level: Level,
@@ -88,6 +86,10 @@ fn simulate_among(
     if seed.is_multiple_of(ARCHIVED_ONE_IN) {
         world.archiving = Some(Archiving::new(Dice::new(!seed))?);
     }
+    if seed % UPGRADED_ONE_IN == 1 && world.faults.contains(&Fault::RisingLevel) {
+        let is_new = |workload: &mut Box<dyn Workload>| workload.level() == Level::NEWEST;
+        world.later = world.workloads.extract_if(.., is_new).collect();
+    }
     world.store.say(&format!("{kinds:?} {:?}", world.faults));
     world.play()?;
     let mut report = world.store.report;
@@ -110,6 +112,7 @@ impl World {
             dice,
             store: Trio::new(trace)?,
             workloads,
+            later: Vec::new(),
             faults,
             level: Level::NEWEST,
             met: Vec::new(),
@@ -120,14 +123,11 @@ impl World {
 
     fn play(&mut self) -> Result<(), Violation> {
         self.begin()?;
-        for _ in 0..self.dice.between(30, 150) * self.workloads.len() as u64 {
-            let place = self.dice.index(REGIONS);
-            self.step(place)?;
-            if let Some(archiving) = &mut self.archiving {
-                archiving.step(&mut self.store)?;
-            }
+        self.play_steps()?;
+        if !self.later.is_empty() {
+            self.upgrade()?;
+            self.play_steps()?;
         }
-        self.end_faults()?;
         self.rest(HOURS_MS)?;
         if let Some(archiving) = &mut self.archiving {
             archiving.check_at_rest(&mut self.store)?;
@@ -137,11 +137,31 @@ impl World {
 
     fn begin(&mut self) -> Result<(), Violation> {
         let needed = self.workloads.iter().map(|workload| workload.level()).max();
-        let level = needed.filter(|_| self.faults.contains(&Fault::RisingLevel));
-        self.store.begin(level.unwrap_or(self.level))?;
+        self.store
+            .begin(match self.faults.contains(&Fault::RisingLevel) {
+                true => needed.unwrap_or(Level::FIRST),
+                false => self.level,
+            })?;
+        self.begin_workloads(0)
+    }
+
+    /// Raises the level, unless that has happened, and begins what has waited for it.
+    fn upgrade(&mut self) -> Result<(), Violation> {
+        let (now, level) = (self.store.now(), Level::NEWEST);
+        let place = self.dice.index(REGIONS);
+        self.store.apply(place, Command::Level { now, level })?;
+        self.store.settle()?;
+        // Earlier faults have not met all workloads.
+        self.met = vec![Fault::RisingLevel];
+        let first = self.workloads.len();
+        self.workloads.append(&mut self.later);
+        self.begin_workloads(first)
+    }
+
+    fn begin_workloads(&mut self, first: usize) -> Result<(), Violation> {
         let is_late = self.faults.contains(&Fault::LateDeclaration);
         self.met.extend(is_late.then_some(Fault::LateDeclaration));
-        for workload in &mut self.workloads {
+        for workload in &mut self.workloads[first..] {
             for place in usize::from(is_late)..REGIONS {
                 workload.declare(&mut self.store, place)?;
             }
@@ -149,6 +169,18 @@ impl World {
         }
         self.store.settle()?;
         (0..REGIONS).try_for_each(|place| self.store.tell_stable(place))
+    }
+
+    /// In the end no region is away.
+    fn play_steps(&mut self) -> Result<(), Violation> {
+        for _ in 0..self.dice.between(30, 150) * self.workloads.len() as u64 {
+            let place = self.dice.index(REGIONS);
+            self.step(place)?;
+            if let Some(archiving) = &mut self.archiving {
+                archiving.step(&mut self.store)?;
+            }
+        }
+        self.end_faults()
     }
 
     fn step(&mut self, place: usize) -> Result<(), Violation> {
