@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use atoll_core::awaited::Awaited;
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{Entry, Level, SlotWrite, VersionVector};
+use atoll_core::{Dot, Entry, Level, SlotWrite, VersionVector};
 
 use super::Work;
 use crate::error::StoreError;
@@ -25,9 +25,14 @@ impl Work<'_> {
 
     /// Before the stable vector rises. A region gets entries until all members know of its removal.
     pub(super) fn note_removals(&mut self) {
-        if self.catalog.level >= Level::EIGHTH && !self.is_every_removal_stable() {
+        if self.is_removal_under_way() {
             Arc::make_mut(&mut self.retained).known_to_removed = self.next.vector.clone();
         }
+    }
+
+    /// Whether a chunk has to stay although nothing names it. No stable vector has to pass it first, so none may have noted a removal.
+    pub(super) fn keeps_chunk(&self, dot: Dot) -> bool {
+        self.is_removal_under_way() || self.awaited().may_have(dot)
     }
 
     pub(super) fn note_remade(&mut self, entry: &Entry) {
@@ -85,6 +90,10 @@ impl Work<'_> {
     /// Whether a removed region may still bring writes back.
     pub(super) fn awaits_anybody(&self) -> bool {
         self.awaited().is_anybody() || !self.is_every_removal_stable()
+    }
+
+    fn is_removal_under_way(&self) -> bool {
+        self.catalog.level >= Level::EIGHTH && !self.is_every_removal_stable()
     }
 
     fn is_every_removal_stable(&self) -> bool {

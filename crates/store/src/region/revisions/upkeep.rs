@@ -276,7 +276,7 @@ impl Work<'_> {
                 .changes
                 .iter()
                 .all(|change| stable.covers(change.dot()))
-            && !self.awaited().may_have(owner.dot);
+            && !self.keeps_chunk(owner.dot);
         let is_mine = sweep::responsible(owner.dot.replica, &self.catalog.regions)
             == Some(self.me())
             && self.may_write(now).is_ok();
