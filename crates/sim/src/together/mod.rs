@@ -340,6 +340,16 @@ mod tests {
     }
 
     #[test]
+    fn a_chunk_waits_for_a_region_that_was_let_go_since_the_last_stable_vector() {
+        assert_eq!(simulate(144_577, None).err(), None);
+    }
+
+    #[test]
+    fn a_returning_increment_shows_once_the_value_that_hid_it_is_deleted() {
+        assert_eq!(simulate(137_657, None).err(), None);
+    }
+
+    #[test]
     fn a_returning_update_may_lose_to_a_delete_that_its_region_has_heard_of() {
         assert_eq!(
             simulate(20_009, None).map(|report| report.conflicts > 0),

@@ -57,7 +57,11 @@ impl Before {
                 .any(|one| root(one) == at && one.context.is_some());
             // Of objects that were made concurrently, a delete takes those that it has seen.
             let slots = query::slots(&**store.region(place).engine(), &at.collection, &at.key)?;
-            let is_one_object = slots.iter().all(|(_, slot)| slot.siblings.len() < 2);
+            // So does one of a Map's fields, and of the kinds of one field.
+            let is_map = spec.is_some_and(|spec| spec.data_type == DataType::Map);
+            let parts = slots.iter().filter(|(path, _)| !path.is_root()).count();
+            let is_one_object =
+                slots.iter().all(|(_, slot)| slot.siblings.len() < 2) && !(is_map && parts > 1);
             let is_untouched = others
                 .iter()
                 .all(|other| is_one_object && only_deletes(other));
