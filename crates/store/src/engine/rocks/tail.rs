@@ -5,9 +5,9 @@
 //! records behind it. [`wal`] tells that from damage by what those records say.
 
 use std::{
-    fs::OpenOptions,
+    fs::{self, OpenOptions},
     io::{self, Write as _},
-    path::Path,
+    path::{Path, PathBuf},
     sync::{
         Mutex, PoisonError,
         atomic::{AtomicU64, Ordering},
@@ -36,6 +36,14 @@ struct Stretch {
     /// Until they are due again. Records count rounded down, so the zeroes are used up before there are more.
     bytes_left: usize,
     records: usize,
+    /// Where zeroes were added when it began.
+    padded: Option<Padded>,
+}
+
+struct Padded {
+    file: PathBuf,
+    /// Its length with the zeroes.
+    bytes: u64,
 }
 
 impl Default for Stretch {
@@ -43,6 +51,7 @@ impl Default for Stretch {
         Stretch {
             bytes_left: ZEROES_BYTES,
             records: 0,
+            padded: None,
         }
     }
 }
@@ -61,9 +70,13 @@ impl Tail {
             .fetch_add(wal::stored_bytes_max(bytes) as u64, Ordering::Release);
         stretch.bytes_left = stretch.bytes_left.saturating_sub(wal::HEADER + bytes);
         stretch.records += 1;
-        if stretch.bytes_left == 0 && std::mem::take(&mut *stretch).records >= RECORDS_MIN {
-            // Without zeroes, syncs only take longer.
-            stretch.bytes_left = add_zeroes(directory).unwrap_or(ZEROES_BYTES);
+        if stretch.bytes_left == 0 {
+            let ended = std::mem::take(&mut *stretch);
+            if ended.records >= RECORDS_MIN {
+                // Without zeroes, syncs only take longer.
+                let padded = newest_file(directory, ended.padded).and_then(add_zeroes);
+                *stretch = padded.unwrap_or_default();
+            }
         }
         Ok(())
     }
@@ -77,14 +90,31 @@ impl Tail {
     }
 }
 
-/// Answers how many. They go behind all that the file has, so they can overwrite nothing; RocksDB writes on at its own position.
-fn add_zeroes(directory: &Path) -> io::Result<usize> {
+/// One whose records have outgrown its zeroes is still written to. That spares listing the files of a large node.
+fn newest_file(directory: &Path, last: Option<Padded>) -> io::Result<PathBuf> {
+    let has_grown =
+        |last: &Padded| fs::metadata(&last.file).is_ok_and(|now| now.len() > last.bytes);
+    if let Some(last) = last.filter(has_grown) {
+        return Ok(last.file);
+    }
     let newest = wal::files(directory).map_err(io::Error::other)?.pop();
-    let newest = newest.ok_or(io::ErrorKind::NotFound)?;
-    let mut file = OpenOptions::new().append(true).open(newest)?;
+    Ok(newest.ok_or(io::ErrorKind::NotFound)?)
+}
+
+/// They go behind all that the file has, so they can overwrite nothing; RocksDB writes on at its own position.
+fn add_zeroes(path: PathBuf) -> io::Result<Stretch> {
+    let mut file = OpenOptions::new().append(true).open(&path)?;
+    let before = file.metadata()?.len();
     // RocksDB takes a few bytes at the end for a torn header, unless they end a block.
-    let beyond_block = file.metadata()?.len() % wal::BLOCK as u64;
-    let count = ZEROES_BYTES - usize::try_from(beyond_block).map_err(io::Error::other)?;
+    let beyond_block = usize::try_from(before % wal::BLOCK as u64).map_err(io::Error::other)?;
+    let count = ZEROES_BYTES - beyond_block;
     file.write_all(&vec![0; count])?;
-    Ok(count)
+    Ok(Stretch {
+        bytes_left: count,
+        records: 0,
+        padded: Some(Padded {
+            file: path,
+            bytes: before + count as u64,
+        }),
+    })
 }

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use super::*;
 use crate::engine::rocks::tail::ZEROES_BYTES;
-use crate::engine::rocks::wal::SECTOR;
+use crate::engine::rocks::wal::{self, SECTOR};
 
 const VALUE_BYTES: usize = 700;
 /// So many fill the log until it gets zeroes.
@@ -80,6 +80,17 @@ fn short_records_seldom_make_the_file_grow() {
     assert!(lengths.len() < 12, "{lengths:?}");
     let log = log(&rig);
     assert!(log.len() - end(&log) <= ZEROES_BYTES);
+}
+
+#[test]
+fn the_zeroes_follow_the_log_into_its_next_file() {
+    let rig = padded();
+    let first = wal_file(rig.directory.path());
+    rig.engine().flush().unwrap();
+    append(rig.engine(), SYNCED..2 * SYNCED);
+    let newest = wal::files(rig.directory.path()).unwrap().pop().unwrap();
+    let log = fs::read(&newest).unwrap();
+    assert!(newest != first && log.len() > end(&log), "{newest:?}");
 }
 
 #[test]
