@@ -15,10 +15,11 @@ import time
 import unittest
 from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 
 ROOT = Path(__file__).resolve().parent.parent
 TOOLS = Path(os.environ.get("ATOLL_E2E_TOOLS", Path.home() / ".cache/atoll/kubernetes"))
-RELEASES = {"0.2.0": "4954846", "0.3.0": "cccf6d2b"}
+RELEASES = {"0.1.0": "33ac2a2", "0.2.0": "4954846", "0.3.0": "cccf6d2b"}
 CHARTS = {"current": ROOT / "charts/atoll-store"}
 # HELM_KUBE* variables would override the test's kubeconfig.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("HELM_")}
@@ -94,6 +95,88 @@ class StoreChart(unittest.TestCase):
         self.deploy("a", "0.3.0", collections={**CARTS, "pages": {"type": "Document"}})
         self.deploy("a", collections=CARTS)
         self.expect({"carts": "a/carts"})
+
+    def test_released_examples_upgrade_without_changing_a_spec(self) -> None:
+        for version, commit in RELEASES.items():
+            for path in run("git", "-C", ROOT, "ls-tree", "--name-only", commit, "charts/atoll-store/examples/").split():
+                with self.subTest(version=version, path=path):
+                    self.setUp()
+                    values = run("git", "-C", ROOT, "show", f"{commit}:{path}")
+                    run("helm", "install", "a", CHARTS[version], "-n", self.namespace, "-f", "-", stdin=values)
+                    before = self.objects("spec")
+                    run("helm", "upgrade", "a", CHARTS["current"], "-n", self.namespace, "-f", "-", stdin=values)
+                    after = self.objects("spec")
+                    self.assertEqual({name: after.get(name) for name in before}, before)
+
+    def test_every_sample_can_be_written_as_values(self) -> None:
+        for sample in sorted((ROOT / "manifests/samples").glob("*.yaml")):
+            with self.subTest(sample.name):
+                self.setUp()
+                template = r'jsonpath=["{.kind}", "{.metadata.name}", {.spec}]{"\n"}'
+                lines = run("kubectl", "create", "--dry-run=server", "-f", sample, "-o", template).splitlines()
+                values: dict[str, Any] = {"collections": {"pages": False}, "users": {}}
+                wanted = {}
+                for kind, name, spec in map(json.loads, lines):
+                    if kind == "Service":
+                        continue
+                    wanted[f"{kind}/{name}"] = dict(spec)
+                    if kind == "GeoStore":
+                        values.update(name=name, spec=spec)
+                    else:
+                        del spec["storeRef"]
+                        values[{"Collection": "collections", "StoreUser": "users"}[kind]][name] = spec
+                self.deploy("a", **values)
+                self.assertEqual(self.objects("spec"), wanted)
+
+    def test_every_kind_has_its_own_metadata(self) -> None:
+        def entry(kind: str, **spec: object) -> dict[str, object]:
+            return {"metadata": {"labels": {"of": kind}, "annotations": {"of": kind}}, **spec}
+
+        common = {"of": "release", "team": "web"}
+        self.deploy(
+            "a", labels=common, annotations=common, metadata=entry("GeoStore")["metadata"], collections={"pages": entry("Collection")},
+            users={"web": entry("StoreUser"), "off": False}, backups={"2026": entry("StoreBackup"), "plain": {}},
+            restores={"undo": entry("StoreRestore", backup="2026", collections=["pages"])},
+        )
+        names = ("GeoStore/a", "Collection/pages", "StoreUser/web", "StoreBackup/2026", "StoreRestore/undo")
+        wanted = {name: (name.split("/")[0], "web") for name in names} | {"StoreBackup/plain": ("release", "web")}
+        for field in ("labels", "annotations"):
+            self.assertEqual({name: (found[field]["of"], found[field]["team"]) for name, found in self.objects("metadata").items()}, wanted)
+
+    def test_a_user_in_another_namespace_refers_to_the_store(self) -> None:
+        team = f"{self.namespace}-team"
+        run("kubectl", "create", "namespace", team)
+        self.deploy("a", users={"web": {}, "guest": {"metadata": {"name": "web", "namespace": team}}})
+        self.assertEqual(self.objects("spec")["StoreUser/web"], {"storeRef": {"name": "a"}})
+        self.assertEqual(self.objects("spec", team), {"StoreUser/web": {"storeRef": {"name": "a", "namespace": self.namespace}}})
+        run("helm", "uninstall", "a", "-n", self.namespace)
+        self.assertEqual(self.objects("spec", team), {})
+
+    def test_the_schema_names_the_wrong_field(self) -> None:
+        mistakes: dict[str, dict[str, Any]] = {
+            "replicas": {"spec": {"regions": [{"name": "eu", "replicas": 2}]}},
+            "type": {"collections": {"carts": {}}},
+            "pages": {"collections": {"pages": True}},
+            "prefix": {"users": {"web": {"permissions": [{"collections": ["a"], "verbs": ["Read"], "prefix": "a/"}]}}},
+        }
+        for field, values in mistakes.items():
+            with self.subTest(field), self.assertRaisesRegex(RuntimeError, f"(?s)specifications of the schema.*{field}"):
+                self.deploy("a", **values)
+
+    def test_the_schema_accepts_the_nulls_and_extra_fields_that_0_3_0_accepts(self) -> None:
+        carts = {"type": "Set", "storeRef": {"name": "ignored"}, "conflicts": None, "note": "x"}
+        values = {"spec": {"regions": [{"name": "eu", "template": None}], "note": "x"}, "collections": {"carts": carts, "pages": {}}}
+        old, new = (
+            run("kubectl", "create", "--dry-run=server", "--validate=false", "-f", "-", "-o", "jsonpath={.spec}",
+                stdin=run("helm", "template", "a", CHARTS[version], "-f", "-", stdin=json.dumps(values)))
+            for version in ("0.3.0", "current")
+        )
+        self.assertEqual(new, old)
+
+    def objects(self, field: str, namespace: str = "") -> dict[str, Any]:
+        """One field of every Atoll object, by `Kind/name`."""
+        items = json.loads(run("kubectl", "get", "atoll", "-n", namespace or self.namespace, "-o", "json"))["items"]
+        return {f"{item['kind']}/{item['metadata']['name']}": item[field] for item in items}
 
     def setUp(self) -> None:
         self.namespace = f"test-{secrets.token_hex(4)}"

@@ -48,7 +48,8 @@ FACTS = [
          has=["metadata:\n  name: a-pages", "spec:\n  name: pages", "metadata:\n  name: a-votes", "min: 0\n  name: likes"],
          lacks=["a-atoll"], chart="atoll-store"),
     Fact("64-bit integers are not rounded", "store", [], has=["to: 9007199254740993"], chart="atoll-store",
-         flags=["--set", "collections.pages.ids.ranges[0].to=9007199254740993"]),
+         flags=["--set", "collections.pages.ids.ranges[0].to=9007199254740993",
+                "--set", "collections.pages.ids.ranges[0].from=1,collections.pages.ids.ranges[0].region=eu"]),
     Fact("the sample can be refused", "store", ['collections={"pages":null}'], lacks=["pages"], chart="atoll-store"),
 ]
 

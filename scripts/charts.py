@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""What is made from the charts is what they say: their READMEs, their copy of the custom resource definitions, and
-`manifests/install.yaml`. Without arguments it compares and writes nothing; with `--write` it writes.
+"""What is made from the charts is what they say: their READMEs, their copy of the custom resource definitions, the store
+chart's values schema, and `manifests/install.yaml`. Without arguments it compares and writes nothing; with `--write` it writes.
 
 The table of a README comes from the comments `# --` in values.yaml. `install.yaml` is `helm template` of charts/atoll:
 where there is no helm, that part is left out and said to be.
@@ -14,6 +14,7 @@ import subprocess
 import sys
 
 import chart_facts
+import chart_schema
 
 CHARTS = [pathlib.Path("charts/atoll"), pathlib.Path("charts/atoll-store")]
 INSTALL = pathlib.Path("manifests/install.yaml")
@@ -30,7 +31,7 @@ def main():
     if not helm:
         print(f"SKIPPED charts and {INSTALL}: Helm is missing: run `scripts/tools.sh helm`")
         return
-    write("--write" in sys.argv, {INSTALL: install_manifest(helm)})
+    write("--write" in sys.argv, {INSTALL: install_manifest(helm), CHARTS[1] / "values.schema.json": chart_schema.generate(helm)})
     for chart in CHARTS:
         run([helm, "lint", "--strict", "--quiet", str(chart)])
         for example in sorted((chart / "examples").glob("*.yaml")):

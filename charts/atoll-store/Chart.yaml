@@ -1,6 +1,6 @@
 apiVersion: v2
 name: atoll-store
-description: A multi-region, active-active Atoll store and its collections. Requires the Atoll operator (chart atoll).
+description: A multi-region, active-active Atoll store with its collections and users. Requires the Atoll operator (chart atoll).
 type: application
 version: 0.4.0
 appVersion: 0.4.0

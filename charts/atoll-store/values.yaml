@@ -15,11 +15,22 @@ spec:
 # The chart adds a Register named `pages`, unless you set `pages` to `false` or `null`.
 collections: {}
 
+# -- Map from user name to StoreUser spec, without `storeRef`; see `kubectl explain storeuser.spec`.
+users: {}
+
+# -- Map from backup name to StoreBackup spec, such as `before-sale: {}`. Requires `spec.backup`.
+backups: {}
+
+# -- Map from object name to StoreRestore spec, without `storeRef`; see `kubectl explain storerestore.spec`.
+restores: {}
+
 # -- Prefix for the names of the Collection objects, such as `shop-`, so that several releases can share a namespace.
 # The collection names that applications use do not change.
 objectNamePrefix: ""
 
-# -- Annotations for the GeoStore and the Collections.
+# -- Annotations for every object of the release.
 annotations: {}
-# -- Labels for the GeoStore and the Collections.
+# -- Labels for every object of the release.
 labels: {}
+# -- `labels` and `annotations` for the GeoStore only.
+metadata: {}
