@@ -19,7 +19,7 @@ OBJECTS = [
     ("v1", "ConfigMap", "shop-eu", {"data": {"a": "b"}}),
     ("v1", "Service", "shop-us", {"spec": {"selector": {"app": "theirs"}, "ports": [{"port": 80}]}}),
     ("networking.k8s.io/v1", "NetworkPolicy", "shop-ap", {"spec": {"podSelector": SELECTOR}}),
-    ("policy/v1", "PodDisruptionBudget", "shop-eu", {"spec": {"selector": SELECTOR, "maxUnavailable": 1}}),
+    ("policy/v1", "PodDisruptionBudget", "shop.single-node", {"spec": {"selector": SELECTOR, "maxUnavailable": 1}}),
     ("apps/v1", "StatefulSet", "shop-us", {"spec": {"replicas": 0, "serviceName": "theirs", "selector": SELECTOR, "template": POD}}),
     ("atoll.dev/v1alpha1", "ReplicationLink", "shop.eu.us", {"spec": {"storeRef": {"name": "shop"}, "from": "us", "to": "eu"}}),
 ]

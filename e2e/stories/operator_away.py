@@ -47,7 +47,7 @@ def breaks(story):
     story.kubectl("delete", "service", "shop-us", "shop-us-nodes")
     story.kubectl("delete", "configmap", "shop-us")
     story.kubectl("delete", "secret", "shop-ca", "shop-us-tls")
-    story.kubectl("delete", "poddisruptionbudget,networkpolicy", "shop-eu")
+    story.kubectl("delete", "networkpolicy", "shop-eu")
     story.kubectl("delete", "replicationlink", "shop.eu.us")
     story.kubectl("label", "statefulset/shop-ap", "atoll.dev/region=elsewhere", "--overwrite")
     story.kubectl("label", "statefulset/shop-us", f"{LABEL}-", "atoll.dev/store-")
@@ -55,7 +55,7 @@ def breaks(story):
     change(story, "configmap/shop-eu", {"data": {"shop-eu-0.yaml": "nonsense: true"}})
     change(story, "service/shop-ap", {"spec": {"selector": {"atoll.dev/region": "mars"}}})
     change(story, "statefulset/shop-eu", {"spec": {"template": {"spec": {"terminationGracePeriodSeconds": 1}}}})
-    change(story, "poddisruptionbudget/shop-ap", {"spec": {"maxUnavailable": 3}})
+    change(story, "poddisruptionbudget/shop.single-node", {"spec": {"minAvailable": 0}})
 
 
 def change(story, what, patch):
@@ -77,7 +77,6 @@ def wanted(story):
         "a ConfigMap": exists(story, "configmap/shop-us"),
         "the CA": exists(story, "secret/shop-ca"),
         "certificates": exists(story, "secret/shop-us-tls"),
-        "a budget": exists(story, "poddisruptionbudget/shop-eu"),
         "a NetworkPolicy": exists(story, "networkpolicy/shop-eu"),
         "a link": exists(story, "replicationlink/shop.eu.us"),
         "a label": there("statefulset/shop-ap", "metadata", "labels", "atoll.dev/region"),
@@ -86,7 +85,7 @@ def wanted(story):
         "a configuration": there("configmap/shop-eu", "data"),
         "a Service's pods": there("service/shop-ap", "spec", "selector"),
         "a StatefulSet's template": there("statefulset/shop-eu", "spec", "template"),
-        "a budget's number": there("poddisruptionbudget/shop-ap", "spec", "maxUnavailable"),
+        "a budget's number": there("poddisruptionbudget/shop.single-node", "spec", "minAvailable"),
     }
 
 

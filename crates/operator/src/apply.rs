@@ -186,7 +186,10 @@ impl Applier {
         for ((kind, name), kept) in &children.made {
             let is_decided = kept.region.as_ref().is_none_or(|region| {
                 let made = plan.regions.iter().map(|made| &made.name);
-                let mut decided = made.chain(&plan.dropped);
+                // A leaving region keeps its objects, except a budget that the shared one replaces.
+                let shared = plan.shared_budget.regions.iter();
+                let shared = shared.filter(|_| *kind == Kind::PodDisruptionBudget);
+                let mut decided = made.chain(&plan.dropped).chain(shared);
                 decided.any(|decided| *decided.as_str() == **region)
             });
             let is_wanted = names.contains(&(*kind, &**name));

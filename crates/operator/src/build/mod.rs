@@ -67,15 +67,17 @@ pub fn build(declared: &Declared, plan: &Plan) -> Vec<Built> {
                 service::for_nodes(&parts),
                 service::for_clients(&parts),
                 network_policy::build(&parts),
-                disruption::build(&parts),
                 stateful_set::build(&parts, &fingerprint),
             ]
+            .into_iter()
+            .chain(disruption::for_region(&parts, &plan.shared_budget))
         })
         .collect();
     // Pods of regions that leave have it, too.
     if !all.is_empty() || !plan.kept.is_empty() {
         all.push(service_account::build(declared));
     }
+    all.extend(disruption::shared(declared, &plan.shared_budget));
     all.extend(link::build(declared));
     all.sort_by_key(|built| Kind::ALL.iter().position(|kind| *kind == built.kind));
     all

@@ -8,6 +8,7 @@
 //! lost? mended? formed? scaled? linked? joined? left? up to date?
 
 pub(crate) mod collections;
+mod disruption;
 mod forming;
 mod leaving;
 mod lost;
@@ -24,6 +25,7 @@ use atoll_api::manifest::conditions::ConditionReason;
 use atoll_api::manifest::{ByteSize, DeclaredRegion, RegionName};
 use serde::Serialize;
 
+pub use self::disruption::SharedBudget;
 pub(crate) use self::topology::declares_for_all;
 use crate::observe::{Answer, ClaimTemplate, Observed, RegionSeen};
 pub use crate::validate::Declared;
@@ -37,6 +39,9 @@ pub struct Plan {
     pub kept: BTreeSet<RegionName>,
     /// Regions that have left: their objects and volumes go.
     pub dropped: BTreeSet<RegionName>,
+    /// The disruption budget of the single-node regions.
+    #[serde(skip)]
+    pub shared_budget: SharedBudget,
     /// What may be done at any time.
     pub chores: Vec<Chore>,
     /// The one thing that is next.
@@ -237,7 +242,7 @@ impl Plan {
 pub fn plan(declared: &Declared, observed: &Observed) -> Plan {
     let world = World { declared, observed };
     let leavers: BTreeSet<RegionName> = world.leavers().into_iter().collect();
-    let (dropped, kept) = leavers
+    let (dropped, kept): (BTreeSet<_>, BTreeSet<_>) = leavers
         .into_iter()
         .partition(|region| world.has_left(region));
     let questions: [fn(&World<'_>) -> Next; 7] = [
@@ -251,8 +256,10 @@ pub fn plan(declared: &Declared, observed: &Observed) -> Plan {
     ];
     let mut answers = questions.iter().map(|ask| ask(&world));
     let next = answers.find(|next| *next != Next::Nothing);
+    let regions = world.regions();
     Plan {
-        regions: world.regions(),
+        shared_budget: disruption::shared_budget(&world, &regions, &kept),
+        regions,
         kept,
         dropped,
         chores: world.chores(),

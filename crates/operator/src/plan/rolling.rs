@@ -71,7 +71,8 @@ pub(super) fn next(world: &World<'_>) -> Next {
     {
         return held;
     }
-    in_region(world, region, objects)
+    super::disruption::postpone_restart(world, region)
+        .unwrap_or_else(|| in_region(world, region, objects))
 }
 
 /// The region that is changed first.
