@@ -6,7 +6,9 @@ import pathlib
 import secrets
 import subprocess
 
+import questions
 from parts import Client, Process, free_port, until
+from site_of_three import Site
 
 TOOLS = pathlib.Path(os.environ.get("ATOLL_E2E_TOOLS", pathlib.Path.home() / ".cache/atoll/kubernetes")) / "bin"
 STORE = {
@@ -61,6 +63,16 @@ def start(site):
     until("the operator fails", 60, lambda: b'outcome="user"' in metrics(listen))
     until("the operator acts", 60, lambda: b"atoll_operator_objects{" in metrics(listen))
     site.add_target(f"127.0.0.1:{listen}")
+
+
+def check_stalled(site: Site) -> None:
+    """The store whose name is taken is stalled, while the reconciles of both stores keep completing."""
+    until("AtollStoreStalled is pending", 60, lambda: site.query('ALERTS{alertname="AtollStoreStalled",namespace="default",atoll_store="wiki"}'))
+    stalled = [(labels["atoll_store"], labels["reason"]) for labels, _ in site.query("atoll_operator_store_stalled")]
+    assert stalled == [("wiki", "NameTaken")], stalled
+    assert questions.is_above_zero(site, "Stalled stores")
+    until("no reconcile is overdue", 90, lambda: site.value("count(atoll_operator_reconcile_overdue_seconds < 30)") == 2)
+    assert not site.query('ALERTS{alertname="AtollReconcileStuck"}')
 
 
 def metrics(port):

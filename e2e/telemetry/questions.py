@@ -4,18 +4,19 @@ import pathlib
 import re
 import sys
 
+from site_of_three import Site
+
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "scripts"))
 
 from watching import boards, check, rules  # noqa: E402
 
 VARIABLES = {
-    "$store": ["shop", "vault"], "$namespace": [""], "$region": [".+"], "$collection": [".+"], "$node": [".+"], "$job": ["atoll"],
+    "$store": ["shop", "vault", "sessions"], "$namespace": [""], "$region": [".+"], "$collection": [".+"], "$node": [".+"], "$job": ["atoll"],
 }
 # Not made here, and why.
 EXEMPT = {
     "atoll_tls_refused_total": "has a zero beside it in panels",
     "atoll_index_pending": "no collection here is of type Revisions",
-    "atoll_redis_command_duration_seconds": "no store here declares redis; tests/compat/redis reads it from a node",
     **dict.fromkeys(
         ["atoll_live_update_duration_seconds", "atoll_ephemeral_messages_total"],
         "no collection here is of type Text; tests/compat/yjs reads them from a node",
@@ -62,6 +63,13 @@ def ask(site):
             if not site.query(f"last_over_time({selector}[15m])"):
                 silent.append((where, selector))
     return asked, silent, exempt
+
+
+def is_above_zero(site: Site, title: str) -> bool:
+    """Whether each query of a panel has a positive value, which a fallback to `vector(0)` cannot provide."""
+    queries = [expr for where, expr in panels() if where.endswith(f" / {title}")]
+    assert queries, f"no panel is named {title}"
+    return all(any(value > 0 for form in forms(expr) for _, value in site.query(form)) for expr in queries)
 
 
 def forms(expr):

@@ -19,6 +19,7 @@ import questions
 import secrecy
 import traces
 import truth
+from client_errors import ClientErrors, find_span
 from parts import Load, Process, until
 from site_of_three import Site
 
@@ -67,6 +68,14 @@ def steps(site, arguments):
     yield "A damaged entry", lambda: truth.damaged_entry(site)
     cleared = {}
     yield "An incident", lambda: cleared.update(by=truth.incident(site))
+    unavailable = {"error.type": "503", "http.response.status_code": "503"}
+    yield "A 503 response is an error span", lambda: until("the span arrives", 30, lambda: find_span(site, unavailable))
+    errors = ClientErrors(site)
+    yield "A node with Redis and authentication starts", errors.start
+    yield "A failed WebSocket sign-in is counted", errors.check_websocket
+    yield "Authentication failures and Redis errors raise alerts", errors.check_alerts
+    yield "HTTP and Redis spans follow the conventions", errors.check_spans
+    yield "A stalled store raises an alert", lambda: operator_part.check_stalled(site)
     yield "Every panel and rule is asked", lambda: ask(site)
     yield "promtool looks at what is shown", lambda: lint.look(site)
     yield "Alerts end", lambda: until("all alerts of the incident end", 240, lambda: all(cleared["by"]().values()))

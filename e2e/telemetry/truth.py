@@ -136,7 +136,7 @@ def incident(site):
     firing = lambda name: site.query(f'ALERTS{{alertname="{name}",alertstate="firing"}}')
     until("AtollLinkDown fires", 240, lambda: firing("AtollLinkDown"))
     site.nodes["ap"].stop()
-    late = {"atoll-session": token, "atoll-timeout": "50ms"}
+    late = {"atoll-session": token, "atoll-timeout": "50ms", "traceparent": f"00-{'5' * 32}-{'5' * 16}-01"}
     failed = 0
     for _ in range(40):
         token = site.clients["us"].put("pages", "zqkey-late", "zqvalue-late")["atoll-session"]

@@ -62,6 +62,21 @@ OVERVIEW = Board("atoll-overview", "Atoll: Store overview", "Health, replication
         Panel("Certificate expiry", "Time until the first node certificate of each region expires.", "timeseries", "s", [(f"min by (atoll_region) (atoll_tls_certificate_expiry_seconds{{{R}}})", "{{atoll_region}}")], 8),
         Panel("Versions", "Number of nodes that run each Atoll version.", "table", "short", [(f"count by (atoll_region, service_version) (target_info{{{R}}})", "")], 8),
     ]),
+    Row("Authentication and Redis errors", [
+        Panel("Authentication failures", "Requests per second with missing, invalid or expired credentials, by protocol.", "timeseries", "reqps",
+              [(f"atoll:authentication_failures:rate5m{{{R}}} or on () vector(0)", "{{atoll_region}} {{protocol}}")]),
+        Panel("Rejected requests", "Unauthorized, forbidden and rate-limited HTTP requests per second, by authentication method.", "timeseries", "reqps",
+              [(f'sum by (outcome, by) (rate(atoll_access_requests_total{{{R},outcome!="allowed"}}[{WINDOW}])) or on () vector(0)',
+                "{{outcome}} {{by}}")]),
+        Panel("Redis error rate", "Share of Redis commands that fail, excluding authentication failures and routine errors such as `NOSCRIPT`.",
+              "timeseries", "percentunit", [(f"atoll:redis_errors:ratio5m{{{R}}} or on () vector(0)", "{{atoll_region}}")], links=["Atoll: Node"]),
+    ]),
+    Row("Upgrades", [
+        Panel("Feature level", "The lowest active feature level in each region, and the highest level that any node supports.", "timeseries", "short",
+              [(f"min by (atoll_region) (atoll_level{{{R}}})", "{{atoll_region}}"), (f"max(atoll_level_supported{{{S}}})", "supported")], 12),
+        Panel("Feature level blockers", "Old or unreachable nodes and regions that block the next level, as each region sees them.", "timeseries", "short",
+              [(f"max by (atoll_region) (atoll_level_blockers{{{R}}})", "{{atoll_region}}")], 12),
+    ]),
     Row("Anti-entropy repair, backups and expiry (TTL)", [
         Panel("Last anti-entropy check", "Longest time since all of a node's data was compared with another node.", "timeseries", "s", [(f"max by (atoll_region) (atoll_compared_age_seconds{{{R}}})", "{{atoll_region}}")], 6),
         Panel("Differences", "Records that differ between nodes, and records repaired in the last day.", "timeseries", "short", [(f"max by (atoll_region, state) (atoll_differences{{{R}}})", "{{atoll_region}} {{state}}")], 6),
@@ -156,6 +171,11 @@ NODES = Board("atoll-node", "Atoll: Node", "Requests, Raft, storage and resource
         Panel("Redis connections", "Number of open client connections.", "timeseries", "short", [(f"sum by (instance) (atoll_redis_connections{{{N}}})", "{{instance}}")], 8),
         Panel("Redis commands", "Commands per second, by result.", "timeseries", "cps", [(f"sum by (result) (rate(atoll_redis_command_duration_seconds_count{{{N}}}[{WINDOW}])) or on () vector(0)", "{{result}}")], 8),
         Panel("Redis command latency", "99th percentile. Blocking pops include their wait time.", "timeseries", "s", [(quantile(0.99, "atoll_redis_command_duration_seconds", N, "command") + " or on () vector(0)", "{{command}}")], 8),
+        Panel("Redis errors", "Failed commands per second, by error code.", "timeseries", "cps",
+              [(f"sum by (code) (rate(atoll_redis_errors_total{{{N}}}[{WINDOW}])) or on () vector(0)", "{{code}}")], 12),
+        Panel("Failing Redis commands", "Error replies per second, by command.", "timeseries", "cps",
+              [(f'sum by (command) (rate(atoll_redis_command_duration_seconds_count{{{N},result="error"}}[{WINDOW}])) or on () vector(0)',
+                "{{command}}")], 12),
     ]),
     Row("Raft", [
         Panel("Raft leader", "1 for the node that is the region's leader.", "timeseries", "short", [(f"max by (instance) (atoll_raft_leads{{{N}}})", "{{instance}}")], 8),
@@ -189,6 +209,16 @@ OPERATOR = Board("atoll-operator", "Atoll: Operator", "Leader election, reconcil
         Panel("Writes to the API server", "Writes per second, by object kind.", "timeseries", "wps", [(f"sum by (kind) (rate(atoll_operator_writes_total{{{O}}}[{WINDOW}])) or vector(0)", "{{kind}}")], 8),
         Panel("Changes to running stores", "Changes since the operator started, by reason.", "timeseries", "short", [(f"sum by (reason) (atoll_operator_actions_total{{{O}}}) or vector(0)", "{{reason}}")], 8),
         Panel("Managed objects", "Kubernetes objects that the operator manages, by kind.", "timeseries", "short", [(f"sum by (kind) (atoll_operator_objects{{{O}}})", "{{kind}}")], 8),
+    ]),
+    Row("Stalled reconciles", [
+        Panel("Stalled stores", "1 while a GeoStore has the condition `Stalled`, with the reason.", "timeseries", "short",
+              [(f"max by (atoll_namespace, atoll_store, reason) (atoll_operator_store_stalled{{{O}}}) or on () vector(0)",
+                "{{atoll_namespace}}/{{atoll_store}} {{reason}}")]),
+        Panel("Overdue reconciles", "Time for which a reconcile has been due without completing, for the ten most delayed stores.", "timeseries", "s",
+              [(f"topk(10, max by (atoll_namespace, atoll_store) (atoll_operator_reconcile_overdue_seconds{{{O}}}))",
+                "{{atoll_namespace}}/{{atoll_store}}")]),
+        Panel("Pending watches", "Watches that have not completed their initial list. Reconciles wait for these watches.", "timeseries", "short",
+              [(f"max(atoll_operator_watches_pending{{{O}}})", "pending")]),
     ]),
 ])
 

@@ -9,7 +9,7 @@ KEYWORDS = {
 }
 FUNCTIONS = {
     "sum", "max", "min", "avg", "count", "group", "topk", "rate", "increase", "histogram_quantile", "max_over_time", "sum_over_time",
-    "predict_linear", "clamp_min", "abs", "vector", "changes", "label_replace", "time", "quantile", "delta",
+    "min_over_time", "predict_linear", "clamp_min", "abs", "vector", "changes", "label_replace", "time", "quantile", "delta",
 }
 LISTS = r"\b(by|without|on|ignoring|group_left|group_right)\s*\(([^()]*)\)"
 

@@ -81,6 +81,10 @@ NODE = [
            "Time from starting a Redis command to its reply. `result` is `ok`, `error`, or `closed` if the connection closed without a "
            "reply.", "about `atoll_raft_commit_seconds` for writes; blocking pops include their wait",
            "check the Raft commit latency, and look for large keys"),
+    Metric("atoll_redis_errors_total", "counter", "commands", ["code"],
+           "Failed Redis commands, by error code, such as `WRONGTYPE`. `_OTHER` is a custom code of a script. If the connection closed "
+           "without a reply, the code is `interrupted` for a blocking command and `closed` otherwise. Errors inside the reply to a "
+           "successful `EXEC` are not counted.", "few", "[AtollRedisErrors](runbooks/AtollRedisErrors.md)"),
     Metric("atoll_ephemeral_messages_total", "counter", "messages", ["result"],
            "Editor cursor and Redis Pub/Sub messages between nodes, by result. The results are `sent`, `received`, `duplicate` (also "
            "arrived over a second route) and `dropped`.", "no `dropped`",
@@ -145,10 +149,15 @@ NODE = [
            "[require authentication](access.md)"),
     Metric("atoll_access_requests_total", "counter", "requests", ["by", "outcome"],
            "Requests to a store that has users, by authentication method and outcome. The outcomes are `allowed`, `unauthorized`, "
-           "`forbidden` and `limited`.", "nearly all `allowed`",
-           "[the audit log](access.md#errors-and-the-audit-log) identifies the clients"),
+           "`forbidden` and `limited`. A failed sign-in on an open WebSocket also counts as `unauthorized`.", "nearly all `allowed`",
+           "[AtollAuthenticationFailing](runbooks/AtollAuthenticationFailing.md)"),
     Metric("atoll_level", "gauge", "", [], "The store's feature level, which determines the features and formats in use.",
            "the same on all nodes", "`atoll status` shows who has not been [upgraded](upgrades.md) yet"),
+    Metric("atoll_level_supported", "gauge", "", [], "The highest feature level that this node supports.", "equal to `atoll_level`",
+           "an [upgrade](upgrades.md) or its rollback window is in progress"),
+    Metric("atoll_level_blockers", "gauge", "", [],
+           "Nodes of this region, and other regions, that block the next feature level. Always 0 on followers.", "0",
+           "[AtollFeatureLevelBlocked](runbooks/AtollFeatureLevelBlocked.md)"),
     Metric("atoll_objective_lag_seconds", "gauge", "s", [], "Configured replication lag objective (`objectives.maxLag`).", "as configured",
            ""),
     Metric("atoll_objective_clock_skew_seconds", "gauge", "s", [], "Configured clock skew limit (`objectives.maxClockSkew`).",
@@ -207,6 +216,16 @@ OPERATOR = [
     Metric("atoll_operator_queue_depth", "gauge", "stores", [], "Changed stores that are waiting to be reconciled.", "0",
            "raise `--concurrency`"),
     Metric("atoll_operator_stores", "gauge", "stores", [], "Stores that the operator manages.", "as configured", ""),
+    Metric("atoll_operator_store_stalled", "gauge", "", ["atoll_namespace", "atoll_store", "reason"],
+           "1 for each store whose `Stalled` condition is true, with the condition's reason.", "absent",
+           "[AtollStoreStalled](runbooks/AtollStoreStalled.md)"),
+    Metric("atoll_operator_reconcile_overdue_seconds", "gauge", "s", ["atoll_namespace", "atoll_store"],
+           "Time for which a reconcile of the store has been due without completing. A reconcile that returns an error has completed, "
+           "but one that exceeds its time limit has not.", "0, or up to a minute between retries",
+           "[AtollReconcileStuck](runbooks/AtollReconcileStuck.md)"),
+    Metric("atoll_operator_watches_pending", "gauge", "watches", [],
+           "Watches that have not completed their initial list. Reconciles wait for these watches.", "0",
+           "[AtollReconcileStuck](runbooks/AtollReconcileStuck.md)"),
     Metric("atoll_operator_regions", "gauge", "", ["atoll_namespace", "atoll_region", "atoll_store"],
            "1 for each region declared in a store.", "as configured", ""),
     Metric("atoll_operator_objects", "gauge", "objects", ["kind"], "Kubernetes objects that the operator manages, by kind.",

@@ -20,8 +20,24 @@ LINK = f"{STORE}, link_from, link_to"
 OPERATOR = "namespace, job"
 # Of clients: not probes, and not Prometheus itself.
 ASKED = 'http_route=~"/(v1|couch)/.*"'
+REDIS_UNAUTHENTICATED = "NOAUTH|WRONGPASS"
+# Healthy clients cause these: script loading, protocol negotiation, errors that scripts define, and cancelled blocking commands.
+REDIS_EXPECTED = "NOSCRIPT|NOPROTO|_OTHER|interrupted"
+
+
+def in_store_namespace(expr: str) -> str:
+    """Replaces the operator's namespace with the store's, so that an alert is routed and shown with the store's other alerts."""
+    return f'label_replace({expr}, "namespace", "$1", "atoll_namespace", "(.+)")'
+
 
 RECORDS = [
+    Record("atoll:authentication_failures:rate5m",
+           f'label_replace(sum by ({REGION}) (rate(atoll_access_requests_total{{outcome="unauthorized"}}[5m])), "protocol", "http", "", "") or '
+           f'label_replace(sum by ({REGION}) (rate(atoll_redis_errors_total{{code=~"{REDIS_UNAUTHENTICATED}"}}[5m])), "protocol", "redis", "", "")',
+           f"{REGION}, protocol"),
+    Record("atoll:redis_errors:ratio5m",
+           f'sum by ({REGION}) (rate(atoll_redis_errors_total{{code!~"{REDIS_UNAUTHENTICATED}|{REDIS_EXPECTED}"}}[5m])) / '
+           f"(sum by ({REGION}) (rate(atoll_redis_command_duration_seconds_count[5m])) > 0)", REGION),
     Record("atoll:link_lag_seconds", f"max by ({LINK}) (atoll_replication_lag_seconds)", LINK),
     Record("atoll:conflicts:rate5m",
            f"sum by ({REGION}, collection) (max by ({REGION}, collection, kind, outcome) (rate(atoll_conflicts_total[5m])))",
@@ -64,6 +80,8 @@ R = f'{S},atoll_region="eu"'
 N = 'namespace="team"'
 O = 'namespace="operators",job="atoll"'
 L = f'{S},link_from="us",link_to="eu"'
+MANAGED = f'{O},atoll_namespace="team",{S}'
+REDIS_TRAFFIC = {f"atoll_redis_command_duration_seconds_count{{{R}}}": "0+600x40"}
 
 ALERTS = [
     Alert("AtollLagAboveObjective",
@@ -188,6 +206,29 @@ ALERTS = [
           {f'atoll_http_server_request_duration_seconds_count{{{R},http_request_method="PUT",http_route="/v1/x",http_response_status_code="503"}}': "0+60x20",
            f'atoll_http_server_request_duration_seconds_count{{{R},http_request_method="PUT",http_route="/v1/x",http_response_status_code="200"}}': "0+60x60"}, "18m",
           {f'atoll_http_server_request_duration_seconds_count{{{R},http_request_method="PUT",http_route="/v1/x",http_response_status_code="503"}}': "1200x30"}, "40m"),
+    Alert("AtollAuthenticationFailing", "atoll:authentication_failures:rate5m > 0.1", "10m", "warning",
+          'Region {{ $labels.atoll_region }} has {{ $value | printf "%.1f" }} {{ $labels.protocol }} authentication failures per second',
+          {f'atoll_access_requests_total{{{R},by="password",outcome="unauthorized"}}': "0+10x20"}, "18m",
+          {f'atoll_access_requests_total{{{R},by="password",outcome="unauthorized"}}': "200x20"}, "30m"),
+    Alert("AtollRedisErrors", f"atoll:redis_errors:ratio5m > 0.05 unless on ({REGION}) atoll:region:state >= 3", "5m", "warning",
+          "{{ $value | humanizePercentage }} of the Redis commands in region {{ $labels.atoll_region }} fail",
+          {f'atoll_redis_errors_total{{{R},code="TRYAGAIN"}}': "0+60x20", **REDIS_TRAFFIC}, "18m",
+          {f'atoll_redis_errors_total{{{R},code="TRYAGAIN"}}': "1200x20"}, "30m"),
+    Alert("AtollFeatureLevelBlocked",
+          # Only leaders report blockers, so the range bridges elections.
+          f"(max by ({STORE}) (max_over_time(atoll_level_blockers[5m])) > 0 or max by ({STORE}) (atoll_level) > min by ({STORE}) (atoll_level)) "
+          f"unless on ({STORE}) min_over_time(atoll:region:state[5m]) >= 3", "2h", "warning",
+          "The upgrade of store {{ $labels.atoll_store }} is incomplete: some nodes cannot move to the next feature level",
+          {f"atoll_level_blockers{{{R}}}": "1x60 0 1x70"}, "125m", {f"atoll_level_blockers{{{R}}}": "0x20"}, "145m"),
+    Alert("AtollStoreStalled", f"max by ({STORE}) ({in_store_namespace('atoll_operator_store_stalled')}) == 1", "10m", "warning",
+          "GeoStore {{ $labels.namespace }}/{{ $labels.atoll_store }} is Stalled and needs manual intervention",
+          {f'atoll_operator_store_stalled{{{MANAGED},reason="NameTaken"}}': "1x15"}, "12m",
+          {f'atoll_operator_store_stalled{{{MANAGED},reason="NameTaken"}}': "stale"}, "18m"),
+    Alert("AtollReconcileStuck",
+          f"max by ({OPERATOR}) (atoll_operator_reconcile_overdue_seconds) > 300 or max by ({OPERATOR}) (atoll_operator_watches_pending) > 0",
+          "5m", "warning", "The operator is active, but has stopped completing the reconciles of at least one store",
+          {f"atoll_operator_reconcile_overdue_seconds{{{MANAGED}}}": "0+60x15"}, "12m",
+          {f"atoll_operator_reconcile_overdue_seconds{{{MANAGED}}}": "0x10"}, "18m"),
     Alert("AtollTelemetryDropped",
           f'sum by ({REGION}, signal) (rate(atoll_telemetry_items_total{{result="dropped"}}[5m])) > 0', "10m", "info",
           "Region {{ $labels.atoll_region }} is dropping {{ $labels.signal }}, because the collector is unreachable or too slow",
@@ -223,6 +264,27 @@ def split(is_dead: bool) -> dict[str, str]:
 
 
 CASES = [
+    *(Case(alert, "wrong Redis passwords cause only the authentication alert",
+           {f'atoll_redis_errors_total{{{R},code="WRONGPASS"}}': "0+300x20", **REDIS_TRAFFIC}, {"18m": 1})
+      for alert in (".*", "AtollAuthenticationFailing")),
+    Case("AtollAuthenticationFailing", "occasional failures and missing permissions do not fire",
+         {f'atoll_access_requests_total{{{R},outcome="unauthorized"}}': "0+2x20",
+          f'atoll_access_requests_total{{{R},outcome="forbidden"}}': "0+600x20"}, {"18m": 0}),
+    Case("AtollRedisErrors", "errors of healthy clients do not fire",
+         {f'atoll_redis_errors_total{{{R},code="{code}"}}': "0+100x20" for code in ("NOSCRIPT", "interrupted")} | REDIS_TRAFFIC, {"18m": 0}),
+    Case("AtollRedisErrors", "a region without a leader has its own alert",
+         {f'atoll_redis_errors_total{{{R},code="LOADING"}}': "0+600x20", f"atoll_raft_leads{{{R}}}": "0x20", **REDIS_TRAFFIC}, {"18m": 0}),
+    Case("AtollFeatureLevelBlocked", "a long rollback window does not fire",
+         {f"atoll_level{{{R}}}": "9x150", f"atoll_level_supported{{{R}}}": "10x150", f"atoll_level_blockers{{{R}}}": "1x10 0x140"}, {"140m": 0}),
+    Case("AtollFeatureLevelBlocked", "a region stays at a lower level",
+         {f"atoll_level{{{R}}}": "9x150", f'atoll_level{{{S},atoll_region="us"}}': "10x150"}, {"60m": 0, "140m": 1}),
+    Case("AtollStoreStalled", "a new reason does not restart the wait, and namespaces are separate",
+         {f'atoll_operator_store_stalled{{{MANAGED},reason="NameTaken"}}': "1x5 stale",
+          f'atoll_operator_store_stalled{{{MANAGED},reason="Refused"}}': "_x6 1x10",
+          f'atoll_operator_store_stalled{{{O},atoll_namespace="other",{S},reason="Refused"}}': "1x15"}, {"8m": 0, "12m": 2}),
+    Case("AtollReconcileStuck", "the initial list never completes", {f"atoll_operator_watches_pending{{{O}}}": "1x10"}, {"2m": 0, "8m": 1}),
+    Case("AtollReconcileStuck", "waiting for a retry does not fire",
+         {f"atoll_operator_reconcile_overdue_seconds{{{MANAGED}}}": "60x20", f"atoll_operator_watches_pending{{{O}}}": "0x20"}, {"18m": 0}),
     Case(".*", "a cut is one alert", split(is_dead=False), {"2m": 0, "20m": 1}),
     Case("AtollRegionsCutOff", "which is this one", split(is_dead=False), {"20m": 1}),
     Case(".*", "a dead region is one alert", split(is_dead=True), {"2m": 0, "20m": 1}),

@@ -2,6 +2,10 @@
 groups:
   - name: atoll.records
     rules:
+      - record: atoll:authentication_failures:rate5m
+        expr: 'label_replace(sum by (namespace, atoll_store, atoll_region) (rate(atoll_access_requests_total{outcome="unauthorized"}[5m])), "protocol", "http", "", "") or label_replace(sum by (namespace, atoll_store, atoll_region) (rate(atoll_redis_errors_total{code=~"NOAUTH|WRONGPASS"}[5m])), "protocol", "redis", "", "")'
+      - record: atoll:redis_errors:ratio5m
+        expr: 'sum by (namespace, atoll_store, atoll_region) (rate(atoll_redis_errors_total{code!~"NOAUTH|WRONGPASS|NOSCRIPT|NOPROTO|_OTHER|interrupted"}[5m])) / (sum by (namespace, atoll_store, atoll_region) (rate(atoll_redis_command_duration_seconds_count[5m])) > 0)'
       - record: atoll:link_lag_seconds
         expr: 'max by (namespace, atoll_store, link_from, link_to) (atoll_replication_lag_seconds)'
       - record: atoll:conflicts:rate5m
@@ -212,6 +216,41 @@ groups:
         annotations:
           summary: '{{ $value | humanizePercentage }} of the requests to region {{ $labels.atoll_region }} fail'
           runbook: 'atoll doctor explain AtollRequestsFailing'
+      - alert: AtollAuthenticationFailing
+        expr: 'atoll:authentication_failures:rate5m > 0.1'
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Region {{ $labels.atoll_region }} has {{ $value | printf "%.1f" }} {{ $labels.protocol }} authentication failures per second'
+          runbook: 'atoll doctor explain AtollAuthenticationFailing'
+      - alert: AtollRedisErrors
+        expr: 'atoll:redis_errors:ratio5m > 0.05 unless on (namespace, atoll_store, atoll_region) atoll:region:state >= 3'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the Redis commands in region {{ $labels.atoll_region }} fail'
+          runbook: 'atoll doctor explain AtollRedisErrors'
+      - alert: AtollFeatureLevelBlocked
+        expr: '(max by (namespace, atoll_store) (max_over_time(atoll_level_blockers[5m])) > 0 or max by (namespace, atoll_store) (atoll_level) > min by (namespace, atoll_store) (atoll_level)) unless on (namespace, atoll_store) min_over_time(atoll:region:state[5m]) >= 3'
+        for: 2h
+        labels: { severity: warning }
+        annotations:
+          summary: 'The upgrade of store {{ $labels.atoll_store }} is incomplete: some nodes cannot move to the next feature level'
+          runbook: 'atoll doctor explain AtollFeatureLevelBlocked'
+      - alert: AtollStoreStalled
+        expr: 'max by (namespace, atoll_store) (label_replace(atoll_operator_store_stalled, "namespace", "$1", "atoll_namespace", "(.+)")) == 1'
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: 'GeoStore {{ $labels.namespace }}/{{ $labels.atoll_store }} is Stalled and needs manual intervention'
+          runbook: 'atoll doctor explain AtollStoreStalled'
+      - alert: AtollReconcileStuck
+        expr: 'max by (namespace, job) (atoll_operator_reconcile_overdue_seconds) > 300 or max by (namespace, job) (atoll_operator_watches_pending) > 0'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The operator is active, but has stopped completing the reconciles of at least one store'
+          runbook: 'atoll doctor explain AtollReconcileStuck'
       - alert: AtollTelemetryDropped
         expr: 'sum by (namespace, atoll_store, atoll_region, signal) (rate(atoll_telemetry_items_total{result="dropped"}[5m])) > 0'
         for: 10m

@@ -8,6 +8,7 @@ macro_rules! pages {
 }
 
 const PAGES: &[(&str, &str)] = pages![
+    "AuthenticationFailing",
     "BackupBehind",
     "CannotLeave",
     "CertificateExpiring",
@@ -21,6 +22,7 @@ const PAGES: &[(&str, &str)] = pages![
     "DiskFilling",
     "DiskFullSoon",
     "EntryQuarantined",
+    "FeatureLevelBlocked",
     "FileDamaged",
     "HomeAway",
     "JoinWaits",
@@ -37,6 +39,8 @@ const PAGES: &[(&str, &str)] = pages![
     "NotRedundant",
     "OperatorDown",
     "OperatorFailing",
+    "ReconcileStuck",
+    "RedisErrors",
     "RegionLetGo",
     "RegionSilent",
     "RegionsCutOff",
@@ -44,6 +48,7 @@ const PAGES: &[(&str, &str)] = pages![
     "RequestsFailing",
     "RolledBack",
     "RulesPending",
+    "StoreStalled",
     "TelemetryDropped",
     "TwoStores",
     "UnknownCa",

@@ -144,6 +144,10 @@ impl Data {
         );
         let addresses = node.addresses_of(home);
         for turn in (first..first + addresses.len()).map(|turn| turn % addresses.len()) {
+            let mut span = self.metrics().traces().forwarded_write(&addresses[turn]);
+            if is_safe {
+                span.discard();
+            }
             let error = match client
                 .call(
                     &addresses[turn],
@@ -162,8 +166,10 @@ impl Data {
                 .insert(home.clone(), (client.clone(), turn + 1));
             // A node that has acted answers 200, with the outcome in the body.
             if !is_safe && error.reason().is_none() && !error.is_unsent() {
+                span.set_error(CallError::Unanswered.error_type());
                 return Err(CallError::Unanswered);
             }
+            span.set_error(CallError::NotTaken.error_type());
         }
         Err(CallError::NotTaken)
     }

@@ -42,6 +42,18 @@ pub(super) enum CallError {
     Unanswered,
 }
 
+impl CallError {
+    /// The value of the span attribute `error.type`.
+    pub(super) fn error_type(self) -> &'static str {
+        match self {
+            CallError::Unsupported => "unsupported",
+            CallError::Overloaded => "overloaded",
+            CallError::NotTaken => "not_delivered",
+            CallError::Unanswered => "no_response",
+        }
+    }
+}
+
 /// Pauses before the next attempt; `false` when no time is left for one.
 pub async fn pause_before_retry(until: Instant) -> bool {
     let has_time = Instant::now() + RETRY_AFTER < until;

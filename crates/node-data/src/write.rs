@@ -56,7 +56,14 @@ impl Data {
         let error = loop {
             let attempt = match self.other_leader(until).await {
                 Ok(None) => Ok(self.commit(write.clone()).await.into()),
-                Ok(Some(leader)) => self.send(&leader, write).await,
+                Ok(Some(leader)) => {
+                    let mut span = self
+                        .metrics()
+                        .traces()
+                        .forwarded_write(&leader.node.address);
+                    let sent = self.send(&leader, write).await;
+                    sent.inspect_err(|error| span.set_error(error.error_type()))
+                }
                 Err(error) => break error,
             };
             match attempt {

@@ -97,6 +97,14 @@ impl Visit {
         }
     }
 
+    /// The URL scheme of the connection to this node.
+    pub(super) fn scheme(&self) -> &'static str {
+        match &self.arrival {
+            Some(arrival) if arrival.is_by_tls => "https",
+            _ => "http",
+        }
+    }
+
     pub(super) fn matter(&self) -> Option<Matter> {
         self.matter
     }

@@ -43,6 +43,7 @@ use atoll_node_host::tls::NodeTls;
 pub use self::body::UNCOUNTED_BYTES;
 pub use self::bounds::BODY_TIMEOUT;
 pub use self::bounds::Bounds;
+pub use self::observe::method_name;
 pub use self::problem::Refused;
 pub use self::protocol::{Mounted, Protocol, mount};
 pub use self::server::{Entrance, answer_while_starting, serve};

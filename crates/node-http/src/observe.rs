@@ -89,7 +89,7 @@ where
         let is_admitted = (active.count() <= http.bounds().requests || !P::is_bounded(uri.path()))
             && !(is_spare && visit.matter() == Some(Matter::Data));
         let traces = http.data().metrics().traces();
-        let (current, followed) = traces.request(request.headers(), method, route);
+        let (current, followed) = traces.request(request.headers(), method, route, visit.scheme());
         let region = &http.data().identity().region;
         let span = tracing::debug_span!("request", %region, route, method);
         let refused = refused.or_else(|| (!is_admitted).then(too_many));
@@ -203,7 +203,7 @@ fn too_many() -> Refused {
 }
 
 /// The method's name; those that are not known share one, so that clients cannot make up series.
-fn method_name(method: &Method) -> &'static str {
+pub fn method_name(method: &Method) -> &'static str {
     match *method {
         Method::GET => "GET",
         Method::HEAD => "HEAD",

@@ -110,7 +110,8 @@ impl Conversation {
         };
         if let Some(key) = key {
             let data = conversation.credentials.sign_in("").await?;
-            conversation.join(None, key, data).await?;
+            let joined = conversation.join(None, key, data).await;
+            joined.map_err(|close| conversation.credentials.count_failure("anonymous", close))?;
         }
         Ok(conversation)
     }
@@ -239,7 +240,8 @@ impl Conversation {
             ""
         };
         let data = self.credentials.sign_in(token).await?;
-        let id = self.join(Some(name.into()), key, data).await?;
+        let joined = self.join(Some(name.into()), key, data).await;
+        let id = joined.map_err(|close| self.credentials.count_failure("anonymous", close))?;
         self.answer(id, message, heard).await
     }
 

@@ -10,7 +10,7 @@ use atoll_node_access::{Shown, is_jwt};
 use atoll_node_data::Data;
 use atoll_node_http::{Http, Refused, cookie, path};
 
-use super::close::Close;
+use super::close::{Close, Code};
 
 /// What a handshake has said.
 pub(super) struct Credentials {
@@ -61,11 +61,21 @@ impl Credentials {
             .or(self.token.as_deref());
         match (token, &self.refused) {
             (Some(token), _) => {
-                Ok(Box::pin(self.data.sign_in(Shown::Secret(token), self.from)).await?)
+                let shown = Shown::Secret(token);
+                let signed_in = Box::pin(self.data.sign_in(shown, self.from)).await;
+                signed_in.map_err(|error| self.count_failure(shown.by(), error.into()))
             }
-            (None, Some(refused)) => Err(refused.clone().into()),
+            (None, Some(refused)) => Err(self.count_failure("anonymous", refused.clone().into())),
             (None, None) => Ok(self.data.clone()),
         }
+    }
+
+    /// Counts `close` if it is an authentication failure. The HTTP layer sees only the successful handshake.
+    pub(super) fn count_failure(&self, by: &'static str, close: Close) -> Close {
+        if close.code == Code::Unauthorized {
+            self.data.metrics().access(by, "unauthorized");
+        }
+        close
     }
 
     pub(super) fn data(&self) -> &Data {

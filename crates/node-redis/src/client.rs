@@ -10,6 +10,7 @@ use atoll_core::Dot;
 use atoll_core::types::mixed::{Call, Protocol, Reply, Scope, names, numbers};
 use atoll_node_access::{Arrival, Caller, Deed, Guest, Shown};
 use atoll_node_data::{Data, DataError};
+use atoll_node_host::telemetry::OperationSpan;
 
 use crate::refusals::{self, Answer, Refused, SYNTAX, lower};
 use crate::{Redis, about};
@@ -125,6 +126,11 @@ impl Client {
             Err(Refused::Error(error)) => Ok(Reply::Error(error).encoded(self.protocol)),
             other => other,
         }
+    }
+
+    /// Starts the span of commands that run together.
+    pub(crate) fn span(&self, commands: impl IntoIterator<Item = &'static str>) -> OperationSpan {
+        self.data.metrics().traces().redis(self.database, commands)
     }
 
     /// Measures a command, and audits its refusal.

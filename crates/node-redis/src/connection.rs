@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use atoll_core::types::mixed::{Call, Effect, Reply};
 use atoll_node_access::Guest;
+use atoll_node_host::telemetry::OperationSpan;
 use atoll_node_host::tls::{self, NodeTls};
 
 use crate::client::Client;
@@ -17,7 +18,7 @@ use crate::refusals::{self, Answer, Refused};
 use crate::socket::Socket;
 use crate::subscribing::Subscriptions;
 use crate::transaction::Transaction;
-use crate::{Redis, about};
+use crate::{Redis, about, telemetry};
 
 /// Of a pipeline, so many commands are one entry; and so many bytes, which the last one may go beyond.
 const GROUP_MAX: usize = 256;
@@ -147,11 +148,19 @@ impl Connection {
                 other => other,
             };
             self.answer_row(std::mem::take(&mut row)).await?;
+            let (mut span, queued) = (self.client.span([name]), self.transaction.queued());
+            if name == "exec" {
+                span.set_batch_size(queued);
+            }
             let answer = match call {
-                Ok(call) => Box::pin(self.answer(call)).await,
+                Ok(call) => span.within(Box::pin(self.answer(call))).await,
                 Err(refused) => Err(self.transaction.spoil(name, refused)),
             };
-            self.conclude(name, began, answer).await?;
+            if self.transaction.queued() > queued {
+                // The command has not run yet. The span of `EXEC` covers it.
+                span.discard();
+            }
+            self.conclude(name, began, &mut span, answer).await?;
         }
         self.answer_row(row).await
     }
@@ -179,10 +188,17 @@ impl Connection {
         &mut self,
         command: &'static str,
         began: Instant,
+        span: &mut OperationSpan,
         answer: Answer<Bytes>,
     ) -> Answer<()> {
         let reply = self.client.or_error(answer);
         self.client.note(command, began, reply.as_deref().ok());
+        telemetry::record(
+            self.client.data.metrics(),
+            span,
+            command,
+            reply.as_deref().ok(),
+        );
         self.socket.output.extend_from_slice(&reply?);
         if self.socket.is_full() {
             self.count_memory()?;

@@ -10,6 +10,7 @@
 //! | [`subscribing`] | a client's part in [`channels`] |
 //! | [`client`], [`about`] | who asks, and what the node says of itself |
 //! | [`refusals`] | every error in Redis' words |
+//! | [`telemetry`] | error codes for metrics and spans |
 
 mod about;
 mod blocking;
@@ -27,6 +28,7 @@ mod scripts;
 mod sharing;
 mod socket;
 mod subscribing;
+mod telemetry;
 mod transaction;
 
 use std::sync::Arc;

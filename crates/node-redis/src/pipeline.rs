@@ -1,5 +1,6 @@
 //! Commands on keys. Those that come in a row are one batch, and so one sync.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -22,19 +23,23 @@ impl Connection {
             return Ok(());
         }
         let (began, batch) = (Instant::now(), self.client.batch(calls));
-        let row = match self.client.may_share(&batch.calls) {
+        let mut span = self
+            .client
+            .span(batch.calls.iter().map(|call| call.command.name));
+        // A log entry carries one trace context, so a sampled write gets its own entry.
+        let row = match span.context().is_none() && self.client.may_share(&batch.calls) {
             true => Box::pin(self.client.run_shared(&batch)).await,
-            false => self.client.run_row(&batch).await,
+            false => span.within(pin!(self.client.run_row(&batch))).await,
         };
         let mut row = row.map(Vec::into_iter);
         for call in batch.calls {
             let name = call.command.name;
             let answer = match row.as_mut().map(Iterator::next) {
                 Ok(Some(reply)) => Ok(reply),
-                Ok(None) => Box::pin(self.client.run_one(call)).await,
+                Ok(None) => span.within(Box::pin(self.client.run_one(call))).await,
                 Err(refused) => Err(refused.clone()),
             };
-            self.conclude(name, began, answer).await?;
+            self.conclude(name, began, &mut span, answer).await?;
         }
         Ok(())
     }

@@ -28,6 +28,11 @@ impl Transaction {
         self.calls.is_some()
     }
 
+    /// The number of commands that wait for `EXEC`.
+    pub(crate) fn queued(&self) -> usize {
+        self.calls.as_ref().map_or(0, Vec::len)
+    }
+
     pub(crate) fn open(&mut self) -> Answer<Reply> {
         if self.is_open() {
             return Err("ERR MULTI calls can not be nested".into());

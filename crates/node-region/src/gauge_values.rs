@@ -19,6 +19,7 @@ use atoll_node_host::tls::NodeTls;
 
 impl LocalRegion {
     pub fn gauges(&self) -> Gauges {
+        let level = self.level_status();
         let catalog = self.published.catalog();
         let shown = |replica: ReplicaId| catalog.regions.shown(replica);
         let now = self.clock.elapsed();
@@ -40,7 +41,9 @@ impl LocalRegion {
             applied: (catalog.regions.present())
                 .map(|member| (shown(member.replica), self.vector().get(member.replica)))
                 .collect(),
-            level: catalog.level.0,
+            level: level.now,
+            level_supported: level.next.unwrap_or(level.now),
+            level_blockers: level.waiting_for.len() as u64,
             majority: (self.majority_status())
                 .filter(|_| self.group.leads())
                 .map(|status| MajorityGauge {

@@ -48,8 +48,15 @@ pub(super) async fn replay(
         .get()
         .map(atoll_node_http::authorize::vouching_for);
     headers.insert(FORWARDED, caller.unwrap_or(HeaderValue::from_static("1")));
+    let route = parts
+        .extensions
+        .get()
+        .map_or("/REDACTED", MatchedPath::as_str);
+    let method = atoll_node_http::method_name(&parts.method);
+    let traces = http.data().metrics().traces();
+    let mut span = traces.http_client(method, &leader.address, route);
     // Its span there is below the one here.
-    if let Some(here) = otlp::current()
+    if let Some(here) = span.context().or_else(otlp::current)
         && let Ok(here) = HeaderValue::from_bytes(&here.traceparent())
     {
         headers.insert(TRACEPARENT, here);
@@ -70,11 +77,14 @@ pub(super) async fn replay(
     let answer = answer.map_err(|error| {
         tracing::debug!(%error, leader = %leader.name, "the leader did not respond to a forwarded request");
         if error.is_unsent() {
+            span.set_error("not_delivered");
             Lost::Unsent
         } else {
+            span.set_error("no_response");
             Lost::Sent
         }
     })?;
+    span.set_http_status(answer.status.as_u16());
     if answer.status == StatusCode::SERVICE_UNAVAILABLE {
         return refusal(answer).await;
     }

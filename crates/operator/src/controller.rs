@@ -287,7 +287,11 @@ async fn reconcile(store: Arc<GuardedStore>, context: Arc<Context>) -> Result<Ac
         }
     };
     let outcome = match tokio::time::timeout(PASS_WITHIN, pass).await {
-        Ok(outcome) => outcome,
+        Ok(outcome) => {
+            let next_in = outcome.as_ref().ok().copied().unwrap_or_default();
+            tools.applier.metrics.completed(&named, next_in);
+            outcome
+        }
         Err(_) => Err(PassError::Late {
             what: "reconcile".to_owned(),
             within: PASS_WITHIN,

@@ -1,17 +1,44 @@
 //! How the operator itself is doing, as metrics.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
+use kube::ResourceExt as _;
 use prometheus::{
     Histogram, HistogramOpts, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry, TextEncoder,
 };
 
-use crate::cache::Counts;
+use crate::cache::{Counts, GuardedStore};
 use crate::traces::Traces;
 
 /// Counts what there is, when somebody looks.
 type Count = Box<dyn Fn() -> Counts + Send + Sync>;
+
+/// The namespace and name of a store.
+type StoreId = (String, String);
+
+/// The part of a cached store that metrics report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct StoreState {
+    pub(crate) id: StoreId,
+    /// The reason of the `Stalled` condition, while that condition is true.
+    pub(crate) stalled_reason: Option<String>,
+}
+
+impl From<&GuardedStore> for StoreState {
+    fn from(store: &GuardedStore) -> Self {
+        let stalled_reason = match &store.0 {
+            Ok(store) => (store.status.iter())
+                .flat_map(|status| &status.conditions)
+                .find(|condition| condition.type_ == "Stalled" && condition.status == "True")
+                .map(|condition| condition.reason.clone()),
+            Err(_) => Some("Unreadable".to_owned()),
+        };
+        let id = (store.namespace().unwrap_or_default(), store.name_any());
+        StoreState { id, stalled_reason }
+    }
+}
 
 /// The operator's metrics.
 #[derive(Clone)]
@@ -26,6 +53,11 @@ pub(crate) struct Metrics {
     stores: IntGauge,
     regions: IntGaugeVec,
     objects: IntGaugeVec,
+    stalled: IntGaugeVec,
+    overdue: IntGaugeVec,
+    pending_watches: IntGauge,
+    /// When the next reconcile of each store is due.
+    due: Arc<Mutex<BTreeMap<StoreId, Instant>>>,
     /// Stores that wait for a pass: namespace and name.
     waiting: Arc<Mutex<BTreeSet<(String, String)>>>,
     counts: Arc<Mutex<Vec<Count>>>,
@@ -87,6 +119,27 @@ impl Metrics {
             ),
             &["kind"],
         )?;
+        let stalled = IntGaugeVec::new(
+            Opts::new(
+                "atoll_operator_store_stalled",
+                "1 for each store whose Stalled condition is true",
+            ),
+            &["atoll_namespace", "atoll_store", "reason"],
+        )?;
+        let overdue = IntGaugeVec::new(
+            Opts::new(
+                "atoll_operator_reconcile_overdue_seconds",
+                "Time for which a reconcile of the store has been due without completing",
+            ),
+            &["atoll_namespace", "atoll_store"],
+        )?;
+        let pending_watches = IntGauge::new(
+            "atoll_operator_watches_pending",
+            "Watches that have not completed their initial list",
+        )?;
+        registry.register(Box::new(stalled.clone()))?;
+        registry.register(Box::new(overdue.clone()))?;
+        registry.register(Box::new(pending_watches.clone()))?;
         registry.register(Box::new(queue.clone()))?;
         registry.register(Box::new(stores.clone()))?;
         registry.register(Box::new(regions.clone()))?;
@@ -107,6 +160,10 @@ impl Metrics {
             stores,
             regions,
             objects,
+            stalled,
+            overdue,
+            pending_watches,
+            due: Arc::default(),
             waiting: Arc::default(),
             counts: Arc::default(),
             traces: Traces::default(),
@@ -146,13 +203,15 @@ impl Metrics {
         counts.push(Box::new(count));
     }
 
-    fn look(&self) {
+    fn look(&self, counts: &[Count], now: Instant) {
         let number = |count: usize| i64::try_from(count).unwrap_or(i64::MAX);
-        let (mut stores, mut objects) = (0, std::collections::BTreeMap::<_, usize>::new());
+        let (mut stores, mut objects) = (Vec::new(), BTreeMap::<_, usize>::new());
+        let mut pending_watches = 0;
         self.regions.reset();
-        for count in &*self.counts.lock().unwrap_or_else(PoisonError::into_inner) {
+        for count in counts {
             let there = count();
-            stores += there.stores;
+            stores.extend(there.stores);
+            pending_watches += there.pending_watches;
             for [namespace, store, region] in there.regions {
                 let labels = [namespace, region, store];
                 self.regions.with_label_values(&labels).set(1);
@@ -161,11 +220,41 @@ impl Metrics {
                 *objects.entry(kind).or_default() += count;
             }
         }
-        self.stores.set(number(stores));
+        self.stores.set(number(stores.len()));
+        self.pending_watches.set(number(pending_watches));
+        self.report_stores(stores, now);
         for (kind, count) in objects {
             let gauge = self.objects.with_label_values(&[kind.name()]);
             gauge.set(number(count));
         }
+    }
+
+    /// Runs on each scrape, so that the values stay current while the reconcile loop is stuck. Forgets deleted stores.
+    fn report_stores(&self, stores: Vec<StoreState>, now: Instant) {
+        self.stalled.reset();
+        self.overdue.reset();
+        let mut due = self.due.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = std::mem::take(&mut *due);
+        for StoreState { id, stalled_reason } in stores {
+            let (namespace, name) = (id.0.as_str(), id.1.as_str());
+            if let Some(reason) = stalled_reason.as_deref() {
+                self.stalled
+                    .with_label_values(&[namespace, name, reason])
+                    .set(1);
+            }
+            // The first reconcile is due as soon as the store is seen.
+            let due_at = known.get(&id).copied().unwrap_or(now);
+            let seconds = now.saturating_duration_since(due_at).as_secs();
+            let gauge = self.overdue.with_label_values(&[namespace, name]);
+            gauge.set(i64::try_from(seconds).unwrap_or(i64::MAX));
+            due.insert(id, due_at);
+        }
+    }
+
+    /// A reconcile ran to its end, with or without an error. The next reconcile is due after `next_in`.
+    pub(crate) fn completed(&self, store: &StoreId, next_in: Duration) {
+        let mut due = self.due.lock().unwrap_or_else(PoisonError::into_inner);
+        due.insert(store.clone(), Instant::now() + next_in);
     }
 
     pub(crate) fn passed(&self, outcome: &str, seconds: f64) {
@@ -191,9 +280,67 @@ impl Metrics {
 
     /// In the text form of Prometheus.
     pub(crate) fn render(&self) -> String {
-        self.look();
+        self.render_at(Instant::now())
+    }
+
+    fn render_at(&self, now: Instant) -> String {
+        // Held to the end, so that a concurrent scrape cannot reset the gauges before they are gathered.
+        let counts = self.counts.lock().unwrap_or_else(PoisonError::into_inner);
+        self.look(&counts, now);
         TextEncoder::new()
             .encode_to_string(&self.registry.gather())
             .unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+    use super::*;
+
+    const HOUR: Duration = Duration::from_secs(3600);
+
+    fn one_store() -> (Metrics, Arc<Mutex<Vec<StoreState>>>) {
+        let stores = Arc::new(Mutex::new(vec![StoreState {
+            id: ("team".into(), "shop".into()),
+            stalled_reason: Some("NameTaken".into()),
+        }]));
+        let (metrics, cached) = (Metrics::new().unwrap(), Arc::clone(&stores));
+        metrics.count(move || Counts {
+            stores: cached.lock().unwrap().clone(),
+            ..Counts::default()
+        });
+        (metrics, stores)
+    }
+
+    #[test]
+    fn a_store_is_overdue_until_a_reconcile_completes() {
+        let ((metrics, _), start) = (one_store(), Instant::now());
+        let overdue_after = |time: Duration| {
+            metrics.render_at(start + time);
+            metrics.overdue.with_label_values(&["team", "shop"]).get()
+        };
+        assert_eq!(overdue_after(Duration::ZERO), 0);
+        assert_eq!(overdue_after(HOUR), 3600);
+        metrics.completed(&("team".into(), "other".into()), 2 * HOUR);
+        assert_eq!(overdue_after(HOUR), 3600);
+        metrics.completed(&("team".into(), "shop".into()), 2 * HOUR);
+        assert_eq!(overdue_after(2 * HOUR), 0);
+        assert!(overdue_after(24 * HOUR) > 0);
+    }
+
+    #[test]
+    fn series_end_when_a_store_recovers_or_is_deleted() {
+        let (metrics, stores) = one_store();
+        assert!(
+            metrics
+                .render()
+                .contains(r#"atoll_store="shop",reason="NameTaken"} 1"#)
+        );
+        stores.lock().unwrap()[0].stalled_reason = None;
+        assert!(!metrics.render().contains("NameTaken"));
+        stores.lock().unwrap().clear();
+        assert!(!metrics.render().contains("shop"));
+        assert!(metrics.due.lock().unwrap().is_empty());
     }
 }

@@ -208,7 +208,11 @@ mod tests {
         metrics.wrote("GeoStore");
         metrics.acted("Forming");
         metrics.count(|| Counts {
-            stores: 1,
+            stores: vec![crate::metrics::StoreState {
+                id: ("team".into(), "shop".into()),
+                stalled_reason: Some("NameTaken".into()),
+            }],
+            pending_watches: 0,
             regions: vec![["team", "shop", "eu"].map(String::from)],
             objects: [(Kind::Service, 2)].into(),
         });

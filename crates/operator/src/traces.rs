@@ -108,6 +108,7 @@ impl Drop for Under {
             .map(|outcome| KeyValue::new("outcome", outcome));
         let attributes = [namespace, store].into_iter().chain(outcome);
         let error = self.outcome.filter(|outcome| *outcome != "ok");
+        let attributes = attributes.chain(error.map(|class| KeyValue::new("error.type", class)));
         self.spans.put(&Span {
             template: &Template::new("pass", SpanKind::Internal, attributes, error),
             context: self.context,
@@ -144,6 +145,7 @@ mod tests {
         assert!(steps.iter().all(|s| s.parent_span_id == whole.span_id));
         assert!(steps[0].end_time_unix_nano <= steps[1].start_time_unix_nano);
         assert_eq!(whole.status.as_ref().unwrap().message, "remote");
-        assert_eq!(whole.attributes.len(), 3);
+        assert_eq!(whole.attributes.len(), 4);
+        assert_eq!(whole.attributes[3].key, "error.type");
     }
 }

@@ -27,6 +27,10 @@ pub struct Gauges {
     pub applied: Vec<(String, u64)>,
     /// The store's level.
     pub level: u8,
+    /// The highest feature level that this node supports.
+    pub level_supported: u8,
+    /// Nodes and regions that block the next feature level. Only a leader knows them.
+    pub level_blockers: u64,
     /// Bytes of state received in the region's last recovery.
     pub copied_bytes: u64,
     /// Entries that it returned then.
@@ -393,6 +397,18 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         "{level}",
         "The store's feature level, which determines the features and formats in use.",
         |gauges, tell| tell(gauges.level.into(), &[]),
+    );
+    gauges.counts(
+        "atoll.level.supported",
+        "{level}",
+        "The highest feature level that this node supports.",
+        |gauges, tell| tell(gauges.level_supported.into(), &[]),
+    );
+    gauges.counts(
+        "atoll.level.blockers",
+        "{member}",
+        "Nodes of this region, and other regions, that block the next feature level.",
+        |gauges, tell| tell(gauges.level_blockers, &[]),
     );
     gauges.counts(
         "atoll.log.applied",

@@ -36,6 +36,7 @@ pub(super) struct Instruments {
     pub(super) tls_refused: Counter<u64>,
     pub(super) live_update: Histogram<f64>,
     pub(super) redis: Series<[&'static str; 2]>,
+    pub(super) redis_errors: Counter<u64>,
     pub(super) ephemeral: Counter<u64>,
     pub(super) access: Counter<u64>,
     pub(super) request_duration: Series<(u16, &'static str, &'static str)>,
@@ -163,6 +164,12 @@ impl Instruments {
                 "Time from starting a Redis command to its reply.",
                 &SECONDS,
             )),
+            redis_errors: counter(
+                meter,
+                "atoll.redis.errors",
+                "{command}",
+                "Failed Redis commands, by error code.",
+            ),
             access: counter(
                 meter,
                 "atoll.access.requests",

@@ -10,6 +10,7 @@ mod gauges;
 mod instruments;
 mod machine;
 mod names;
+mod operations;
 mod process;
 mod readers;
 #[cfg(test)]
@@ -37,6 +38,7 @@ pub use self::gauges::{
 use self::instruments::Instruments;
 pub use self::machine::{DiskGauge, MachineGauge, RaftGauge};
 use self::names::Names;
+pub use self::operations::OperationSpan;
 use self::readers::Readers;
 pub use self::traces::{Application, Arrived, Followed, TRACEPARENT, Traces};
 
@@ -343,6 +345,15 @@ impl Metrics {
             instruments
                 .redis
                 .record(&[command, result], attributes, [took]);
+        }
+    }
+
+    /// Counts a failed Redis command by its error code.
+    pub fn redis_error(&self, code: &'static str) {
+        if let Some((instruments, _)) = self.shown() {
+            instruments
+                .redis_errors
+                .add(1, &[KeyValue::new("code", code)]);
         }
     }
 

@@ -86,6 +86,8 @@ fn gauges() -> Gauges {
         own_missing: 3,
         applied: vec![("us".into(), 9)],
         level: 2,
+        level_supported: 3,
+        level_blockers: 1,
         converged_ages: vec![("us".into(), 12.0)],
         topology: Some(TopologyGauge {
             connected: true,
@@ -143,6 +145,7 @@ fn used() -> Metrics {
     metrics.committed(Duration::from_millis(2));
     metrics.tls_refused("accepting", "unknown-ca");
     metrics.redis("get", "ok", Duration::from_millis(2));
+    metrics.redis_error("OOM");
     metrics.live_update(Duration::from_millis(2));
     metrics.ephemeral("sent", 1);
     metrics.http("/v1/status", "GET", 200, Duration::from_micros(300));

@@ -45,7 +45,7 @@ static REPLICATE: MadeOnce<String, Arc<Template>> = RwLock::new(BTreeMap::new())
 
 /// Makes spans; makes none when no collector is to get them.
 #[derive(Clone, Default)]
-pub struct Traces(Option<Spans>);
+pub struct Traces(pub(super) Option<Spans>);
 
 /// A write that is followed, and since when it waits to be proposed.
 #[derive(Clone, Copy)]
@@ -84,6 +84,7 @@ struct Sort {
     status: Option<u16>,
     method: &'static str,
     route: &'static str,
+    scheme: &'static str,
 }
 
 /// When a command was applied by this node, from when until when; known once its outcome is.
@@ -116,6 +117,7 @@ impl Traces {
         headers: &HeaderMap,
         method: &'static str,
         route: &'static str,
+        scheme: &'static str,
     ) -> (Option<TraceContext>, Option<RequestSpan>) {
         let given = headers.get(TRACEPARENT);
         let given = given.and_then(|value| Parent::read(value.as_bytes()));
@@ -130,6 +132,7 @@ impl Traces {
                     status: None,
                     method,
                     route,
+                    scheme,
                 },
             })
         };
@@ -273,25 +276,41 @@ impl Sort {
             status,
             method,
             route,
+            scheme,
         } = self;
+        // Any variable segment can be a key or a user's name, so the template stands in for the path.
+        let path = if route.starts_with('/') {
+            route
+        } else {
+            "/REDACTED"
+        };
         let name = format!("{method} {route}");
         let attributes = [
             KeyValue::new("http.request.method", method),
             KeyValue::new("http.route", route),
+            KeyValue::new("url.path", path),
+            KeyValue::new("url.scheme", scheme),
         ];
         let status_code = |status| KeyValue::new("http.response.status_code", i64::from(status));
         let attributes = attributes.into_iter().chain(status.map(status_code));
-        let error = status.filter(|status| *status >= 500).map(|_| "");
-        Template::new(name, SpanKind::Server, attributes, error)
+        let error = status.filter(|status| *status >= 500);
+        let error_type = error.map(|status| KeyValue::new("error.type", status.to_string()));
+        Template::new(
+            name,
+            SpanKind::Server,
+            attributes.chain(error_type),
+            error.map(|_| ""),
+        )
     }
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
-    use atoll_client::otlp::{Bounds, Counts, Sampler, Taken};
+    use atoll_client::otlp::{Bounds, Counts, Sampler, Taken, Within};
     use http::HeaderValue;
     use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+    use opentelemetry_proto::tonic::common::v1::any_value::Value;
     use opentelemetry_proto::tonic::trace::v1::Span as Told;
     use opentelemetry_sdk::Resource;
     use prost::Message as _;
@@ -314,7 +333,7 @@ mod tests {
     ) -> (Option<TraceContext>, Option<RequestSpan>) {
         let value = traceparent.map(HeaderValue::from_static);
         let headers = value.map(|value| (TRACEPARENT, value)).into_iter();
-        traces.request(&headers.collect(), "PUT", "/v1/{key}")
+        traces.request(&headers.collect(), "PUT", "/v1/{key}", "https")
     }
 
     fn kept(traceparent: &str) -> Option<TraceContext> {
@@ -395,6 +414,8 @@ mod tests {
             [
                 "http.request.method",
                 "http.route",
+                "url.path",
+                "url.scheme",
                 "http.response.status_code"
             ]
         );
@@ -406,6 +427,65 @@ mod tests {
         );
         assert_eq!(sync.end_time_unix_nano, apply.start_time_unix_nano);
         assert_eq!(spans[5].end_time_unix_nano, apply.end_time_unix_nano);
+    }
+
+    fn attribute(span: &Told, key: &str) -> Option<String> {
+        let found = span.attributes.iter().find(|found| found.key == key)?;
+        match found.value.clone()?.value? {
+            Value::StringValue(text) => Some(text),
+            Value::IntValue(number) => Some(number.to_string()),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn only_5xx_is_an_error_of_a_server_span() {
+        let (traces, mut taken) = traces(1.0);
+        for (status, error_type) in [(200, None), (404, None), (503, Some("503"))] {
+            requested(&traces, None).1.unwrap().answered(status);
+            let span = told(&mut taken).remove(0);
+            assert_eq!(attribute(&span, "error.type").as_deref(), error_type);
+            assert_eq!(span.status.is_some(), error_type.is_some());
+            assert_eq!(attribute(&span, "url.scheme").unwrap(), "https");
+        }
+    }
+
+    #[tokio::test]
+    async fn client_spans_are_children_of_the_current_span_and_omit_credentials() {
+        let (traces, mut taken) = traces(1.0);
+        let address = "https://user:secret@[::1]:7401";
+        assert!(traces.forwarded_write(address).context().is_none());
+        let calls = async {
+            traces
+                .http_client("GET", address, "/v1/{key}")
+                .set_http_status(404);
+            traces.forwarded_write(address).set_error("no_response");
+        };
+        Within::new(kept(KEPT), Box::pin(calls)).await;
+        let spans = told(&mut taken);
+        assert_eq!(
+            shown(&spans),
+            ["GET /v1/{key} < outside", "forward < outside"]
+        );
+        assert_eq!(
+            attribute(&spans[0], "url.full").unwrap(),
+            "https://[::1]:7401/v1/{key}"
+        );
+        for (span, error_type) in spans.iter().zip(["404", "no_response"]) {
+            assert_eq!(span.kind(), SpanKind::Client);
+            assert_eq!(hex(&span.parent_span_id), KEPT[36..52]);
+            assert_eq!(attribute(span, "server.address").unwrap(), "::1");
+            assert_eq!(attribute(span, "server.port").unwrap(), "7401");
+            assert_eq!(attribute(span, "error.type").unwrap(), error_type);
+        }
+    }
+
+    #[test]
+    fn redis_commands_that_are_not_sampled_are_not_inspected() {
+        for traces in [Traces::default(), traces(0.0).0] {
+            let commands = std::iter::from_fn(|| panic!("the commands were inspected"));
+            assert!(traces.redis(0, commands).context().is_none());
+        }
     }
 
     fn hex(bytes: &[u8]) -> String {
@@ -438,11 +518,11 @@ mod tests {
         drop(requested(&traces, None));
         let spans = told(&mut taken);
         assert_eq!(shown(&spans), ["PUT /v1/{key} < outside"]);
-        assert_eq!(spans[0].attributes.len(), 2);
+        assert_eq!(spans[0].attributes.len(), 4);
         let (_, span) = requested(&traces, None);
         span.unwrap().answered(503);
         let spans = told(&mut taken);
-        assert_eq!(spans[0].attributes.len(), 3);
+        assert_eq!(spans[0].attributes.len(), 6);
         assert_eq!(spans[0].status.as_ref().unwrap().code, 2, "an error");
     }
 

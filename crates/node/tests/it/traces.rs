@@ -17,7 +17,8 @@ use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
-use tokio::net::TcpListener;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpListener, TcpStream};
 
 const TRACE: &str = "0af7651916cd43dd8448eb211c80319c";
 /// Spans wait five seconds for others.
@@ -137,4 +138,143 @@ async fn a_write_is_one_tree_of_spans_in_all_regions() {
     assert_eq!(tree, whole);
     eu.stop().await;
     us.stop().await;
+}
+
+/// One node that samples every trace.
+async fn start_sampling(data: &Path) -> (Running, SocketAddr, Told) {
+    let (collector, told) = collector().await;
+    let (listener, address) = listener().await;
+    let text = format!(
+        "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: {address}\ndata: {}\n\
+         collections: [{{name: cache, type: Mixed}}]\nredis: {{listen: '127.0.0.1:0', databases: [cache]}}\n\
+         telemetry: {{otlp: {{endpoint: 'http://{collector}'}}, traceRatio: 1}}\n",
+        data.join("eu").display(),
+    );
+    let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
+    (
+        Node::start_on(config, listener).await.unwrap(),
+        address,
+        told,
+    )
+}
+
+/// Waits for the span named `last`, and checks that no span contains the word "secret".
+async fn spans_until(told: &Told, last: &str) -> Vec<Span> {
+    let exported = async {
+        while !told
+            .lock()
+            .unwrap()
+            .iter()
+            .any(|(_, span)| span.name == last)
+        {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(PATIENCE, exported).await.unwrap();
+    let spans = Vec::from_iter(told.lock().unwrap().iter().map(|(_, span)| span.clone()));
+    let text = format!("{spans:?}").to_lowercase();
+    assert!(!text.contains("secret"), "{text}");
+    spans
+}
+
+/// Empty if the span lacks the attribute.
+fn attribute(span: &Span, key: &str) -> String {
+    let found = span.attributes.iter().find(|found| found.key == key);
+    match found.and_then(|found| found.value.clone()?.value) {
+        Some(Value::StringValue(text)) => text,
+        Some(Value::IntValue(number)) => number.to_string(),
+        Some(other) => panic!("{other:?}"),
+        None => String::new(),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn http_spans_of_every_protocol_have_a_path_without_client_data() {
+    let data = tempfile::tempdir().unwrap();
+    let (node, address, told) = start_sampling(data.path()).await;
+    let paths = [
+        ("/v1/collections/secret/keys/secret", "/v1/collections/{"),
+        ("/couch/cache/userdb-secret/secret/secret", "/couch/{"),
+        ("/live/secret/secret", "/live/{"),
+        ("/secret", "/REDACTED"),
+        ("/v1/status", "/v1/status"),
+    ];
+    for (path, _) in paths {
+        reqwest::get(format!("http://{address}{path}?token=secret"))
+            .await
+            .unwrap();
+    }
+    let spans = spans_until(&told, "GET /v1/status").await;
+    assert_eq!(spans.len(), paths.len());
+    for (span, (_, prefix)) in spans.iter().zip(paths) {
+        assert!(attribute(span, "url.path").starts_with(prefix), "{span:?}");
+        assert_eq!(attribute(span, "url.scheme"), "http");
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn redis_commands_have_spans_without_arguments_and_with_their_writes() {
+    let data = tempfile::tempdir().unwrap();
+    let (node, address, told) = start_sampling(data.path()).await;
+    // One small write, so that the node reads the commands together.
+    let commands = [
+        "SET secret secret",
+        "SECRET",
+        "SET secret1 1",
+        "SET secret2 2",
+        "MULTI",
+        "INCR secret1",
+        "INCR secret2",
+        "EXEC",
+        "LLEN secret",
+        "GET secret",
+        "EVAL \"return redis.call('incr', KEYS[1])\" 1 secret1",
+        "EVAL \"return {err='SECRET secret'}\" 0",
+        "QUIT\r\n",
+    ];
+    let mut stream = TcpStream::connect(node.redis_address().unwrap())
+        .await
+        .unwrap();
+    stream
+        .write_all(commands.join("\r\n").as_bytes())
+        .await
+        .unwrap();
+    let mut replies = String::new();
+    stream.read_to_string(&mut replies).await.unwrap();
+
+    let spans = spans_until(&told, "QUIT").await;
+    let roots = spans.iter().filter(|span| span.parent_span_id.is_empty());
+    let summaries = Vec::from_iter(roots.map(|span| {
+        assert_eq!(attribute(span, "db.system.name"), "redis");
+        assert_eq!(attribute(span, "db.namespace"), "0");
+        assert_eq!(attribute(span, "db.operation.name"), span.name);
+        let error = attribute(span, "error.type");
+        assert_eq!(attribute(span, "db.response.status_code"), error);
+        assert_eq!(span.status.is_none(), error.is_empty());
+        let children = spans
+            .iter()
+            .filter(|child| child.parent_span_id == span.span_id);
+        let children = Vec::from_iter(children.map(|child| &*child.name)).join(" ");
+        let size = attribute(span, "db.operation.batch.size");
+        format!("{}|{size}|{error}|{children}", span.name)
+    }));
+    let expected = [
+        "SET|||propose sync apply",
+        "UNKNOWN||ERR|",
+        "PIPELINE SET|2||propose sync apply",
+        "MULTI|||",
+        "EXEC|2||propose sync apply",
+        "PIPELINE|2|WRONGTYPE|",
+        "EVAL|||propose sync apply",
+        "EVAL||_OTHER|",
+        "QUIT|||",
+    ];
+    assert_eq!(summaries, expected, "{replies}");
+    let metrics = reqwest::get(format!("http://{address}/metrics"))
+        .await
+        .unwrap();
+    let metrics = metrics.text().await.unwrap();
+    assert!(metrics.contains(r#"atoll_redis_errors_total{code="WRONGTYPE""#));
+    node.stop().await;
 }

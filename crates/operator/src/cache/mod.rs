@@ -349,7 +349,9 @@ impl Children {
 /// How many of what there are.
 #[derive(Debug, Default)]
 pub(crate) struct Counts {
-    pub(crate) stores: usize,
+    pub(crate) stores: Vec<crate::metrics::StoreState>,
+    /// Watches that have not completed their initial list.
+    pub(crate) pending_watches: usize,
     /// That stores declare: namespace, store and region.
     pub(crate) regions: Vec<[String; 3]>,
     /// Of what was made for stores.
@@ -374,7 +376,8 @@ impl Caches {
             store.spec.regions.iter().map(of_store)
         });
         Counts {
-            stores: stores.len(),
+            stores: stores.iter().map(|store| store.as_ref().into()).collect(),
+            pending_watches: *self.listing.borrow(),
             regions: regions.collect(),
             objects,
         }
