@@ -21,12 +21,15 @@ class ClientErrors:
             "region": "solo",
             "listen": address,
             "data": str(site.directory / "sessions"),
-            "collections": [{"name": "cache", "type": "Mixed"}],
+            "collections": [{"name": "cache", "type": "Mixed"}, {"name": "tickets", "type": "Register"}],
             "redis": {"listen": f"127.0.0.1:{self.redis_port}", "databases": ["cache"]},
             "telemetry": {"otlp": {"endpoint": f"http://127.0.0.1:{site.collector_port}"}, "traceRatio": 1},
         })
         until("the Redis node is ready", 60, self.http.is_ready)
         server = f"--server=http://{address}"
+        # The archive and the expiring key provide data for the backup and expiry panels.
+        site.program_output("settings", f"backup.to={(site.directory / 'archive').as_uri()}", "backup.region=solo", server)
+        self.http.put("tickets", "zqkey", "zqvalue", atoll_expires_after="1s")
         site.program_output("user", "put", "root", "--administration", "Grant", "--read", "*", "--write", "*", server)
         self.token = site.program_output("user", "token", "root", server).strip()
         site.program_output("access", "close", server, f"--token={self.token}")
@@ -62,6 +65,10 @@ class ClientErrors:
             until(f"the panel {title} is above zero", 30, partial(questions.is_above_zero, self.site, title))
         assert self.site.value("max(atoll_level_supported - atoll_level + atoll_level_blockers)") == 0
         assert not self.site.query('ALERTS{alertname="AtollFeatureLevelBlocked"}')
+
+    def check_backup_and_expiry(self) -> None:
+        for metric in ("atoll_backup_age_seconds", "atoll_keys_expired_total"):
+            until(f"{metric} has data", 120, partial(self.site.query, metric))
 
     def check_spans(self) -> None:
         route = "/v1/collections/{collection}/keys/{key}"

@@ -22,10 +22,6 @@ EXEMPT = {
         "no collection here is of type Text; tests/compat/yjs reads them from a node",
     ),
     **dict.fromkeys(
-        ["atoll_backup_age_seconds", "atoll_backup_failing", "atoll_keys_expired_total"],
-        "nothing is archived or expires here; crates/cli/tests/it/copies reads them from a node",
-    ),
-    **dict.fromkeys(
         ["atoll_constraints_broken", "atoll_rules_pending", "atoll_writes_sent_total", "atoll_merge_failures_total"],
         "no collection here has rules; crates/cli/tests/it/rules reads them from a node",
     ),

@@ -75,6 +75,7 @@ def steps(site, arguments):
     yield "A failed WebSocket sign-in is counted", errors.check_websocket
     yield "Authentication failures and Redis errors raise alerts", errors.check_alerts
     yield "HTTP and Redis spans follow the conventions", errors.check_spans
+    yield "Backups and expired keys are measured", errors.check_backup_and_expiry
     yield "A stalled store raises an alert", lambda: operator_part.check_stalled(site)
     yield "Every panel and rule is asked", lambda: ask(site)
     yield "promtool looks at what is shown", lambda: lint.look(site)
