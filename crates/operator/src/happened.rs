@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use atoll_api::diagnosis;
+use atoll_api::diagnosis::Kind;
 use atoll_api::http::{Finding, MemberState, RecoveryPhase};
 use atoll_api::manifest::RegionName;
 use jiff::{SignedDuration, Timestamp};
@@ -16,15 +16,34 @@ const NEWS_FOR: SignedDuration = SignedDuration::from_mins(15);
 
 /// What the diagnosis finds is an event once it has lasted so long: while nodes start, or move to another machine, links are
 /// down for longer than among processes, as names are known late.
-const FOUND_AFTER_SECONDS: f64 = 30.0;
+const FOUND_AFTER: SignedDuration = SignedDuration::from_secs(30);
+
+/// How long a start may take before its symptoms become events. Volumes have to be provisioned, and images pulled.
+const START_GRACE: SignedDuration = SignedDuration::from_mins(3);
+
+/// Findings that a starting region causes.
+const START_SYMPTOMS: [Kind; 12] = [
+    Kind::JoinWaits,
+    Kind::VolumePending,
+    Kind::LeaderMissing,
+    Kind::RegionSilent,
+    Kind::HomeAway,
+    Kind::NoMajority,
+    Kind::RegionsCutOff,
+    Kind::NodeDown,
+    Kind::CollectionsDiffer,
+    Kind::LinkDown,
+    Kind::LagAboveObjective,
+    Kind::BackupBehind,
+];
 
 /// Something that happened, or goes on, and that somebody is to look at.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Happening {
     /// What is in it; as long as nothing is added, it has been told.
     about: BTreeSet<String>,
-    /// A finding that does not say how long it has lasted: the operator times it.
-    is_undated: bool,
+    /// How long the operator must have observed the problem before publishing an event.
+    delay: SignedDuration,
     /// In one word.
     pub(crate) reason: String,
     pub(crate) note: String,
@@ -37,7 +56,7 @@ pub(crate) struct Reported(HashMap<String, Ongoing>);
 #[derive(Debug, Default)]
 struct Ongoing {
     told: BTreeSet<String>,
-    /// When each undated happening was first seen.
+    /// When each happening was first seen.
     since: BTreeMap<BTreeSet<String>, Timestamp>,
 }
 
@@ -52,15 +71,19 @@ impl Reported {
         let ongoing = self.0.entry(store.to_owned()).or_default();
         let before = std::mem::take(ongoing);
         happenings.retain(|happening| {
-            if happening.is_undated {
-                let since = before.since.get(&happening.about).copied().unwrap_or(now);
-                ongoing.since.insert(happening.about.clone(), since);
-                if now.duration_since(since).as_secs_f64() < FOUND_AFTER_SECONDS {
-                    return false;
-                }
+            let since = before
+                .since
+                .get(&happening.about)
+                .copied()
+                .unwrap_or(now)
+                .min(now);
+            ongoing.since.insert(happening.about.clone(), since);
+            let is_new = !happening.about.is_subset(&before.told);
+            if is_new && now.duration_since(since) < happening.delay {
+                return false;
             }
             ongoing.told.extend(happening.about.iter().cloned());
-            !happening.about.is_subset(&before.told)
+            is_new
         });
         happenings
     }
@@ -84,13 +107,35 @@ pub(crate) fn all(
         Next::Blocked(told) => told.reason.as_str() == finding.name,
         Next::Nothing | Next::Wait(_) | Next::Act { .. } => false,
     };
-    let lasts = |finding: &&Finding| finding.seconds.is_none_or(|s| s >= FOUND_AFTER_SECONDS);
+    let lasts = |finding: &&Finding| {
+        finding
+            .seconds
+            .is_none_or(|s| s >= FOUND_AFTER.as_secs_f64())
+    };
     let findings = findings.filter(|finding| !is_told(finding) && lasts(finding));
-    let is_starting = observed.is_starting();
-    let findings =
-        findings.filter(|finding| !(is_starting && diagnosis::may_be_of_a_start(finding)));
-    let findings = findings.map(found);
+    let is_starting = is_start_in_progress(declared, observed);
+    // A restore can take hours, and stalls the store if it fails.
+    let is_restoring = !observed.regions.values().any(RegionSeen::is_active)
+        && observed
+            .answering()
+            .any(|(_, said)| said.restoring.is_some());
+    let findings = findings.filter_map(|finding| {
+        let is_symptom = START_SYMPTOMS
+            .iter()
+            .any(|kind| kind.as_str() == finding.name);
+        let mut happening = found(finding);
+        if is_symptom && is_starting {
+            // The finding's own duration may count from before the starting region existed.
+            happening.delay = START_GRACE;
+        }
+        (!(is_symptom && is_restoring)).then_some(happening)
+    });
     let mut all: Vec<Happening> = findings.collect();
+    all.extend(
+        declared
+            .here()
+            .filter_map(|region| not_starting(declared, observed, &region.name)),
+    );
     all.extend(on_machines(declared, observed));
     all.extend(
         declared
@@ -102,6 +147,59 @@ pub(crate) fn all(
     let passed_over = declared.manifest.warnings().into_iter();
     all.extend(passed_over.map(|what| warning("PassedOver", what.clone(), [what])));
     all
+}
+
+/// Whether a region is being created, joining or restarting, and no pod is known to have failed.
+fn is_start_in_progress(declared: &Declared, observed: &Observed) -> bool {
+    let objects = || observed.regions.values().flat_map(|seen| &seen.objects);
+    let lacks_pods = objects().any(|objects| {
+        objects.pods.iter().filter(|pod| pod.is_ready).count() < usize::from(objects.replicas)
+    });
+    let has_new_region = declared.manifest.regions.iter().any(|region| {
+        let member = observed.member(&region.name);
+        member.is_none_or(|member| member.state == MemberState::Joining)
+    });
+    (observed.has_new_node || lacks_pods || has_new_region)
+        && !objects().flat_map(|objects| &objects.pods).any(has_failed)
+}
+
+/// An unscheduled pod has not failed: most new pods wait for a volume or a machine. Nor has a pod that is being replaced.
+fn has_failed(pod: &PodSeen) -> bool {
+    let has_error = pod.machine.is_some() && pod.trouble.is_some();
+    let has_stopped = !pod.is_ready && !pod.is_leaving && !pod.fates.is_empty();
+    has_error || has_stopped || pod.fates.contains(&Fate::MachineAway)
+}
+
+/// A region without a running node. In a new store, no other region may be there to report the failure.
+fn not_starting(
+    declared: &Declared,
+    observed: &Observed,
+    region: &RegionName,
+) -> Option<Happening> {
+    let seen = observed.regions.get(region)?;
+    let pods = &seen.objects.as_ref()?.pods;
+    let may_run = |pod: &PodSeen| pod.is_ready || pod.fates.contains(&Fate::MachineAway);
+    if seen.said().is_some() || pods.iter().any(may_run) {
+        return None;
+    }
+    let names = declared.names(region);
+    let pod = pods.iter().min_by_key(|pod| pod.trouble.is_none());
+    let why = pod
+        .and_then(|pod| pod.trouble.as_deref())
+        .unwrap_or("no pod is ready");
+    let object = match pod {
+        Some(pod) => format!("pod {}", names.pod(pod.ordinal)),
+        None => format!("statefulset {}", names.object()),
+    };
+    let note = format!("region {region} has not started: {why}; see `kubectl describe {object}`");
+    Some(Happening {
+        delay: if pods.iter().any(has_failed) {
+            FOUND_AFTER
+        } else {
+            START_GRACE
+        },
+        ..warning("RegionNotStarting", note, [region.to_string()])
+    })
 }
 
 /// A `restoreFrom` that was set or changed when the store had data. `at_first` is the one that was declared before it had.
@@ -144,7 +242,7 @@ fn warning(reason: &str, note: String, about: impl IntoIterator<Item = String>) 
     let about = about.into_iter().map(|what| format!("{reason} {what}"));
     Happening {
         about: about.collect(),
-        is_undated: false,
+        delay: SignedDuration::ZERO,
         reason: reason.to_owned(),
         note,
     }
@@ -156,7 +254,9 @@ fn found(finding: &Finding) -> Happening {
         None => finding.summary.clone(),
     };
     Happening {
-        is_undated: finding.seconds.is_none(),
+        delay: finding
+            .seconds
+            .map_or(FOUND_AFTER, |_| SignedDuration::ZERO),
         ..warning(&finding.name, note, [finding.subject.clone()])
     }
 }
@@ -365,6 +465,60 @@ mod tests {
                 .len()
         });
         assert_eq!(told, [0, 0, 0, 0, 1, 0]);
+    }
+
+    /// The events of five minutes in which `us` is unreachable and has this pod, each with its second.
+    fn events_while_us_has(pod: PodSeen) -> Vec<String> {
+        let (declared, mut observed) = (declared(STORE), world(&at_rest()));
+        let us: RegionName = "us".parse().unwrap();
+        let us = observed.regions.get_mut(&us).unwrap();
+        us.answer = crate::observe::Answer::Nobody;
+        us.objects.as_mut().unwrap().pods = vec![pod];
+        observed.findings = Some(vec![Finding {
+            name: "RegionSilent".to_owned(),
+            seconds: Some(86_400.0),
+            ..Finding::default()
+        }]);
+        let (plan, mut memory) = (plan(&declared, &observed), Reported::default());
+        let events = (0..300).step_by(10).flat_map(|second| {
+            let now = Timestamp::from_second(second).unwrap();
+            let news = memory.news("7c9e", all(&declared, &observed, &plan, now), now);
+            news.into_iter()
+                .map(move |event| format!("{second} {}", event.reason))
+        });
+        events.collect()
+    }
+
+    #[test]
+    fn a_starting_region_raises_warnings_only_after_the_grace_period() {
+        let unscheduled = PodSeen {
+            trouble: Some("unbound PersistentVolumeClaims".to_owned()),
+            ..PodSeen::default()
+        };
+        let replaced = PodSeen {
+            is_leaving: true,
+            fates: vec![Fate::Ended(1, String::new())],
+            ..PodSeen::default()
+        };
+        for pod in [PodSeen::default(), unscheduled, replaced] {
+            assert_eq!(
+                events_while_us_has(pod),
+                ["180 RegionSilent", "180 RegionNotStarting"]
+            );
+        }
+    }
+
+    #[test]
+    fn a_region_whose_container_cannot_start_gets_no_grace_period() {
+        let pod = PodSeen {
+            machine: Some("m1".to_owned()),
+            trouble: Some("ImagePullBackOff".to_owned()),
+            ..PodSeen::default()
+        };
+        assert_eq!(
+            events_while_us_has(pod),
+            ["0 RegionSilent", "30 RegionNotStarting"]
+        );
     }
 
     #[test]
