@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+mod access;
 mod check;
 mod from_manifest;
 mod own_archive;
@@ -25,6 +26,7 @@ mod tests;
 mod tls;
 mod topology;
 
+pub use self::access::AccessConfig;
 pub use self::check::InvalidConfig;
 pub use self::own_archive::OwnArchive;
 pub use self::redis::RedisConfig;
@@ -75,6 +77,9 @@ pub struct NodeConfig {
     /// Where it speaks Redis' protocol. Absent: nowhere.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub redis: Option<RedisConfig>,
+    /// Whether the node requires authentication from startup. Absent: the store's replicated setting decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub access: Option<AccessConfig>,
     /// The other regions, and where they are.
     #[serde(default)]
     pub peers: Vec<PeerConfig>,

@@ -58,6 +58,7 @@ struct Plan {
     whole: WholeId,
     last_segment: u64,
     until_ms: u64,
+    point_in_time_ms: u64,
     lacks: Vec<String>,
 }
 
@@ -87,6 +88,7 @@ impl Archive {
                     whole: self.whole_at(u64::MAX, &latest).await?,
                     last_segment: self.last_segment().await?.max(latest.last_segment),
                     until_ms: u64::MAX,
+                    point_in_time_ms: latest.complete_ms(),
                     lacks: Vec::new(),
                 }
             }
@@ -124,6 +126,7 @@ impl Archive {
             whole: point.whole,
             last_segment: point.last_segment,
             until_ms: u64::MAX,
+            point_in_time_ms: point.time_ms,
             lacks: latest.unwrap_or_default().lacks(&point),
         })
     }
@@ -141,6 +144,7 @@ impl Archive {
             whole: self.whole_at(at_ms, &latest).await?,
             last_segment: latest.last_segment,
             until_ms: at_ms,
+            point_in_time_ms: at_ms,
             lacks: latest.coverage.lacks(at_ms),
         })
     }
@@ -246,6 +250,12 @@ impl Replay {
     #[must_use]
     pub fn collections(&self) -> Bytes {
         self.collections.clone()
+    }
+
+    /// The recovery point: the replay has every write up to this time, except from the regions in [`Replay::lacks`].
+    #[must_use]
+    pub fn point_in_time(&self) -> Moment {
+        Moment::from_millis(self.plan.point_in_time_ms)
     }
 
     /// The regions of which the moment may lack writes. It is partial if there are any.

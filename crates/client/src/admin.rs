@@ -30,6 +30,21 @@ impl Client {
         Ok(status)
     }
 
+    /// The restore that initialized the store, if this region read the archive. Versions up to 0.3.0 report none.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn archive_restore(
+        &self,
+    ) -> Result<Option<atoll_api::manifest::ArchiveRestore>, ClientError> {
+        #[derive(serde::Deserialize)]
+        struct StatusRestore {
+            restore: Option<atoll_api::manifest::ArchiveRestore>,
+        }
+        let request = Request::new(Method::GET, self.address(&["v1", "status"])?);
+        Ok(self.answer_to::<StatusRestore>(request).await?.restore)
+    }
+
     /// All regions, asked by the server, and what is wrong with the store.
     ///
     /// A region that reports a state which this release does not know gets an `error`, so that it never appears healthy.

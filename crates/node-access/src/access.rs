@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 
-use atoll_api::access::{Administration, AnonymousUse};
+use atoll_api::access::{AccessStatus, Administration, AnonymousUse};
 use atoll_core::CollectionName;
 use atoll_core::permission::{Rights, Verb};
 use atoll_node_host::clock::Clock;
@@ -23,6 +23,9 @@ pub struct Access {
     revision: AtomicU64,
     is_closed: AtomicBool,
     is_used: AtomicBool,
+    /// The node's start time, while the configuration requires authentication. A stored setting from before that time may come from
+    /// an archive, an old volume or replayed history, and does not open the node.
+    closed_since_ms: Mutex<Option<u64>>,
     /// Without certificates, everybody administers an open store.
     has_certificates: bool,
     pub(crate) clock: Clock,
@@ -43,6 +46,7 @@ impl Access {
             revision: AtomicU64::new(0),
             is_closed: AtomicBool::new(false),
             is_used: AtomicBool::new(false),
+            closed_since_ms: Mutex::default(),
             has_certificates,
             known: Known::new(),
             passwords: Passwords::new(work),
@@ -64,15 +68,38 @@ impl Access {
         let mut book = self.book.write().unwrap_or_else(PoisonError::into_inner);
         change(&mut book);
         self.revision.fetch_add(1, Ordering::AcqRel);
-        self.is_used.store(!book.is_empty(), Ordering::Release);
-        self.is_closed.store(book.is_closed(), Ordering::Release);
+        let closed_since_ms = *lock(&self.closed_since_ms);
+        let is_closed =
+            book.is_closed() || closed_since_ms.is_some_and(|since| !book.was_opened_since(since));
+        self.is_used
+            .store(is_closed || !book.is_empty(), Ordering::Release);
+        self.is_closed.store(is_closed, Ordering::Release);
+    }
+
+    /// Applies the configuration's `access.closed`.
+    pub fn configure(&self, closed: bool) {
+        *lock(&self.closed_since_ms) = closed.then(|| self.clock.wall_ms());
+        self.revise(|_| {});
+    }
+
+    pub fn is_configured_closed(&self) -> bool {
+        lock(&self.closed_since_ms).is_some()
+    }
+
+    /// The state that this node enforces.
+    pub fn status(&self) -> AccessStatus {
+        let book = self.book();
+        let mut status = book.status();
+        status.closed = self.is_closed();
+        status.closed_by_config = status.closed && !book.is_closed();
+        status
     }
 
     pub fn is_closed(&self) -> bool {
         self.is_closed.load(Ordering::Acquire)
     }
 
-    /// Whether anybody was ever declared. Until then, nothing that is shown is looked at.
+    /// Whether authentication is required, or anybody was ever declared. Until then, nothing that is shown is looked at.
     pub fn is_used(&self) -> bool {
         self.is_used.load(Ordering::Acquire)
     }

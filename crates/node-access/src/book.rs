@@ -120,6 +120,12 @@ impl Book {
         self.is_closed
     }
 
+    /// Whether a current version of the settings disabled authentication at or after `time_ms`.
+    pub(crate) fn was_opened_since(&self, time_ms: u64) -> bool {
+        let mut versions = self.versions::<Settings>(SETTINGS).into_iter().flatten();
+        versions.any(|one| one.opened_at_ms >= Some(time_ms))
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.records.is_empty()
     }

@@ -92,8 +92,15 @@ pub(crate) fn id_of(digest: &str) -> &str {
 }
 
 impl Book {
-    pub fn close(closed: bool) -> Vec<Edit> {
-        vec![Edit::put(SETTINGS.to_owned(), &Settings { closed })]
+    pub fn close(closed: bool, now_ms: u64) -> Vec<Edit> {
+        let opened_at_ms = (!closed).then_some(now_ms);
+        vec![Edit::put(
+            SETTINGS.to_owned(),
+            &Settings {
+                closed,
+                opened_at_ms,
+            },
+        )]
     }
 
     pub fn put_user(&self, name: &str, spec: UserSpec, author: Author<'_>) -> Edited {
@@ -187,9 +194,15 @@ impl Book {
         name: &str,
         minting: Minting,
     ) -> Result<(Vec<Edit>, NewToken), NoAccess> {
+        self.import_token(name, &hex(&minting.secret), minting)
+    }
+
+    /// Adds a token with the given secret instead of the random one in `minting`.
+    pub fn import_token(&self, name: &str, token: &str, minting: Minting) -> Result<(Vec<Edit>, NewToken), NoAccess> {
+        let secret = access::secret_of_token(name, token).map_err(invalid)?;
         let Minting {
             request,
-            secret,
+            secret: _,
             now_ms,
             until_ms,
             rests_on,
@@ -214,10 +227,9 @@ impl Book {
             old.until_ms = old.until_ms.into_iter().chain([now_ms + DAY_MS]).min();
             edits.push(Edit::put(token_key(name, id), &old));
         }
-        let secret = hex(&secret);
         let record = TokenRecord {
             generation,
-            digest: digest(&secret),
+            digest: digest(secret),
             until_ms: life_ms
                 .map(|life| now_ms + life)
                 .into_iter()
@@ -231,6 +243,9 @@ impl Book {
             token: format!("{TOKEN_PREFIX}{name}_{secret}"),
             expires_at: record.until_ms.map(Moment::from_millis),
         };
+        if request.replaces.contains(&token.id) {
+            return Err(invalid("replaces: a token cannot replace itself"));
+        }
         edits.push(Edit::put(token_key(name, &token.id), &record));
         Ok((edits, token))
     }

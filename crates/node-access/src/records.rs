@@ -41,8 +41,12 @@ pub struct Edit {
 }
 
 #[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct Settings {
     pub(crate) closed: bool,
+    /// The writer's wall clock, if `closed` is false. Version 0.3.0 neither writes nor reads this field.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) opened_at_ms: Option<u64>,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -2,6 +2,7 @@
 //!
 //! The region's settings travel this way, too, and each node keeps them beside its Raft log. They cannot be a command in
 //! the log: the roll-back window is needed at level 1, when the first release must still be able to read all of the log.
+//! The record of a restore travels the same way, because a restored store can be at any feature level.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_api::http::RegionSettings;
-use atoll_api::manifest::{BackupSettings, ByteSize, Origin, TimeSpan};
+use atoll_api::manifest::{ArchiveRestore, BackupSettings, ByteSize, Origin, TimeSpan};
 use atoll_core::Level;
 use atoll_replication::level::Offer;
 use atoll_store::Region;
@@ -33,6 +34,18 @@ struct Kept {
     new_since_ms: Option<u64>,
     #[prost(message, optional, tag = "2")]
     settings: Option<Settings>,
+    #[prost(message, optional, tag = "3")]
+    restore: Option<RestoreRecord>,
+}
+
+/// The region's last attempt to finish a restore. The greater record wins.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Message)]
+struct RestoreRecord {
+    #[prost(uint64, tag = "1")]
+    recorded_at_ms: u64,
+    /// An [`ArchiveRestore`].
+    #[prost(bytes = "bytes", tag = "2")]
+    json: Bytes,
 }
 
 /// Settings that were made. The greater ones are the later ones, and count.
@@ -80,6 +93,8 @@ pub(super) struct LevelNote {
     is_new: bool,
     #[prost(message, optional, tag = "4")]
     settings: Option<Settings>,
+    #[prost(message, optional, tag = "5")]
+    restore: Option<RestoreRecord>,
 }
 
 /// What this node offers, and what the others have answered it.
@@ -103,6 +118,7 @@ impl NodeLevels {
         let kept = Kept {
             new_since_ms: Some(clock.wall_ms()),
             settings: None,
+            restore: None,
         };
         RaftLog::open(Arc::clone(engine))
             .and_then(|log| log.save_upgrade(&kept.encode_to_vec()))
@@ -195,6 +211,23 @@ impl NodeLevels {
         })
     }
 
+    /// The recorded restore, whose last step may not be committed yet.
+    pub fn restore(&self) -> Option<ArchiveRestore> {
+        serde_json::from_slice(&lock(&self.kept).restore.as_ref()?.json).ok()
+    }
+
+    /// Records a restore durably. Call this before proposing the last step, so that every node that has the step has the record.
+    pub fn record_restore(&self, restore: &ArchiveRestore) -> Result<(), String> {
+        self.change(|kept| {
+            let last = kept.restore.as_ref();
+            let after = last.map_or(0, |last| last.recorded_at_ms.saturating_add(1));
+            kept.restore = Some(RestoreRecord {
+                recorded_at_ms: restore.completed_at.as_millis().max(after),
+                json: serde_json::json!(restore).to_string().into(),
+            });
+        })
+    }
+
     /// Remembers that the store has run an earlier version: the node that did may be replaced by an empty one.
     pub fn store_is_not_new(&self) {
         self.learn(None);
@@ -215,6 +248,7 @@ impl NodeLevels {
             uptime_seconds: self.clock.elapsed().as_secs(),
             is_new: kept.new_since_ms.is_some() && !is_upgraded,
             settings: kept.settings,
+            restore: kept.restore,
         }
     }
 
@@ -224,6 +258,7 @@ impl NodeLevels {
         let changed = self.change(|kept| {
             kept.new_since_ms.take_if(|_| !note.is_new);
             kept.settings = kept.settings.take().max(note.settings);
+            kept.restore = kept.restore.take().max(note.restore);
         });
         if let Err(error) = changed {
             tracing::warn!(%error, "the node's upgrade record was not written");
@@ -327,6 +362,7 @@ mod tests {
     fn the_record_is_pinned() {
         let kept = Kept {
             new_since_ms: Some(5),
+            restore: None,
             settings: Some(Settings {
                 changes_ms: None,
                 max_age_ms: None,

@@ -34,6 +34,11 @@ impl LocalRegion {
         let mut status = StatusWithChores::new(self.status(), self.tasks.chores.status());
         status.access = Some(*self.published.users.status.borrow());
         status.majority = self.majority_status();
+        status.restore = self
+            .group
+            .levels()
+            .restore()
+            .filter(|_| !self.is_restoring());
         status
     }
 

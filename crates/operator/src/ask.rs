@@ -285,12 +285,13 @@ async fn one(
             (asked, status) = (leader, said);
         }
     }
-    let (members, nodes, links, topology, metrics) = tokio::join!(
+    let (members, nodes, links, topology, metrics, restore) = tokio::join!(
         asked.members(),
         asked.nodes(),
         asked.links(),
         asked.topology(),
-        asked.metrics()
+        asked.metrics(),
+        asked.archive_restore()
     );
     let said = said(status);
     let has_policy = said.backup.is_some() && said.level >= atoll_api::http::JobOptions::LEVEL;
@@ -304,6 +305,7 @@ async fn one(
         nodes: nodes.map(|list| list.nodes).unwrap_or_default(),
         links: links.map(|list| list.links).unwrap_or_default(),
         topology: topology.ok(),
+        restore: restore.ok().flatten(),
         conflicts: metrics.ok().map(|text| conflicts(&text)),
         ..said
     })

@@ -7,7 +7,7 @@ use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use atoll_api::manifest::GeoStore;
+use atoll_api::manifest::{GeoStore, GeoStoreStatus};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::events::v1::Event;
@@ -54,6 +54,24 @@ impl Events {
     pub(crate) async fn done(&self, store: &GeoStore, told: &Explanation) {
         self.tell(store, Weight::Normal, told.reason.as_str(), &told.message)
             .await;
+    }
+
+    /// Publishes the restore in `status`, unless the stored status already has that restore. Call this before writing `status`, so
+    /// that an operator restart cannot lose the event.
+    pub(crate) async fn restored(&self, store: &GeoStore, status: &GeoStoreStatus) {
+        let before = store.status.as_ref().and_then(|old| old.restore.as_ref());
+        let Some(restore) = status.restore.as_ref().filter(|new| Some(*new) != before) else {
+            return;
+        };
+        let partial = match restore.incomplete_regions.as_slice() {
+            [] => String::new(),
+            regions => format!(", as may earlier writes from {}", regions.join(", ")),
+        };
+        let note = format!(
+            "the store was restored from {} as of {}; later writes may be missing{partial}",
+            restore.archive, restore.point_in_time
+        );
+        self.tell(store, Weight::Normal, "Restored", &note).await;
     }
 
     /// Something is wrong.

@@ -238,6 +238,9 @@ pub struct NodeReport {
     pub backup_policy: Option<atoll_api::manifest::BackupPolicy>,
     /// How far it is with taking the store's first data from an archive.
     pub restoring: Option<String>,
+    /// The completed restore, if this region read the archive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restore: Option<atoll_api::manifest::ArchiveRestore>,
     /// What it has found by comparing; absent in a version that does not.
     pub compared: Option<ComparedStatus>,
     /// Its clock.

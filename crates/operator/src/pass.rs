@@ -387,6 +387,7 @@ impl Tools {
         };
         let is_news = report::is_news(store.status.as_ref(), status);
         self.tell_of_stalling(store, status).await;
+        self.events.restored(store, status).await;
         self.statuses
             .write(
                 &self.applier,

@@ -12,6 +12,9 @@ use crate::manifest::{Moment, TimeSpan};
 pub struct AccessState {
     /// Whether only what was granted may be done.
     pub closed: bool,
+    /// True if only this node's configuration requires authentication, and the store's replicated setting does not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub closed_by_config: bool,
     /// How many users there are.
     pub users: usize,
     /// How many issuers.
@@ -45,10 +48,14 @@ pub struct Refusal {
 
 /// The same in a node's status.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct AccessStatus {
     /// Whether only what was granted may be done.
     pub closed: bool,
+    /// True if only this node's configuration requires authentication, and the store's replicated setting does not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub closed_by_config: bool,
     /// Users, passwords and issuers of which concurrent versions differ.
     pub contested: usize,
 }

@@ -20,6 +20,9 @@ pub struct StatusWithChores {
     /// How the regions agree; absent unless a collection is written by the majority.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub majority: Option<super::MajorityStatus>,
+    /// The restore that initialized the store. Only the region that read the archive reports this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<crate::manifest::ArchiveRestore>,
 }
 
 /// One task of a node.
@@ -49,6 +52,7 @@ impl StatusWithChores {
             chores,
             access: None,
             majority: None,
+            restore: None,
         }
     }
 }

@@ -61,7 +61,7 @@ mod users;
 
 pub use crate::compat::collections::{CollectionSettings, FieldSpec};
 pub use access::{
-    AccessSpec, DeclaredUser, IssuerSpec, StoreUserSpec, Tenant, UserFault, UserPlace, UserStoreRef,
+    AccessSpec, DeclaredUser, IssuerSpec, StoreUserSpec, Tenant, TokenSecretRef, UserFault, UserPlace, UserStoreRef,
 };
 #[cfg(feature = "k8s")]
 pub use access::{StoreUser, StoreUserStatus};
@@ -112,7 +112,8 @@ pub use schedule::{InvalidSchedule, Schedule};
 pub use share::{InvalidShare, Share};
 #[cfg(feature = "k8s")]
 pub use status::{
-    CollectionStatus, GeoStoreStatus, RegionState, RegionStatus, ReplicationLinkStatus,
+    ArchiveRestore, CollectionStatus, GeoStoreStatus, RegionState, RegionStatus,
+    ReplicationLinkStatus,
 };
 pub use template::{
     LogFormat, LogTemplate, NodeTemplate, RocksdbTemplate, ServiceTemplate, ServiceType,

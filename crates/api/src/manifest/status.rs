@@ -7,6 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::Moment;
 use super::names::RegionName;
 
 /// Observed state of the store.
@@ -38,6 +39,12 @@ pub struct GeoStoreStatus {
     /// The `restoreFrom` that was declared while the store had no data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore_from: Option<String>,
+    /// The restore that gave the store its initial data, by `restoreFrom` or by automatic recovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<ArchiveRestore>,
+    /// True while deleting the GeoStore may delete its volumes. Absent once `deletionPolicy: Retain` has reached all volumes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletes_volumes: Option<bool>,
     /// Description of the operation in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step: Option<String>,
@@ -45,6 +52,35 @@ pub struct GeoStoreStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub regions: Vec<RegionStatus>,
+}
+
+/// A completed restore of a whole store from an archive.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct ArchiveRestore {
+    /// URL of the archive.
+    pub archive: String,
+    /// The recovery point. Writes made after this time may be missing.
+    pub point_in_time: Moment,
+    /// When the archive had been read completely.
+    pub completed_at: Moment,
+    /// For a partial recovery point, the regions whose earlier writes may also be missing.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incomplete_regions: Vec<String>,
+}
+
+impl ArchiveRestore {
+    /// A restore of a complete recovery point.
+    #[must_use]
+    pub fn new(archive: String, point_in_time: Moment, completed_at: Moment) -> Self {
+        ArchiveRestore {
+            archive,
+            point_in_time,
+            completed_at,
+            incomplete_regions: Vec::new(),
+        }
+    }
 }
 
 /// Observed state of a region.

@@ -47,6 +47,15 @@ impl NodeConfig {
         Ok(())
     }
 
+    /// Reads the `access` field from [`AccessConfig::FILE`](super::AccessConfig::FILE).
+    ///
+    /// # Errors
+    /// [`InvalidConfig`].
+    pub fn read_access(&mut self, file: &str, text: &str) -> Result<(), InvalidConfig> {
+        self.access = Some(part(file, text)?);
+        Ok(())
+    }
+
     /// Checks what the shape does not say.
     ///
     /// # Errors
@@ -71,6 +80,10 @@ impl NodeConfig {
             }
         }
         self.check_tls()?;
+        if self.starts_closed() {
+            self.check_can_close()
+                .map_err(|why| format!("access.closed: {why}"))?;
+        }
         self.check_nodes()?;
         for peer in &self.peers {
             if peer.addresses().is_empty() {

@@ -50,6 +50,7 @@ impl NodeConfig {
             }),
             archive: None,
             redis: None,
+            access: None,
             peers: Vec::new(),
             role: role.unwrap_or_default(),
             tls: None,

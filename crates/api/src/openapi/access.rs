@@ -267,7 +267,7 @@ pub(super) fn all() -> Vec<Shape> {
                 ("withoutCredentials", list(&used)),
                 ("refusals", list(&refusal())),
             ],
-            vec![],
+            vec![("closedByConfig", flag())],
         ),
         ("AccessChange", vec![("closed", flag())], vec![]),
         (
@@ -298,6 +298,7 @@ pub(super) fn all() -> Vec<Shape> {
                 ("expiresIn", text()),
                 ("note", text()),
                 ("replaces", list(&text())),
+                ("token", text()),
             ],
         ),
         (

@@ -335,7 +335,21 @@ fn status() -> Shape {
             ("restoring", text()),
             (
                 "access",
-                object(vec![("closed", flag()), ("contested", integer())], vec![]),
+                object(
+                    vec![("closed", flag()), ("contested", integer())],
+                    vec![("closedByConfig", flag())],
+                ),
+            ),
+            (
+                "restore",
+                object(
+                    vec![
+                        ("archive", text()),
+                        ("pointInTime", text()),
+                        ("completedAt", text()),
+                    ],
+                    vec![("incompleteRegions", list(&text()))],
+                ),
             ),
             (
                 "majority",

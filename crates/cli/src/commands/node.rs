@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use atoll_api::node_config::{InvalidConfig, OwnArchive, RedisConfig};
+use atoll_api::node_config::{AccessConfig, InvalidConfig, OwnArchive, RedisConfig};
 use atoll_client::otlp::Outlet;
 use atoll_node::{Node, NodeConfig, Surroundings};
 use clap::Args;
@@ -91,6 +91,12 @@ fn read(file: &Path) -> Result<NodeConfig, Failure> {
     let beside = file.with_file_name(RedisConfig::FILE);
     if config.redis.is_none() && beside != file && beside.exists() {
         let read = config.read_redis(&beside.display().to_string(), &input::text(&beside)?);
+        read.map_err(invalid)?;
+    }
+    let beside = file.with_file_name(AccessConfig::FILE);
+    // An I/O error must not count as an absent file, which would disable authentication.
+    if config.access.is_none() && beside != file && beside.try_exists()? {
+        let read = config.read_access(&beside.display().to_string(), &input::text(&beside)?);
         read.map_err(invalid)?;
     }
     Ok(config)

@@ -9,7 +9,7 @@ use atoll_api::access::{Administration, Binding, FieldFault, Permission, UserSpe
 use atoll_api::manifest::{AccessSpec, DeclaredUser, Role, StoreManifest};
 use atoll_client::{AccessDeclaration, BindingOwner};
 
-use super::control::DevStore;
+use super::control::{DevRegion, DevStore};
 use super::store::LocalStore;
 use crate::failure::Failure;
 
@@ -24,6 +24,39 @@ pub(super) fn root(entry: &DevStore) -> PathBuf {
     entry.data.join("bindings")
 }
 
+/// The file that contains the administrator's token.
+pub(super) fn token_file(entry: &DevStore) -> PathBuf {
+    entry.data.join("admin.token")
+}
+
+/// Creates the administrator's token, unless this process already has one.
+pub(super) async fn ensure_token(
+    manifest: &StoreManifest,
+    store: &LocalStore,
+    entry: &mut DevStore,
+) -> Result<(), Failure> {
+    if entry.token.is_none() {
+        let regions = writable_first(manifest, entry);
+        let token = store
+            .appoint(&regions[0].name, OWN_USER, &everything())
+            .await?;
+        write_secret(&token_file(entry), token.as_bytes())?;
+        entry.token = Some(token);
+    }
+    Ok(())
+}
+
+fn writable_first(manifest: &StoreManifest, entry: &DevStore) -> Vec<DevRegion> {
+    let writes = |name: &str| {
+        manifest
+            .region(name)
+            .is_some_and(|region| region.role == Role::Leader)
+    };
+    let mut regions = entry.regions.clone();
+    regions.sort_by_key(|region| !writes(&region.name));
+    regions
+}
+
 /// Does nothing to an open store that has never declared anything.
 pub(super) async fn declare(
     manifest: &StoreManifest,
@@ -34,20 +67,8 @@ pub(super) async fn declare(
     if !(declares || root(entry).exists() || store.is_closed()) {
         return Ok(());
     }
-    let writes = |name: &str| {
-        manifest
-            .region(name)
-            .is_some_and(|region| region.role == Role::Leader)
-    };
-    let mut regions = entry.regions.clone();
-    regions.sort_by_key(|region| !writes(&region.name));
-    if entry.token.is_none() {
-        entry.token = Some(
-            store
-                .appoint(&regions[0].name, OWN_USER, &everything())
-                .await?,
-        );
-    }
+    ensure_token(manifest, store, entry).await?;
+    let regions = writable_first(manifest, entry);
     let client = entry.client(&regions[0].server)?;
     let wanted = AccessDeclaration {
         manager: MANAGER,
@@ -71,10 +92,7 @@ pub(super) async fn declare(
         .iter()
         .map(|why| FieldFault::new("spec.access", why));
     FieldFault::none_of(&Vec::from_iter(refused.chain(failed))).map_err(Failure::new)?;
-    let (endpoints, mut kept) = (
-        Vec::from_iter(regions.into_iter().map(|region| region.server)),
-        Vec::new(),
-    );
+    let mut kept = Vec::new();
     fs::create_dir_all(root(entry))?;
     for user in manifest
         .users
@@ -102,16 +120,22 @@ pub(super) async fn declare(
             )
             .await?;
         let (id, password) = new.map_or((held, token), |new| (Some(new.id), Some(new.token)));
+        let preferred = manifest.preferred_regions.get(&user.name);
+        let mut nearest = Vec::from_iter(&regions);
+        nearest.sort_by_key(|region| preferred.is_none_or(|name| name.as_str() != region.name));
         let binding = Binding {
-            endpoints: endpoints.clone(),
+            endpoints: nearest.iter().map(|region| region.server.clone()).collect(),
             username: user.name.clone(),
             password: password.unwrap_or_default(),
             ca: None,
         };
+        let redis = store.redis_address(&nearest[0].name).into_iter();
+        let redis = redis.flat_map(|at| binding.redis_files(&at.ip().to_string(), at.port()));
         fs::create_dir_all(&directory)?;
         for (name, text) in binding
             .files()
             .into_iter()
+            .chain(redis)
             .chain(id.map(|id| (TOKEN_ID, id)))
         {
             write_secret(&directory.join(name), text.as_bytes())?;

@@ -79,7 +79,7 @@ pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
     }
     let published = control::publish(&entry)?;
     drop(announced);
-    output::line(&welcome(&manifest, &entry, &settings, &store.redis_urls()));
+    output::line(&welcome(&manifest, &entry, &settings, &store));
     let mut manifest = manifest;
     while signals.next().await == Signal::Reload {
         let mut running = reload::Running {
@@ -103,7 +103,7 @@ fn welcome(
     manifest: &StoreManifest,
     entry: &DevStore,
     settings: &Settings,
-    redis: &[String],
+    store: &LocalStore,
 ) -> String {
     let rows: Vec<_> = entry
         .regions
@@ -136,6 +136,7 @@ fn welcome(
             other_protocol(collection.data_type, collection.name.as_str(), entry)
         })
         .collect();
+    let redis = store.redis_urls();
     if !redis.is_empty() {
         protocols += &format!("\nRedis endpoints: {}\n", redis.join(" "));
     }
@@ -156,12 +157,20 @@ fn welcome(
          `atoll console` to open the web console. Press Ctrl-C to stop.",
         manifest.name,
         output::table(["REGION", "ADDRESS"], &rows),
-        first_steps(manifest, entry),
+        first_steps(manifest, entry, store.is_closed()),
     )
 }
 
 /// A first line to copy, for a collection that there is.
-fn first_steps(manifest: &StoreManifest, entry: &DevStore) -> String {
+fn first_steps(manifest: &StoreManifest, entry: &DevStore, needs_token: bool) -> String {
+    let curl = if needs_token {
+        // The token itself stays out of the output, which often ends up in logs.
+        let file = access::token_file(entry);
+        let quoted = file.display().to_string().replace('\'', r"'\''");
+        format!("curl -H \"authorization: Bearer $(cat '{quoted}')\"")
+    } else {
+        "curl".to_owned()
+    };
     let is_read_only = |region: &&control::DevRegion| {
         let declared = manifest.region(&region.name);
         declared.is_some_and(|declared| declared.role == Role::ReadOnly)
@@ -180,7 +189,7 @@ fn first_steps(manifest: &StoreManifest, entry: &DevStore) -> String {
     if let Some(collection) = find(DataType::Revisions) {
         let couch = format!("{server}/couch/{}", collection.name);
         return format!(
-            "  curl -X PUT {couch}/ann\n  curl -X PUT -d '{{\"text\": \"Hello\"}}' {couch}/ann/first\n  \
+            "  {curl} -X PUT {couch}/ann\n  {curl} -X PUT -d '{{\"text\": \"Hello\"}}' {couch}/ann/first\n  \
              atoll get {} ann:first --region {other}\n  atoll status",
             collection.name
         );
@@ -188,14 +197,14 @@ fn first_steps(manifest: &StoreManifest, entry: &DevStore) -> String {
     if let Some(collection) = find(DataType::Register).or(find(DataType::Document)) {
         let name = &collection.name;
         return format!(
-            "  curl -X PUT -H 'content-type: application/json' -d '{{\"title\": \"Home\"}}' {server}/v1/collections/{name}/keys/home\n  \
+            "  {curl} -X PUT -H 'content-type: application/json' -d '{{\"title\": \"Home\"}}' {server}/v1/collections/{name}/keys/home\n  \
              atoll get {name} home --region {other}\n  atoll status"
         );
     }
     if let Some(collection) = find(DataType::Counter) {
         let name = &collection.name;
         return format!(
-            "  curl -H 'content-type: application/json' -d '{{\"increment\": 1}}' {server}/v1/collections/{name}/keys/first/ops\n  \
+            "  {curl} -H 'content-type: application/json' -d '{{\"increment\": 1}}' {server}/v1/collections/{name}/keys/first/ops\n  \
              atoll get {name} first --region {other}\n  atoll status"
         );
     }
@@ -205,7 +214,7 @@ fn first_steps(manifest: &StoreManifest, entry: &DevStore) -> String {
             collection.name
         );
     }
-    format!("  curl {server}/v1/status\n  atoll status")
+    format!("  {curl} {server}/v1/status\n  atoll status")
 }
 
 /// Where a collection is found that speaks more than HTTP v1.

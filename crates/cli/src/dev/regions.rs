@@ -66,6 +66,15 @@ impl Running<'_> {
         let Some(Change { added, removed }) = Change::between(self.manifest, new) else {
             return Ok("the regions are unchanged".to_owned());
         };
+        if new.access.closed == Some(true) {
+            // The added regions require authentication at once.
+            Box::pin(super::access::ensure_token(
+                self.manifest,
+                self.store,
+                self.entry,
+            ))
+            .await?;
+        }
         let counts: Vec<usize> = added.iter().map(|name| replicas(new, name)).collect();
         let mut free = ports::choose(0, counts.iter().sum())?.into_iter();
         let addresses: Vec<Vec<SocketAddr>> = counts
@@ -204,7 +213,8 @@ async fn joined(client: &Client, name: &RegionName) -> Result<(), Failure> {
             output::note(&format!("{name} has joined."));
             return Ok(());
         }
-        if let Some(join) = client.status().await?.join
+        // The region rejects the token until the users have been replicated.
+        if let Some(join) = client.status().await.ok().and_then(|status| status.join)
             && join.applied > told
         {
             output::note(&format!(

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use atoll_api::http::{MemberState, RegionSettings, Status};
 use atoll_api::manifest::{BackupSettings, Origin, RegionName, StoreManifest, TimeSpan};
-use atoll_api::node_config::OwnArchive;
+use atoll_api::node_config::{AccessConfig, OwnArchive};
 use atoll_node::{Node, NodeConfig, Running};
 use futures_util::future;
 
@@ -160,6 +160,12 @@ impl LocalStore {
         let _ = tokio::time::timeout(LEVEL_WITHIN, reached).await;
     }
 
+    /// The Redis address of a region's first node.
+    pub(crate) fn redis_address(&self, region: &str) -> Option<std::net::SocketAddr> {
+        let (_, node) = self.nodes.iter().find(|(name, _)| name.as_str() == region)?;
+        node.redis_address()
+    }
+
     /// Of each region's first node.
     pub(crate) fn redis_urls(&self) -> Vec<String> {
         let regions = self.nodes.chunk_by(|a, b| a.0 == b.0);
@@ -274,6 +280,10 @@ async fn start(
     config: NodeConfig,
 ) -> Result<(RegionName, Running), Failure> {
     let name = node_name(region, place);
+    let config = NodeConfig {
+        access: AccessConfig::of(manifest),
+        ..config
+    };
     let failed = |why: String| Failure::new(why).during(format!("node {name}"));
     let running = Box::pin(Node::start(config))
         .await

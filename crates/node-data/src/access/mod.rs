@@ -47,13 +47,15 @@ pub(super) struct Users {
 
 impl Users {
     pub(super) fn new(node: &LocalRegion) -> Users {
+        let access = Access::new(
+            node.me.name.clone(),
+            node.tls.is_some(),
+            node.clock.clone(),
+            node.surroundings.work,
+        );
+        access.configure(node.config.starts_closed());
         Users {
-            access: Access::new(
-                node.me.name.clone(),
-                node.tls.is_some(),
-                node.clock.clone(),
-                node.surroundings.work,
-            ),
+            access,
             read: AtomicU64::new(0),
             reading: Mutex::default(),
             changing: tokio::sync::Mutex::default(),
@@ -131,7 +133,7 @@ impl Data {
                 changes.note_all();
             }
         }
-        changes.status.send_replace(users.access.book().status());
+        changes.status.send_replace(users.access.status());
         users.read.store(count, Ordering::Release);
     }
 

@@ -33,6 +33,7 @@ impl Data {
             // For the status and the metrics, which ask nobody.
             data.access();
             chores::rest(ROUND).await;
+            data.reread_access_config();
             let (access, now) = (data.access(), node.clock.elapsed());
             if now >= tidied + TIDIED_EVERY {
                 access.tidy();
@@ -53,6 +54,19 @@ impl Data {
             if now >= cleared + CLEARED_EVERY && !data.clear_tokens().await {
                 cleared = now;
             }
+        }
+    }
+
+    /// Stops enforcing an `access.closed` that has been removed from the configuration. The reverse change needs a restart, because
+    /// Kubernetes updates mounted files late, and an outdated file must not close a store that was just opened.
+    fn reread_access_config(&self) {
+        if self.access().is_configured_closed()
+            && let Some(reread) = &self.node().surroundings.reread
+            && reread().is_some_and(|config| !config.starts_closed())
+        {
+            self.access().configure(false);
+            // Publishes the new status.
+            self.node().published.users.note_all();
         }
     }
 

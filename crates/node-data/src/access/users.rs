@@ -38,9 +38,10 @@ impl Data {
     pub fn access_state(&self) -> Result<AccessState, DataError> {
         let mut state = AccessState::default();
         self.read_users(|book| {
-            (state.closed, state.users, state.issuers) =
-                (book.is_closed(), book.user_count(), book.issuers().len());
+            (state.users, state.issuers) = (book.user_count(), book.issuers().len());
         })?;
+        let status = self.access().status();
+        (state.closed, state.closed_by_config) = (status.closed, status.closed_by_config);
         state.without_credentials = self.access().anonymous_uses();
         state.refusals = self.access().audit.recent();
         Ok(state)
@@ -81,16 +82,12 @@ impl Data {
     pub async fn close(&self, closed: bool, how: Change) -> Changed {
         self.check_administers(Administration::Grant)?;
         let node = self.node();
-        let for_nodes = node.config.node.as_ref().and_then(|own| own.listen);
-        let is_local = [node.config.listen]
-            .into_iter()
-            .chain(for_nodes)
-            .all(|address| address.ip().is_loopback());
-        if closed && node.tls.is_none() && !is_local {
-            let detail = "closed: cannot require authentication without TLS, because anyone who can reach a node could impersonate another node; configure node certificates first";
+        if closed && let Err(why) = node.config.check_can_close() {
+            let detail = format!("closed: {why}");
             return Err(NoAccess::new(Reason::InvalidValue, detail).into());
         }
-        self.edit_users(how, |_| Ok(Book::close(closed))).await
+        self.edit_users(how, |_| Ok(Book::close(closed, node.clock.wall_ms())))
+            .await
     }
 
     pub async fn put_user(&self, name: &str, spec: UserSpec, how: Change) -> Changed {
@@ -127,6 +124,13 @@ impl Data {
         };
         self.change_users(how, |book| book.add_token(name, minting))
             .await
+    }
+
+    /// Adds a token that the caller chose. Users cannot do this for themselves, because they could bring back a revoked token.
+    pub async fn import_token(&self, name: &str, token: &str, request: TokenRequest, how: Change) -> Result<(Receipt, NewToken), DataError> {
+        self.check_administers(Administration::Grant)?;
+        let minting = Minting { request, ..self.minting() };
+        self.change_users(how, |book| book.import_token(name, token, minting)).await
     }
 
     pub(super) fn minting(&self) -> Minting {

@@ -36,6 +36,7 @@ pub(super) struct Restore {
 
 /// The moment, and what is known of the time since.
 pub(super) struct Past {
+    point_in_time: Moment,
     pub(super) scratch: Arc<Scratch>,
     /// The regions of which it may lack writes. A key that it lacks may have been there then.
     lacks: String,
@@ -155,7 +156,7 @@ impl Restore {
             ));
         }
         let past = Box::pin(self.read_past(&archive)).await?;
-        let lacks = past.lacks.clone();
+        let (lacks, point_in_time) = (past.lacks.clone(), past.point_in_time);
         let mut writing = WritingBack::new(self.data.clone(), &self.collections);
         for collection in &self.collections {
             if self.data.node().catalog().has_revisions(collection) {
@@ -177,7 +178,7 @@ impl Restore {
             let note = serde_json::json!(restored).to_string();
             archive.note_restore(once, note).await?;
         }
-        let mut told = self.tell(&restored);
+        let mut told = format!("{}; point in time: {point_in_time}", self.tell(&restored));
         if !lacks.is_empty() {
             told = format!(
                 "{told}; no key is deleted, because this point in time may be missing writes from {lacks}"
@@ -210,6 +211,7 @@ impl Restore {
         self.check_types(replay.collections())?;
         Ok(Past {
             scratch: Arc::new(scratch),
+            point_in_time: replay.point_in_time(),
             lacks,
             later,
         })

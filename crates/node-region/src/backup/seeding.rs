@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use futures_util::future::join_all;
 
 use atoll_api::http::{MemberState, Status};
-use atoll_api::manifest::{BackupSettings, RestoreFromSpec, WhenEmpty};
+use atoll_api::manifest::{
+    ArchiveRestore, ArchiveUrl, BackupSettings, Moment, RestoreFromSpec, WhenEmpty,
+};
 use atoll_api::node_config::{NodeConfig, OwnArchive};
 use atoll_archive::{Archive, ArchiveError, Replay, Traffic, Variables, Wanted};
 use atoll_core::Level;
@@ -184,10 +185,9 @@ impl LocalRegion {
         if replay.is_outdated().await? {
             return Err(is_written());
         }
-        let until = archive.progress().await?.map(|progress| progress.until);
-        self.finish(attempt, replay.collections()).await?;
-        let until = until.map(tracing::field::display);
-        tracing::warn!(archive = %own.url, until, "store restored from its archive; later writes may be missing");
+        let until = replay.point_in_time();
+        self.finish(attempt, &own.url, replay).await?;
+        tracing::warn!(archive = %own.url, %until, "store restored from its archive; later writes may be missing");
         Ok(())
     }
 
@@ -219,7 +219,7 @@ impl LocalRegion {
         let attempt = self
             .take_in(&from.to_string(), &mut replay, &traffic)
             .await?;
-        self.finish(attempt, replay.collections()).await?;
+        self.finish(attempt, &from.url, replay).await?;
         tracing::info!(archive = %from.url, "store initialized from an archive");
         Ok(())
     }
@@ -258,10 +258,20 @@ impl LocalRegion {
         }
     }
 
-    async fn finish(&self, attempt: u64, collections: Bytes) -> Result<(), Obstacle> {
+    async fn finish(
+        &self,
+        attempt: u64,
+        archive: &ArchiveUrl,
+        replay: Replay,
+    ) -> Result<(), Obstacle> {
+        let now = Moment::from_millis(self.clock.wall_ms());
+        let mut restore = ArchiveRestore::new(archive.to_string(), replay.point_in_time(), now);
+        restore.incomplete_regions = replay.lacks().to_vec();
+        let recorded = self.group.levels().record_restore(&restore);
+        recorded.map_err(Obstacle::for_good)?;
         let step = Step::Finish(Finish {
             now: self.clock.timestamp().0,
-            collections,
+            collections: replay.collections(),
         });
         let finished = self.step(Upkeep::Restore { attempt, step }).await;
         finished.map(drop).map_err(Obstacle::for_good)

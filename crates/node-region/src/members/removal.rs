@@ -6,9 +6,10 @@
 use std::pin::pin;
 use std::time::Duration;
 
+use atoll_api::compat::decode_leniently;
 use atoll_api::diagnosis::PATIENCE_SECONDS;
 use atoll_api::http::{MemberList, Removed};
-use atoll_client::{Client, Dialer, Settings};
+use atoll_client::{Dialer, NodeClient};
 use atoll_core::member::Member;
 use atoll_core::{MemberState, ReplicaId};
 use atoll_replication::membership::Remains;
@@ -236,16 +237,17 @@ pub(crate) async fn ask_any(
     dialer: &Dialer,
     within: Duration,
 ) -> Option<MemberList> {
+    // A store that requires authentication and has no certificates would reject an ordinary client.
+    let client = &NodeClient::new(dialer.clone(), within);
     let ask = |endpoint: &String| {
-        let settings = Settings {
-            dialer: dialer.clone(),
-            connect_timeout: within,
-            request_timeout: within,
-            attempts: 1,
-            ..Settings::default()
-        };
-        let client = Client::with_settings(endpoint, settings);
-        async move { client.ok()?.members().await.ok() }
+        let endpoint = endpoint.clone();
+        async move {
+            let body = client.fetch(&endpoint, "/v1/regions", within).await.ok()?;
+            let json = serde_json::from_slice(&body).ok()?;
+            let (members, _unknown) =
+                decode_leniently::<MemberList, serde::de::IgnoredAny>(&json).ok()?;
+            Some(members)
+        }
     };
     let asked: FuturesUnordered<_> = endpoints.iter().map(ask).collect();
     let mut answers = pin!(asked.filter_map(future::ready));

@@ -1,6 +1,6 @@
 //! The configurations of a region's nodes: one file each, by the pod's name.
 
-use atoll_api::node_config::{OwnArchive, RedisConfig};
+use atoll_api::node_config::{AccessConfig, OwnArchive, RedisConfig};
 use serde_json::{Map, Value, json};
 
 use super::{Built, Kind, Parts, node_config};
@@ -22,7 +22,12 @@ pub(super) fn build(parts: &Parts<'_>) -> (Built, String) {
         let text = serde_yaml_ng::to_string(&redis).unwrap_or_default();
         (RedisConfig::FILE.to_owned(), Value::String(text))
     });
-    let files: Map<String, Value> = files.chain(archive).chain(redis).collect();
+    // Not part of the fingerprint: running nodes learn of a change through the admin API.
+    let access = AccessConfig::of(&parts.declared.manifest).map(|access| {
+        let text = serde_yaml_ng::to_string(&access).unwrap_or_default();
+        (AccessConfig::FILE.to_owned(), Value::String(text))
+    });
+    let files: Map<String, Value> = files.chain(archive).chain(redis).chain(access).collect();
     let joined = if parts.plan.joined { "true" } else { "false" };
     let labels = [(JOINED, joined)];
     let rest = json!({ "data": files });

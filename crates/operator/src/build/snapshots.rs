@@ -51,6 +51,22 @@ fn nodes() {
     insta::assert_snapshot!(text(ONE, &["StatefulSet"]));
 }
 
+/// Older nodes reject unknown fields, and a changed StatefulSet restarts pods.
+#[test]
+fn requiring_authentication_only_adds_a_separate_file() {
+    let kinds = ["ConfigMap", "StatefulSet"];
+    let with = |closed: bool| {
+        text(
+            &format!("{THREE}  access: {{ closed: {closed} }}\n"),
+            &kinds,
+        )
+    };
+    let file = "  atoll-access.yaml: |\n    closed: true\n";
+    assert_eq!(with(true).matches(file).count(), 3);
+    assert_eq!(with(true).replace(file, ""), text(THREE, &kinds));
+    assert_eq!(with(false), text(THREE, &kinds));
+}
+
 #[test]
 fn configurations() {
     insta::assert_snapshot!(text(THREE, &["ConfigMap"]));
@@ -83,6 +99,26 @@ fn ways_to_nodes_and_what_guards_them() {
         "ServiceAccount",
     ];
     insta::assert_snapshot!(text(ONE, &kinds));
+}
+
+#[test]
+fn single_node_regions_share_a_budget_and_have_no_other() {
+    let declared = declared(&THREE.replace("{ name: eu }", "{ name: eu, replicas: 3 }"));
+    let mut built = build(&declared, &plan(&declared, &Observed::default()));
+    built.retain(|one| one.kind == Kind::PodDisruptionBudget);
+    let names: Vec<&str> = built.iter().map(|one| one.name.as_str()).collect();
+    assert_eq!(names, ["shop-eu", "shop.single-node"]);
+    assert_eq!(
+        built[1].body["spec"],
+        serde_json::json!({
+            "minAvailable": 1,
+            "selector": {
+                "matchLabels": { "app.kubernetes.io/name": "atoll", "atoll.dev/store": "shop" },
+                "matchExpressions": [{ "key": "atoll.dev/region", "operator": "In", "values": ["ap", "us"] }],
+            },
+            "unhealthyPodEvictionPolicy": "AlwaysAllow",
+        })
+    );
 }
 
 /// What differs in a store that talks plainly.

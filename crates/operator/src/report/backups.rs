@@ -1,11 +1,12 @@
 //! Whether a store's archive is up to date, and how far a backup or a restore is.
 
-use atoll_api::manifest::JobStatus;
 use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
+use atoll_api::manifest::{ArchiveRestore, JobStatus};
 use jiff::Timestamp;
 
 use super::conditions::{Holds, dated};
 use super::{ConditionState, Found};
+use crate::observe::Observed;
 
 /// How far a StoreBackup or a StoreRestore is, in words.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +68,23 @@ pub(super) fn backed_up(found: &Found<'_>) -> Option<ConditionState> {
     }
 }
 
+/// The restore that the store's data came from. The status outlives the region that read the archive, but not the data.
+pub(super) fn restore(
+    observed: &Observed,
+    before: Option<ArchiveRestore>,
+) -> Option<ArchiveRestore> {
+    let reported = observed
+        .answering()
+        .filter_map(|(_, said)| said.restore.clone());
+    let has_data = observed
+        .regions
+        .values()
+        .any(|seen| seen.has_volumes || seen.is_active());
+    reported
+        .max_by_key(|restore| restore.completed_at)
+        .or(before.filter(|_| has_data))
+}
+
 pub(crate) fn of_job(
     progress: &JobProgress,
     before: Option<&JobStatus>,
@@ -97,5 +115,23 @@ pub(crate) fn of_job(
     JobStatus {
         observed_generation: generation,
         conditions: dated(states, before, generation, now),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::scenarios::{at_rest, world};
+
+    #[test]
+    fn a_restore_stays_in_the_status_until_the_data_is_gone() {
+        let report = "isConverged: true\n      restore: { archive: 's3://b/shop', pointInTime: '2026-01-01T10:00:00Z', completedAt: '2026-01-01T11:00:00Z' }";
+        let status = restore(
+            &world(&at_rest().replacen("isConverged: true", report, 1)),
+            None,
+        );
+        assert!(status.is_some());
+        assert_eq!(restore(&world(&at_rest()), status.clone()), status);
+        assert_eq!(restore(&Observed::default(), status), None);
     }
 }

@@ -100,6 +100,7 @@ pub(crate) fn of_store(store: &GeoStore, found: &Found<'_>) -> GeoStoreStatus {
             true => (found.declared.manifest.restore_from.as_ref()).map(ToString::to_string),
             false => before.restore_from,
         },
+        restore: backups::restore(found.observed, before.restore),
         step: step(&found.plan.next),
         regions,
     }
@@ -273,6 +274,7 @@ pub(crate) fn is_news(before: Option<&GeoStoreStatus>, now: &GeoStoreStatus) -> 
     };
     before.observed_generation != now.observed_generation
         || conditions::differ(&before.conditions, &now.conditions)
+        || before.restore != now.restore
         || before.regions_ready != now.regions_ready
         || states(before) != states(now)
 }

@@ -2,8 +2,12 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use atoll_api::http::Status;
+use atoll_api::manifest::Moment;
+use atoll_api::node_config::AccessConfig;
+use atoll_client::WriteOptions;
 use serde_json::{Value, json};
 
 use super::bucket::Bucket;
@@ -170,4 +174,90 @@ async fn a_local_star_comes_back_from_its_manifest_through_a_leaf() {
         fs::remove_dir_all(directory.path().join("data")).unwrap();
         age(&url);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_open_archive_is_restored_closed_and_its_point_in_time_survives_a_restart() {
+    let bucket = Bucket::start("file").unwrap();
+    let url = bucket.url("shop");
+    let mut store = declared(&["eu", "us"], &url);
+    store.regions.iter_mut().for_each(Process::start);
+    archives(&mut store, &url).await;
+    let eu = store.region("eu").client();
+    until("the store is explicitly open", async || {
+        eu.set_closed(false, &WriteOptions::default()).await.ok()
+    })
+    .await;
+    let before_writes: Moment = super::now().parse().unwrap();
+    writes(&store, "first").await;
+    assert_eq!(eu.archive_restore().await.unwrap(), None);
+
+    strike(&mut store);
+    let lost_at: Moment = super::now().parse().unwrap();
+    age(&url);
+    let file = store.region("eu").data.with_file_name(AccessConfig::FILE);
+    fs::write(&file, "closed: true").unwrap();
+    store.regions.iter_mut().for_each(Process::start);
+    let read = async |region: &Process| {
+        let url = format!("{}/v1/collections/pages/keys/first-eu", region.url());
+        reqwest::get(url).await.unwrap().status()
+    };
+    for region in &mut store.regions {
+        region.ready().await;
+        assert_eq!(read(region).await, 401);
+    }
+    fs::remove_file(file).unwrap();
+    for region in &store.regions {
+        until("the node rereads its configuration", async || {
+            (read(region).await == 200).then_some(())
+        })
+        .await;
+    }
+
+    let eu = store.region_mut("eu");
+    eu.kill();
+    eu.start();
+    eu.ready().await;
+    let restore = eu.client().archive_restore().await.unwrap().unwrap();
+    assert_eq!(restore.archive, url);
+    assert!(
+        (before_writes..=lost_at).contains(&restore.point_in_time),
+        "{restore:?}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_local_store_that_requires_authentication_is_restored_and_its_hint_works() {
+    let bucket = Bucket::start("file").unwrap();
+    let (url, directory) = (bucket.url("crm"), tempfile::tempdir().unwrap());
+    let fields = format!("backup: {{to: '{url}'}}\n  access: {{closed: true}}");
+    let text = manifest(&fields, &[("pages", "type: Register")]);
+    fs::write(directory.path().join("shop.yaml"), text).unwrap();
+    let dev = Dev::start(directory);
+    let hint = until("the hint is printed", async || {
+        dev.log()
+            .lines()
+            .find(|line| line.starts_with("  curl"))
+            .map(str::to_owned)
+    })
+    .await;
+    let curl = Command::new("sh")
+        .args(["-c", &format!("{hint} --fail --noproxy '*'")])
+        .output()
+        .unwrap();
+    assert!(curl.status.success(), "{curl:?}");
+    dev.told(&["backup", "create", "last"]);
+    let directory = dev.end();
+    fs::remove_dir_all(directory.path().join("data")).unwrap();
+    age(&url);
+
+    let dev = Dev::start(directory);
+    dev.until(&["get", "pages", "home", "--region", "us"], |value| {
+        value.contains("Home")
+    });
+    let access = &dev.json(&["access"])["regions"][0];
+    assert_eq!(
+        (&access["closed"], &access["closedByConfig"]),
+        (&json!(true), &Value::Null)
+    );
 }

@@ -5,6 +5,7 @@ use serde_json::json;
 use atoll_api::access::{TokenRequest, UserSpec};
 use atoll_api::http::Reason;
 use atoll_client::{Client, ClientError, Settings, WriteOptions};
+use atoll_node::{Node, NodeConfig};
 use atoll_testkit::authority::{Authority, Leaf};
 
 use super::refusals::administrator;
@@ -85,4 +86,54 @@ async fn every_node_of_a_region_knows_a_caller_by_certificate_or_token() {
         assert_eq!(reason(ops.region_settings().await), None);
     }
     store.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_that_start_closed_are_opened_only_by_a_later_request() {
+    let (site, options) = (Site::new(&[("eu", 3), ("us", 1)]), WriteOptions::default());
+    let write = async |client: Client| {
+        client
+            .put_json("pages", "a", &site::json(1), &options)
+            .await
+    };
+    // The second round starts from data in which authentication was explicitly disabled.
+    for _ in 0..2 {
+        let starting = site.places.iter().map(|place| {
+            let text = site.text(place, "") + "access: {closed: true}";
+            Box::pin(Node::start(
+                NodeConfig::from_yaml("node.yaml", &text).unwrap(),
+            ))
+        });
+        let started = futures_util::future::try_join_all(starting).await;
+        let store = site::Store(started.unwrap());
+        for place in &site.places {
+            assert_eq!(
+                reason(write(site.client_of(place)).await),
+                Some(Reason::Unauthorized)
+            );
+        }
+        let root = site.holder(&site.places[0], &administrator());
+        until("the administrator writes", async || {
+            write(root.clone()).await.is_ok()
+        })
+        .await;
+        let state = root.access().await.unwrap();
+        assert!(state.closed && state.closed_by_config);
+
+        until("the setting is stored", async || {
+            root.set_closed(true, &options).await.is_ok()
+        })
+        .await;
+        let state = root.access().await.unwrap();
+        assert!(state.closed && !state.closed_by_config);
+
+        root.set_closed(false, &options).await.unwrap();
+        for place in &site.places {
+            until("the node is open", async || {
+                write(site.client_of(place)).await.is_ok()
+            })
+            .await;
+        }
+        store.stop().await;
+    }
 }
