@@ -257,7 +257,8 @@ nightly-sim:
 	$(MAKE) --no-print-directory sim N=20000 SIM_ARGS="--first-seed $$(date +%s)"
 	$(MAKE) --no-print-directory sim N=500 SIM_ARGS="--whole --first-seed $$(date +%s)"
 
-# e2e/stories/from_a_release.py upgrades from 0.2.0.
+# e2e/stories/from_a_release.py upgrades from 0.2.0 and 0.3.0.
 nightly-e2e: build
 	e2e/mixed/build.sh 4954846
+	e2e/mixed/build.sh cccf6d2b
 	@e2e/run $(or $(CLUSTER),local)

@@ -12,6 +12,7 @@ import socket
 import ssl
 import threading
 import time
+from typing import Any
 
 WRITERS = 16
 KEYS = 40  # a writer's own; each holds the number of its last write
@@ -22,8 +23,10 @@ AGAIN_AFTER = 0.2
 
 
 class Load:
-    def __init__(self, servers, read_ca):
-        """`servers`: region to the name and the address of its Service; `read_ca()`: who signs for them now, as PEM."""
+    def __init__(self, servers, read_ca, token: str | None = None, registers: tuple[str, ...] = ("pages",)):
+        """`servers`: region to the name and the address of its Service; `read_ca()`: who signs for them now, as PEM.
+        The keys are spread over the collections in `registers`."""
+        self._token, self._registers = token, registers
         self.servers = servers
         self._trust = Trust(read_ca)
         self._run = f"{time.time_ns():x}"
@@ -60,8 +63,11 @@ class Load:
             self._again.clear()
             return told
 
+    def _collection_of(self, key: str) -> str:
+        return self._registers[int(key.rpartition("-")[2]) % len(self._registers)]
+
     def _write(self, me, region):
-        line = Line(*self.servers[region], self._trust)
+        line = Line(*self.servers[region], self._trust, self._token)
         count = 0
         while not self._stop.is_set():
             count += 1
@@ -70,7 +76,7 @@ class Load:
             if is_vote:
                 request = ("POST", "/v1/collections/votes/keys/tea/ops", {"increment": 1})
             else:
-                request = ("PUT", f"/v1/collections/pages/keys/{key}", count)
+                request = ("PUT", f"/v1/collections/{self._collection_of(key)}/keys/{key}", count)
             began, why = time.monotonic(), None
             while time.monotonic() - began < self.gives_up_after:
                 why = line.ask(*request, f"{self._run}-{me}-{count}")
@@ -94,10 +100,10 @@ class Load:
 
     def missing(self, region):
         """What is not in a region as it was written there or elsewhere."""
-        line = Line(*self.servers[region], self._trust)
+        line = Line(*self.servers[region], self._trust, self._token)
         wrong = []
         for key, number in sorted(self.written.items()):
-            found = line.value("pages", key)
+            found = line.value(self._collection_of(key), key)
             if found != number:
                 wrong.append(f"{region}: {key} is {found}, not {number}")
         votes = line.value("votes", "tea")
@@ -133,7 +139,8 @@ class Trust:
 class Line:
     """A connection that is made again when it broke."""
 
-    def __init__(self, name, address, trust):
+    def __init__(self, name, address, trust, token: str | None = None):
+        self._credentials = {"authorization": f"Bearer {token}"} if token else {}
         self._name, self._address, self._trust = name, address, trust
         self._connection = None
 
@@ -159,6 +166,9 @@ class Line:
         status, text = self._request("GET", f"/v1/collections/{collection}/keys/{key}", None, {})
         return json.loads(text) if status == 200 else None
 
+    def status(self) -> Any:
+        return json.loads(self._request("GET", "/v1/status", None, {})[1])
+
     def close(self):
         if self._connection:
             self._connection.close()
@@ -170,7 +180,7 @@ class Line:
             self._connection = http.client.HTTPConnection(self._name)
             self._connection.auto_open = False  # by the name, which means nothing here
             self._connection.sock = line
-        self._connection.request(method, path, body, headers)
+        self._connection.request(method, path, body, headers | self._credentials)
         answer = self._connection.getresponse()
         return answer.status, answer.read().decode(errors="replace")
 

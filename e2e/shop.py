@@ -6,6 +6,7 @@ import socket
 import ssl
 
 from load import Load
+from story import Story
 
 REGIONS = ("eu", "us", "ap")
 SERVER = "https://shop-{}:7400"
@@ -66,17 +67,18 @@ def is_read(story, regions, key, value, pod="shop-eu-0", seconds=30):
         )
 
 
-def different(story, regions=REGIONS, pod="shop-eu-0"):
+def different(story, regions=REGIONS, pod="shop-eu-0", token: str | None = None):
     """How much `atoll verify` finds that is not equal."""
     servers = ",".join(SERVER.format(region) for region in regions)
-    return json.loads(story.atoll(pod, "verify", "--server", servers, "-o", "json"))["different"]
+    credentials = ("--token", token) if token else ()
+    return json.loads(story.atoll(pod, "verify", "--server", servers, *credentials, "-o", "json"))["different"]
 
 
-def load(story, regions=REGIONS):
+def load(story, regions=REGIONS, token: str | None = None, registers: tuple[str, ...] = ("pages",)):
     """Writers for these regions."""
     address = {region: story.get(f"service/shop-{region}")["spec"]["clusterIP"] for region in regions}
     servers = {region: (f"shop-{region}", address[region]) for region in regions}
-    return Load(servers, lambda: story.get("configmap/shop-ca.crt")["data"]["ca.crt"])
+    return Load(servers, lambda: story.get("configmap/shop-ca.crt")["data"]["ca.crt"], token, registers)
 
 
 def is_reachable(story):
@@ -104,12 +106,18 @@ def figure_of_load(story, load, what, seconds):
         story.note(f"# {what}: {times} times {why}")
 
 
-def holds_all(story, load, regions=REGIONS):
+def holds_all(story, load, regions=REGIONS, token: str | None = None):
     """Every region has all that was written, and they are equal."""
     for region in regions:
         story.eventually(f"{region} has all that was written", lambda region=region: not load.missing(region), 90)
-    story.expect("all regions are equal", different(story, regions) == 0)
+    story.expect("all regions are equal", different(story, regions, token=token) == 0)
     story.figure(f"{len(load.written)} keys and {load.votes} votes are in every region as they were acknowledged")
+
+
+def warnings(story: Story) -> list[str]:
+    """The operator's Warning events, as `reason: note`."""
+    events = story.get("events.events.k8s.io")["items"]
+    return [f"{event['reason']}: {event['note']}" for event in events if event.get("reportingController") == "atoll-operator" and event["type"] == "Warning"]
 
 
 def condition(story, kind, what="geostore/shop"):

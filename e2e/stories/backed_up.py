@@ -46,7 +46,8 @@ def back_up(story: Any) -> None:
 
 def restore_into_it(story: Any) -> None:
     story.atoll("shop-eu-0", "delete", "pages", "home", "--server", shop.SERVER.format("eu"))
-    job(story, "StoreRestore", "undo", "Complete", backup="before-sale", collections=["pages"])
+    message = job(story, "StoreRestore", "undo", "Complete", backup="before-sale", collections=["pages"])
+    story.expect("the status has the point in time", "point in time: 2" in message)
     shop.is_read(story, ("eu", "us"), "home", "good")
     told = job(story, "StoreRestore", "too-early", "Failed", at="2020-01-01T00:00:00Z", collections=["pages"])
     story.expect("it says what can be had", "choose a point in time from" in told)
@@ -63,6 +64,9 @@ def begin_another(story: Any) -> None:
     story.figure(f"a GeoStore with restoreFrom is Ready after {seconds:.0f} s")
     for region in ("eu", "us"):
         story.eventually(f"{region} has the backup's value", lambda region=region: story.read("copy-eu-0", f"https://copy-{region}:7400", "pages", "home") == "good")
+    restore = story.eventually("the status has the restore", lambda: story.get("geostore/copy")["status"].get("restore"))
+    story.expect("both restores of the backup have one point in time", restore["pointInTime"] in shop.condition(story, "Complete", "storerestore/undo")[2])
+    story.expect("the original store reports no restore", "restore" not in story.get("geostore/shop")["status"])
     for reason in ("RegionLetGo", "RestoreFromIgnored"):
         story.expect(f"there is no event {reason}", not story.names("events", f"--field-selector=reason={reason}"))
     story.kubectl("patch", "geostore/copy", "--type=merge", "-p", json.dumps({"spec": {"restoreFrom": {"backup": "another"}}}))

@@ -2,6 +2,7 @@
 
 import json
 import time
+from datetime import datetime
 from typing import Any
 
 import bucket
@@ -39,12 +40,13 @@ def lose_and_restore(story: Any, manifests: list[str], disaster: str, votes_befo
     load = shop.load(story, REGIONS)
     with load:
         time.sleep(8)
-        archived = dict(load.written)
+        archived, archived_at = dict(load.written), time.time()
         shop.put(story, "eu", disaster, "archived")
         story.apply(shop.as_json("StoreBackup", disaster, {"storeRef": {"name": "shop"}}))
         story.wait("Complete", f"storebackup/{disaster}")
         load.gives_up_after = 1
         story.kubectl("delete", "namespace", story.namespace, "--timeout=180s", timeout=190)
+    lost_at = time.time()
     story.__enter__()
     began = time.monotonic()
     bring_up(story, manifests)
@@ -52,6 +54,10 @@ def lose_and_restore(story: Any, manifests: list[str], disaster: str, votes_befo
     shop.is_read(story, REGIONS, disaster, "archived")
     story.expect("all regions are equal", shop.different(story, REGIONS) == 0)
     story.expect("no region is said to be let go", not story.names("events", "--field-selector=reason=RegionLetGo"))
+    point = story.eventually("the status has the restore", lambda: story.get("geostore/shop")["status"].get("restore"))["pointInTime"]
+    story.expect(f"{point} is between the last backup and the disaster", archived_at <= datetime.fromisoformat(point).timestamp() <= lost_at)
+    events = story.get("events", "--field-selector=reason=Restored")["items"]
+    story.expect("one event has the point in time", [point in event["message"] for event in events] == [True])
     votes = compare(story, load, archived)
     story.figure(f"{disaster} disaster: Ready after {seconds:.0f} s; {votes - votes_before} votes are back, of {load.votes} that were acknowledged")
     return votes

@@ -9,9 +9,13 @@ PATIENCE = 600
 def tell(story):
     shop.opens(story, regions=("eu", "us"))
     shop.put(story, "us", "early", "written before")
+    story.kubectl("delete", "pod/shop-us-0", timeout=90)
+    story.eventually("the restarted pod is ready", lambda: story.wait("Ready", "pod/shop-us-0"), 180)
     story.apply(shop.geostore())
     seconds = story.wait("Ready", "geostore/shop", 240)
     story.figure(f"a region added: {seconds:.0f} s")
+    warnings = shop.warnings(story)
+    story.expect(f"starting, restarting and joining raise no warning: {warnings}", not warnings)
     shop.is_read(story, ["ap"], "early", "written before")
     shop.put(story, "ap", "late", "written by the third")
     story.apply(shop.geostore(regions=("eu", "us")))

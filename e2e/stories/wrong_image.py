@@ -11,6 +11,7 @@ REGIONS = ("eu", "us")
 def tell(story: Story) -> None:
     story.apply(shop.geostore(regions=REGIONS, version="typo", template=shop.NEVER_PULLS, deletionPolicy="Retain"))
     story.eventually("it gets its volumes", lambda: phases(story) == ["Bound", "Bound"], 120)
+    story.eventually("a warning names the cause", lambda: any(one.startswith("RegionNotStarting") and "ErrImageNeverPull" in one for one in shop.warnings(story)), 150)
     story.kubectl("delete", "geostore", "shop", "--timeout=60s")
     story.expect("the volumes are left", phases(story) == ["Bound", "Bound"])
     shop.opens(story, regions=REGIONS, deletionPolicy="Retain")
