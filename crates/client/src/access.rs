@@ -129,6 +129,20 @@ impl Client {
         .await
     }
 
+    /// Adds a token that the caller chose: `atoll_USER_SECRET`, or only `SECRET`. Needs `administration: Grant` and Atoll 0.4.0.
+    pub async fn import_token(
+        &self,
+        user: &str,
+        token: &str,
+        request: &TokenRequest,
+    ) -> Result<NewToken, ClientError> {
+        let mut body = serde_json::json!(request);
+        body["token"] = token.into();
+        let request = self.about_access(Method::POST, &["users", user, "tokens"])?;
+        self.answer_to(request.body(media_type::JSON, to_json(&body)))
+            .await
+    }
+
     /// Revokes a token or a session.
     pub async fn revoke_token(
         &self,

@@ -48,11 +48,15 @@ pub struct BindingOwner<'a> {
 }
 
 impl BindingOwner<'_> {
-    fn has_kept(&self, token: &Token) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_kept(&self, token: &Token) -> bool {
         token.note.starts_with(&format!("binding {}/", self.keeper))
     }
 
-    fn notes(&self) -> String {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn notes(&self) -> String {
         format!("binding {}/{} revision ", self.keeper, self.object)
     }
 }
@@ -101,7 +105,10 @@ impl Client {
                     .map(|error| format!("cannot remove user {name}: {error}")),
             );
         }
-        if let Some(closed) = wanted.closed.filter(|closed| *closed != state.closed) {
+        if let Some(closed) = wanted
+            .closed
+            .filter(|closed| *closed != state.closed || state.closed_by_config)
+        {
             done.failures.extend(
                 self.set_closed(closed, &plainly)
                     .await
@@ -171,7 +178,8 @@ impl Client {
         Ok(failures)
     }
 
-    async fn put_managed(
+    #[doc(hidden)]
+    pub async fn put_managed(
         &self,
         document: Document,
         below: [&str; 2],

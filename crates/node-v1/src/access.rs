@@ -169,10 +169,20 @@ pub(super) async fn remove_user(http: V1, Path(name): Path<String>, request: Req
 pub(super) async fn create_token(http: V1, Path(name): Path<String>, request: Request) -> Answer {
     check_credentials_of(&http, &name, &request)?;
     let asked = Asked::of(&http, request).await?;
-    let (receipt, token) = http
-        .data()
-        .add_token(&name, asked.shape()?, asked.how)
-        .await?;
+    let (data, mut fields) = (http.data(), asked.shape::<Map<String, Value>>()?);
+    let (receipt, token) = match fields.remove("token") {
+        None => data.add_token(&name, asked.shape()?, asked.how).await?,
+        Some(Value::String(token)) => {
+            let request = json::shape(&Bytes::from(Value::Object(fields).to_string()))?;
+            data.import_token(&name, &token, request, asked.how).await?
+        }
+        Some(_) => {
+            return Err(Refused::new(
+                Reason::InvalidValue,
+                "token: must be a string",
+            ));
+        }
+    };
     let fields = serde_json::json!(token).to_string();
     Ok(write::receipt(
         &http,

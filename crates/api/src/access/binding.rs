@@ -40,4 +40,23 @@ impl Binding {
             .chain(self.ca.as_deref().map(|ca| ("ca.crt", ca)));
         files.map(|(name, text)| (name, text.to_owned())).collect()
     }
+
+    /// The additional files for Redis clients. The Redis port uses TLS if the binding has a CA.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn redis_files(&self, host: &str, port: u16) -> [(&'static str, String); 3] {
+        let scheme = if self.ca.is_some() { "rediss" } else { "redis" };
+        // A supplied token may contain these characters.
+        let password = self
+            .password
+            .replace('/', "%2F")
+            .replace('+', "%2B")
+            .replace('=', "%3D");
+        let uri = format!("{scheme}://{}:{password}@{host}:{port}", self.username);
+        [
+            ("redis-host", host.to_owned()),
+            ("redis-port", port.to_string()),
+            ("redis-uri", uri),
+        ]
+    }
 }

@@ -3,6 +3,7 @@
 mod binding;
 mod issuer;
 mod requests;
+mod supplied_token;
 mod user;
 
 pub use self::binding::Binding;
@@ -11,6 +12,7 @@ pub use self::requests::{
     AccessChange, AccessState, AccessStatus, AnonymousUse, Me, NewPassword, NewToken, Refusal,
     SignIn, Token, TokenRequest, User, UserList,
 };
+pub use self::supplied_token::secret_of_token;
 pub use self::user::{
     Administration, Identity, Limits, Permission, UserSpec, Verb, check_name, check_permissions,
     rights_of,

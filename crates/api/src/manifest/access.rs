@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use atoll_core::permission::Rights;
 
-use super::names::StoreName;
+use super::names::{RegionName, StoreName};
 use super::tls::SecretRef;
 use crate::access::{
     self, Administration, FieldFault, Identity, Issuer, Limits, Permission, UserSpec,
@@ -117,6 +117,26 @@ pub struct StoreUserSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "k8s", schemars(range(min = 0, max = 1_000_000), extend("format" = "int32")))]
     pub token_revision: Option<u32>,
+    /// Existing Secret in this namespace that supplies the token. Change the Secret to rotate the token. Default: a generated token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_secret_ref: Option<TokenSecretRef>,
+    /// Region nearest to the application, which the binding lists first. Default: the first writable region of this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preferred_region: Option<RegionName>,
+}
+
+/// A key of a Secret that contains a token.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct TokenSecretRef {
+    /// Name of the Secret.
+    #[cfg_attr(feature = "k8s", schemars(length(min = 1, max = 253)))]
+    pub name: String,
+    /// Key whose value is `atoll_USER_SECRET` or only `SECRET`, which is 32 to 256 random letters, digits and `-+/=`. Default: token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "k8s", schemars(length(min = 1, max = 253)))]
+    pub key: Option<String>,
 }
 
 /// A GeoStore.

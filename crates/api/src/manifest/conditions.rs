@@ -71,6 +71,8 @@ words! {
         InForce,
         /// No value breaks one of a collection's constraints.
         ConstraintsHold,
+        /// Every region has applied all revocations. Present only in a store that uses access control.
+        RevocationsApplied,
     }
 }
 
@@ -207,6 +209,12 @@ words! {
         NotKnown,
         /// Nodes have just started or are restarted, and have not all found each other yet.
         Starting,
+        /// A deleted Collection's data is being dropped.
+        Dropping,
+        /// A deleted Collection's data cannot be dropped until somebody intervenes.
+        DropBlocked,
+        /// Some regions still grant access that was revoked.
+        RevocationPending,
     }
 }
 

@@ -48,6 +48,8 @@ pub struct StoreManifest {
     pub redis: Option<super::RedisSpec>,
     /// Its users in the order written.
     pub users: Vec<super::DeclaredUser>,
+    /// The `preferredRegion` of each user that has one, by user name.
+    pub preferred_regions: std::collections::BTreeMap<String, RegionName>,
     /// What is written and counts for nothing, in words.
     pub passed_over: Vec<String>,
 }

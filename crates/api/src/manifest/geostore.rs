@@ -117,7 +117,8 @@ pub struct GeoStoreSpec {
     /// Settings for rolling updates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub update_strategy: Option<UpdateStrategySpec>,
-    /// Pause reconciliation. The operator still reports status, but makes no changes or repairs and renews no certificates. Default: false.
+    /// Pause reconciliation. The operator still reports status, but makes no repairs and renews no certificates. Only revocations
+    /// and changes to `deletionPolicy: Retain` take effect. Default: false.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paused: Option<bool>,
     /// Node settings for all regions. Each region can override them.

@@ -112,6 +112,9 @@ pub struct JobStatus {
     /// The `metadata.generation` that this status describes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
+    /// The region that runs the restore. Absent for a backup.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<super::RegionName>,
     /// The Complete condition, plus Failed if the job has failed and will not be retried.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["type"]))]

@@ -50,6 +50,7 @@ pub fn parse<P: AsRef<str>, T: AsRef<str>>(
     let declared = store.and_then(|store| regions::declare(store, &mut report));
     let collections = collections::declare(&collections, store, &mut report);
     let users = store.map(|store| super::users::declare(&users, store, &mut report));
+    let (users, preferred_regions) = users.unwrap_or_default();
     if let Some(store) = store.filter(|_| report.errors.is_empty())
         && let Some(redis) = &store.object.spec.redis
         && let Err(message) = redis.check_among(&collections)
@@ -63,7 +64,8 @@ pub fn parse<P: AsRef<str>, T: AsRef<str>>(
     match declared {
         Some(store) if report.errors.is_empty() => Ok(StoreManifest {
             collections,
-            users: users.unwrap_or_default(),
+            users,
+            preferred_regions,
             ..store
         }),
         _ => Err(in_order(report.errors, &order)),

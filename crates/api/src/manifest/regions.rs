@@ -107,6 +107,7 @@ pub(crate) fn declare(document: &StoreDocument, report: &mut Report) -> Option<S
         access,
         redis: redis.clone(),
         users: Vec::new(),
+        preferred_regions: Default::default(),
         passed_over: topology::passed_over(topology),
     })
 }

@@ -1,8 +1,11 @@
 //! From documents of kind StoreUser to the users of their store.
 
+use std::collections::BTreeMap;
+
 use super::access::{DeclaredUser, StoreUserSpec, UserPlace};
 use super::decode::DecodeFault;
 use super::error::{Fault, Report};
+use super::names::RegionName;
 use super::object::Document;
 use super::regions::StoreDocument;
 
@@ -17,13 +20,14 @@ pub(super) fn declare(
     documents: &[UserDocument],
     store: &StoreDocument,
     report: &mut Report,
-) -> Vec<DeclaredUser> {
+) -> (Vec<DeclaredUser>, BTreeMap<String, RegionName>) {
     let access = store.object.spec.access.clone().unwrap_or_default();
     let (expected, written) = (
         &store.object.metadata.name,
         store.object.metadata.namespace.as_deref(),
     );
     let mut users = Vec::<DeclaredUser>::new();
+    let mut preferred_regions = BTreeMap::new();
     for Document { place, object, .. } in documents {
         let mut invalid = |field: &str, message: String| {
             report.add(place, field, DecodeFault::Invalid { message });
@@ -60,7 +64,24 @@ pub(super) fn declare(
                     format!("user {name} is declared twice: rename or remove one"),
                 );
             }
-            Ok(user) => users.push(user),
+            Ok(user) => {
+                if let Some(region) = &object.spec.preferred_region {
+                    if !store
+                        .object
+                        .spec
+                        .regions
+                        .iter()
+                        .any(|one| one.name == *region)
+                    {
+                        invalid(
+                            "spec.preferredRegion",
+                            format!("the GeoStore has no region {region}"),
+                        );
+                    }
+                    preferred_regions.insert(user.name.clone(), region.clone());
+                }
+                users.push(user);
+            }
         }
         if wanted.name != *expected {
             let (found, expected) = (wanted.name.clone(), expected.clone());
@@ -71,5 +92,5 @@ pub(super) fn declare(
             );
         }
     }
-    users
+    (users, preferred_regions)
 }
