@@ -22,6 +22,9 @@ crds:
   install: true
   # -- Keep the CRDs when the chart is uninstalled. Deleting the CRDs deletes every store.
   keep: true
+  # -- With the CRDs, install a ValidatingAdmissionPolicy that rejects the deletion of a GeoStore until a change to
+  # `deletionPolicy: Retain` has reached the volumes.
+  deletionGuard: true
 
 # -- Namespaces in which the operator manages stores. The operator gets a Role in each of these namespaces, and no
 # cluster-wide permissions. If empty, the operator manages all namespaces with a ClusterRole.

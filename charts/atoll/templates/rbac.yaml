@@ -7,6 +7,13 @@ rules:
   - apiGroups: [atoll.dev]
     resources: [geostores/status, collections/status, replicationlinks/status, storebackups/status, storerestores/status, storeusers/status]
     verbs: [patch]
+  # For `deletionPolicy: Delete`: the finalizer of a Collection, and the check whether its namespace is being deleted.
+  - apiGroups: [atoll.dev]
+    resources: [collections]
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [get]
   # Needed for owner references that block the deletion of a store.
   - apiGroups: [atoll.dev]
     resources: [geostores/finalizers]

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use crate::ask::{self, NodeClients};
 use crate::build::Built;
 use crate::cache::Children;
-use crate::cache::kept::fingerprint;
+use crate::cache::kept::{Kept, fingerprint};
 use crate::declaring;
 use crate::error::PassError;
 use crate::kinds::Kind;
@@ -179,25 +179,9 @@ impl Applier {
         for region in &plan.dropped {
             self.remove_claims(declared, region, children).await?;
         }
-        let names: BTreeSet<(Kind, &str)> = wanted
-            .iter()
-            .map(|built| (built.kind, built.name.as_str()))
-            .collect();
-        for ((kind, name), kept) in &children.made {
-            let is_decided = kept.region.as_ref().is_none_or(|region| {
-                let made = plan.regions.iter().map(|made| &made.name);
-                // A leaving region keeps its objects, except a budget that the shared one replaces.
-                let shared = plan.shared_budget.regions.iter();
-                let shared = shared.filter(|_| *kind == Kind::PodDisruptionBudget);
-                let mut decided = made.chain(&plan.dropped).chain(shared);
-                decided.any(|decided| *decided.as_str() == **region)
-            });
-            let is_wanted = names.contains(&(*kind, &**name));
-            if !declared.made(kept) || !is_decided || is_wanted || kept.is_leaving {
-                continue;
-            }
+        for (kind, name, kept) in orphans(declared, plan, wanted, children) {
             let what = format!("deleting {} {name}", kind.name());
-            let api = self.api(*kind, &declared.namespace);
+            let api = self.api(kind, &declared.namespace);
             let parameters = exactly(&kept.uid);
             gone(
                 self.call(&what, api.delete(name, &parameters))
@@ -262,15 +246,6 @@ impl Applier {
                 let said = observed.said(region);
                 let has = said.map_or(&[][..], |said| &said.collections);
                 return declaring::put(&client, region, has, collections).await;
-            }
-            Chore::DropCollection { region, collection } => {
-                let what = format!("dropping collection {collection} in region {region}");
-                match self.region(declared, observed, clients, region, &what) {
-                    Ok(client) => (client.drop_collection(collection, false).await)
-                        .map(drop)
-                        .map_err(|error| PassError::node(what, error)),
-                    Err(failure) => Err(failure),
-                }
             }
             Chore::PutSettings { region, settings } => {
                 let what = format!("applying settings to region {region}");
@@ -370,6 +345,36 @@ impl Applier {
         ask::client_of(declared, observed, clients, region, self.timeout)
             .map_err(|error| PassError::node(what, error))
     }
+}
+
+/// The store's objects that the plan no longer needs.
+pub(crate) fn orphans<'a>(
+    declared: &Declared,
+    plan: &Plan,
+    wanted: &[Built],
+    children: &'a Children,
+) -> Vec<(Kind, &'a str, &'a Kept)> {
+    let mut orphans = Vec::new();
+    let names: BTreeSet<(Kind, &str)> = wanted
+        .iter()
+        .map(|built| (built.kind, built.name.as_str()))
+        .collect();
+    for ((kind, name), kept) in &children.made {
+        let is_decided = kept.region.as_ref().is_none_or(|region| {
+            let made = plan.regions.iter().map(|made| &made.name);
+            // A leaving region keeps its objects, except a budget that the shared one replaces.
+            let shared = plan.shared_budget.regions.iter();
+            let shared = shared.filter(|_| *kind == Kind::PodDisruptionBudget);
+            let mut decided = made.chain(&plan.dropped).chain(shared);
+            decided.any(|decided| *decided.as_str() == **region)
+        });
+        let is_wanted = names.contains(&(*kind, &**name));
+        if !declared.made(kept) || !is_decided || is_wanted || kept.is_leaving {
+            continue;
+        }
+        orphans.push((*kind, &**name, kept));
+    }
+    orphans
 }
 
 /// Deletes this object and no other of its name.

@@ -21,16 +21,17 @@ type Address = (Option<u8>, String);
 /// How nodes of a store are connected to: plainly, or with certificates.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct NodeClients {
+    pub(crate) network: Network,
     pub(crate) tls: Option<(Credentials, StoreId)>,
 }
 
 impl NodeClients {
     pub(crate) fn dialer(&self, region: &RegionName) -> Dialer {
         match &self.tls {
-            None => Dialer::default(),
+            None => Dialer::from(&self.network),
             Some((credentials, store)) => {
                 let expected = Expected::Region(*store, region.clone());
-                Dialer::with_tls(Network::Tcp, credentials.clone(), expected)
+                Dialer::with_tls(self.network.clone(), credentials.clone(), expected)
             }
         }
     }

@@ -153,6 +153,7 @@ async fn lead(
             tools.map(|tools| tools.caches.counts()).unwrap_or_default()
         });
         tasks.spawn(work(Arc::clone(&tools), requests, working.clone()));
+        tasks.spawn(release(Arc::clone(&tools), working.clone()));
         tasks.spawn(tidy(tools, working.clone()));
     }
     tasks.close();
@@ -197,7 +198,8 @@ fn tools(
         events: Events::new(client.clone(), &settings.identity, settings.timeout),
         rates: Mutex::default(),
         users: crate::users::Users::default(),
-        deleted: crate::deleted::Deleted::default(),
+        deletion_times: Default::default(),
+        network: atoll_client::Network::Tcp,
         certificates: Default::default(),
         told: Default::default(),
         settings: settings.clone(),
@@ -278,13 +280,17 @@ async fn reconcile(store: Arc<GuardedStore>, context: Arc<Context>) -> Result<Ac
     tools.applier.metrics.waited(&named.0, &named.1);
     let mut span = tools.applier.metrics.traces().pass(&named.0, &named.1);
     let pass = async {
-        match &store.0 {
-            Ok(store) => tools.pass(store, &mut span).await,
-            Err(object) => {
-                tools.pass_unreadable(&store, object).await?;
-                Ok(tools.settings.look_every)
+        let outcome = match &store.0 {
+            Ok(store) => Box::pin(tools.pass(store, &mut span)).await,
+            Err(object) => Box::pin(tools.pass_unreadable(object)).await,
+        };
+        outcome.or_else(|error| {
+            if error.is_stale() {
+                Ok(crate::pass::SOON)
+            } else {
+                Err(error)
             }
-        }
+        })
     };
     let outcome = match tokio::time::timeout(PASS_WITHIN, pass).await {
         Ok(outcome) => {
@@ -329,6 +335,18 @@ impl Context {
         self.failures
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+}
+
+/// Removes the finalizers of a deleted store's Collections promptly, because a reinstall may be waiting for their names.
+async fn release(tools: Arc<Tools>, stop: CancellationToken) {
+    tools.caches.wait_until_ready().await;
+    while stop
+        .run_until_cancelled(tokio::time::sleep(Duration::from_secs(1)))
+        .await
+        .is_some()
+    {
+        tools.release_collections_without_store().await;
     }
 }
 

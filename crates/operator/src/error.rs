@@ -56,6 +56,9 @@ pub(crate) enum PassError {
         what: String,
         source: Box<kube::Error>,
     },
+    /// The cache lacks the latest version of this object.
+    #[error("{0} has just changed; waiting for the operator's cache to catch up")]
+    Stale(String),
     /// The API server did not answer.
     #[error("{what}: the API server did not respond within {within:?}")]
     Late { what: String, within: Duration },
@@ -118,6 +121,13 @@ impl PassError {
         PassError::Node { what, source }
     }
 
+    /// Whether the reconcile was based on an outdated object, and only has to be repeated.
+    pub(crate) fn is_stale(&self) -> bool {
+        let is_conflict = |error: &kube::Error| matches!(error, kube::Error::Api(status) if status.reason == "Conflict");
+        matches!(self, PassError::Stale(_))
+            || matches!(self, PassError::Kube { source, .. } if is_conflict(source))
+    }
+
     pub(crate) fn class(&self) -> Class {
         match self {
             PassError::NameTaken { .. }
@@ -125,9 +135,10 @@ impl PassError {
             | PassError::Refused { .. }
             | PassError::Certificates { .. } => Class::User,
             PassError::NotAllowed { .. } | PassError::SecretMissing { .. } => Class::Others,
-            PassError::NotGoneYet { .. } | PassError::Kube { .. } | PassError::Late { .. } => {
-                Class::Transient
-            }
+            PassError::Stale(_)
+            | PassError::NotGoneYet { .. }
+            | PassError::Kube { .. }
+            | PassError::Late { .. } => Class::Transient,
             PassError::Node { .. } | PassError::Collection { .. } => Class::Remote,
         }
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use atoll_api::http::{BackupRequest, Job, JobOptions, JobState, Reason, RestoreRequest};
-use atoll_api::manifest::conditions::ConditionKind;
+use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
 use atoll_api::manifest::{
     GeoStore, JobStatus, Moment, RegionName, Role, StoreBackup, StoreRestore, StoreRestoreSpec,
 };
@@ -44,6 +44,7 @@ pub(crate) struct OpenJob {
     pub(crate) store: Result<String, String>,
     name: String,
     uid: String,
+    version: Option<String>,
     pub(crate) created: Moment,
     generation: Option<i64>,
     /// Absent for a backup.
@@ -112,6 +113,7 @@ impl OpenJob {
             store,
             name: meta.name?,
             uid: meta.uid?,
+            version: meta.resource_version,
             created,
             generation: meta.generation,
             restore,
@@ -129,7 +131,8 @@ impl OpenJob {
         }
     }
 
-    /// The one that writes the archive. A restore needs one that takes writes, and always the same one.
+    /// The one that writes the archive. A restore stays in the writable region in which it started, because two regions would
+    /// both write the differences.
     fn region<'a>(
         &self,
         declared: &'a Declared,
@@ -140,16 +143,34 @@ impl OpenJob {
             .backup
             .as_ref()
             .ok_or_else(|| format!("GeoStore {} has no archive: set spec.backup", declared.name))?;
-        let mut writing = declared
-            .here()
-            .chain(&manifest.regions)
-            .filter(|region| region.role == Role::Leader);
-        Ok(writing
-            .next()
-            .filter(|_| self.restore.is_some())
-            .map_or(observed.archive_writer(&backup.region), |region| {
-                &region.name
-            }))
+        if self.restore.is_none() {
+            return Ok(observed.archive_writer(&backup.region));
+        }
+        let status = self.status.as_ref();
+        let recorded = status.and_then(|status| manifest.region(status.region.as_ref()?.as_str()));
+        // Earlier versions recorded no region.
+        let is_running = status.is_some_and(|status| {
+            status
+                .conditions
+                .iter()
+                .any(|one| one.reason == ConditionReason::Running.as_str())
+        });
+        let started = recorded
+            .map(|region| &region.name)
+            .or(first_writable(declared).filter(|_| is_running));
+        let is_member = |region: &&RegionName| {
+            observed
+                .member(region)
+                .is_none_or(|member| member.state != atoll_api::http::MemberState::Retired)
+        };
+        let region = started
+            .filter(is_member)
+            .or(observed.writers(declared).first().copied());
+        region.ok_or_else(|| "no writable region is reachable".to_owned())
+    }
+
+    fn recorded_region(&self) -> Option<&RegionName> {
+        self.status.as_ref()?.region.as_ref()
     }
 
     /// A backup has all regions' writes. A restore runs once, however often its object is made.
@@ -231,6 +252,13 @@ impl OpenJob {
     }
 }
 
+fn first_writable(declared: &Declared) -> Option<&RegionName> {
+    let mut regions = declared.here().chain(&declared.manifest.regions);
+    regions
+        .find(|region| region.role == Role::Leader)
+        .map(|region| &region.name)
+}
+
 fn progress(answer: Result<Job, ClientError>) -> JobProgress {
     let Job {
         state,
@@ -277,28 +305,28 @@ impl Tools {
     ) -> Result<bool, PassError> {
         let jobs = self.caches.jobs(&declared.namespace, &declared.name);
         for job in &jobs {
-            let client =
-                job.region(declared, observed)
-                    .and_then(|region| match observed.said(region) {
-                        None => Err(format!("region {region} is unreachable")),
-                        Some(said) if said.newest_level < ARCHIVES_FROM_LEVEL => Err(format!(
-                            "region {region} runs a version that does not support backups"
-                        )),
-                        Some(said) => ask::client_of(
-                            declared,
-                            observed,
-                            clients,
-                            region,
-                            self.settings.timeout,
-                        )
+            let region = job.region(declared, observed);
+            let chosen = region.clone().ok().filter(|_| job.restore.is_some());
+            // The choice is recorded first. The default region is exempt, because an outdated CRD prunes the record.
+            let is_unrecorded =
+                chosen != job.recorded_region() && chosen != first_writable(declared);
+            let client = region.and_then(|region| match observed.said(region) {
+                _ if is_unrecorded => Err(format!("the restore is starting in region {region}")),
+                None => Err(format!("region {region} is unreachable")),
+                Some(said) if said.newest_level < ARCHIVES_FROM_LEVEL => Err(format!(
+                    "region {region} runs a version that does not support backups"
+                )),
+                Some(said) => {
+                    ask::client_of(declared, observed, clients, region, self.settings.timeout)
                         .map(|client| (client, job.options(said.newest_level)))
-                        .map_err(|error| error.to_string()),
-                    });
+                        .map_err(|error| error.to_string())
+                }
+            });
             let progress = match client {
                 Ok((client, options)) => job.ask(&client, &options).await,
                 Err(why) => JobProgress::Waits(why),
             };
-            self.write_job(job, &progress).await?;
+            self.write_job(job, chosen, &progress).await?;
             let (kind, _) = job.kind;
             let (weight, ending, words) = match &progress {
                 JobProgress::Done(what) => (Weight::Normal, "Complete", what),
@@ -320,7 +348,7 @@ impl Tools {
                 continue;
             }
             match self
-                .write_job(&job, &JobProgress::Waits(job.without_store()))
+                .write_job(&job, None, &JobProgress::Waits(job.without_store()))
                 .await
             {
                 Err(error) => {
@@ -332,20 +360,27 @@ impl Tools {
         }
     }
 
-    async fn write_job(&self, job: &OpenJob, progress: &JobProgress) -> Result<(), PassError> {
+    async fn write_job(
+        &self,
+        job: &OpenJob,
+        region: Option<&RegionName>,
+        progress: &JobProgress,
+    ) -> Result<(), PassError> {
         let (kind, plural) = job.kind;
         let object = Written {
             kind,
             plural,
             namespace: &job.namespace,
             name: &job.name,
+            version: job.version.as_deref(),
         };
-        let status = report::of_job(
+        let mut status = report::of_job(
             progress,
             job.status.as_ref(),
             job.generation,
             Timestamp::now(),
         );
+        status.region = region.or(job.recorded_region()).cloned();
         let is_news = !matches!(progress, JobProgress::Runs(_));
         self.statuses
             .write(

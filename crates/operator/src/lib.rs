@@ -8,6 +8,8 @@
 //!
 //! - `names`: labels and names of all that is made
 //! - `declaring`: collections, told to a region; `jobs`: backups and restores, asked of one; `users`: who may do what
+//! - `live`: uncached reads before irreversible steps; `finalizer` and `volume_retention`: the two deletion policies
+//! - `safeguard`: the reconcile of a store whose spec is unusable
 //! - `certificates`: the CA of each store, and what it signs
 //! - `cache`: what is kept of the API server's objects; `happened`: what has changed since the last pass
 //! - `controller`: the loop around it all; `lease`: only one of several operators acts
@@ -24,13 +26,14 @@ mod cache;
 mod certificates;
 mod controller;
 mod declaring;
-mod deleted;
 mod error;
 mod events;
+mod finalizer;
 mod happened;
 mod jobs;
 mod kinds;
 mod lease;
+mod live;
 mod metrics;
 #[cfg(test)]
 #[allow(clippy::expect_used, reason = "a panic is how a test fails")]
@@ -42,12 +45,14 @@ pub mod plan;
 mod rate;
 pub mod reach;
 mod report;
+mod safeguard;
 mod serve;
 mod settings;
 mod step;
 mod traces;
 mod users;
 mod validate;
+mod volume_retention;
 
 pub use controller::{Ending, StartError, run};
 pub use settings::{LeasePlace, PodDefaults, Scope, Settings};

@@ -27,6 +27,10 @@ pub(crate) const NOTE: &str = "atoll.dev/note";
 
 /// Where clients are answered; without certificates, everybody.
 pub(crate) const PORT: u16 = 7400;
+/// The finalizer of a Collection with `deletionPolicy: Delete`.
+pub(crate) const DROP_FINALIZER: &str = "atoll.dev/drop-collection";
+/// The annotation in which a deleted Collection records the drops that were sent.
+pub(crate) const DROP_PROGRESS: &str = "atoll.dev/drop-progress";
 /// Where Redis' clients are answered, if the store declares that.
 pub(crate) const REDIS_PORT: u16 = 6379;
 /// Where the region's other nodes are answered; with certificates, all nodes of the store, and administrators.

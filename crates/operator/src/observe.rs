@@ -4,6 +4,7 @@
 //! say, [`objects`] what the cache has.
 
 pub(crate) mod objects;
+mod partition;
 
 use std::collections::BTreeMap;
 
@@ -44,8 +45,14 @@ pub struct Observed {
 /// How far a store is with `spec.access`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct AccessSeen {
-    /// Whether all regions that answer are closed.
-    pub closed: bool,
+    /// Whether all regions that answer are closed; absent if none does.
+    pub closed: Option<bool>,
+    /// Whether the store has users, issuers or required authentication.
+    pub is_used: bool,
+    /// The regions that still grant revoked access, each with the first revocation that it lacks.
+    pub unrevoked: BTreeMap<RegionName, String>,
+    /// The regions whose access rules could not be read.
+    pub unknown: Vec<RegionName>,
     /// Why it is not as declared.
     pub waits: Option<String>,
     /// Whether more will come of looking again soon.

@@ -5,30 +5,32 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use atoll_api::manifest::conditions::ConditionReason;
-use atoll_api::manifest::{Collection, GeoStore, GeoStoreStatus};
+use atoll_api::manifest::{CollectionStatus, DeletionPolicy, GeoStore, GeoStoreStatus, RegionName};
+use atoll_client::{Client, ClientError, Network};
 use jiff::Timestamp;
-use kube::core::error_boundary::InvalidObject;
-use kube::{Resource as _, ResourceExt as _};
+use kube::Resource as _;
 
-use crate::apply::Applier;
+use crate::apply::{Applier, orphans};
 use crate::ask::{self, NodeClients};
-use crate::cache::{Caches, Children, GuardedStore};
-use crate::certificates::{Arranged, Certificates};
+use crate::cache::collections::CollectionObject;
+use crate::cache::{Caches, Children};
+use crate::certificates::{Arranged, Certificates, Opened};
 use crate::error::{Class, PassError};
 use crate::events::{Events, Weight};
 use crate::observe::Observed;
 use crate::observe::objects::observe;
-use crate::plan::{Explanation, Next, Plan, plan};
+use crate::plan::{Action, Chore, Explanation, Next, Plan, plan};
 use crate::rate::Rates;
 use crate::report::{self, Found, StatusWriter, Written};
 use crate::settings::Settings;
 use crate::step::Step;
 use crate::traces::PassSpan;
 use crate::validate::{Declared, Verdict, validate};
+use crate::volume_retention::deletes_volumes;
 use crate::{build, happened};
 
 /// How soon a store is looked at again while something is under way.
-const SOON: Duration = Duration::from_secs(2);
+pub(crate) const SOON: Duration = Duration::from_secs(2);
 
 /// Stores at rest are looked at no faster than one in this time.
 const LOOK_PAUSE: Duration = Duration::from_millis(50);
@@ -43,9 +45,19 @@ pub(crate) struct Tools {
     pub(crate) rates: Mutex<Rates>,
     pub(crate) certificates: Certificates,
     pub(crate) users: crate::users::Users,
-    pub(crate) deleted: crate::deleted::Deleted,
+    pub(crate) deletion_times: crate::finalizer::DeletionTimes,
+    /// How nodes are reached.
+    pub(crate) network: Network,
     /// What events have told.
     pub(crate) told: Mutex<happened::Reported>,
+}
+
+/// A store's declaration, its observed state, and the means to reach its regions.
+#[derive(Clone, Copy)]
+pub(crate) struct Store<'a> {
+    pub(crate) declared: &'a Declared,
+    pub(crate) observed: &'a Observed,
+    pub(crate) clients: &'a NodeClients,
 }
 
 impl Tools {
@@ -60,35 +72,33 @@ impl Tools {
     ) -> Result<Duration, PassError> {
         span.step(Step::Validate);
         let (namespace, name) = report::place(store);
-        if store.metadata.deletion_timestamp.is_some() {
-            return Ok(self.settings.look_every);
-        }
-        let collections = self.caches.collections(&namespace, &name);
-        let (mut declared, verdicts) = match validate(store, &collections, &self.settings) {
-            Ok(valid) => valid,
-            Err(errors) => {
-                let words: Vec<String> = errors.iter().map(ToString::to_string).collect();
-                let told = Explanation {
+        let mut collections = self.caches.collections(&namespace, &name);
+        let active = Vec::from_iter(collections.iter().filter_map(|object| object.active()));
+        let (mut declared, verdicts) = match validate(store, &active, &self.settings) {
+            Ok(valid) if store.metadata.deletion_timestamp.is_none() => valid,
+            unusable => {
+                let errors = unusable.err().unwrap_or_default();
+                let problem = Explanation {
                     reason: ConditionReason::InvalidSpec,
-                    message: words.join("; "),
+                    message: Vec::from_iter(errors.iter().map(ToString::to_string)).join("; "),
                 };
-                self.tell_unusable(store, &told).await?;
-                return Ok(self.settings.look_every);
+                return Box::pin(self.safeguard(&serde_json::json!(store), &problem)).await;
             }
         };
-        declared.deleted_collections = self.deleted.note(&declared, &collections);
+        declared.exclude_finalizing(&collections);
         span.step(Step::Observe);
-        let children = self.caches.children(&namespace, &name);
-        if !declared.is_paused && self.applier.label_strays(&declared, &children).await? {
-            // Seen as soon as the API server tells of them.
-            return Ok(SOON);
-        }
+        let (children, store) = (self.caches.children(&namespace, &name), &mut store.clone());
+        let retention = self
+            .applier
+            .sync_volume_retention(store, &declared, &children)
+            .await;
+        let finalizers = self.sync_finalizers(&declared, &mut collections).await;
         let mut observed = observe(&declared, &children);
         let (opened, mut failures) = match self.open_certificates(&declared, &children).await {
             Ok(opened) => (opened, Vec::new()),
             Err(failure) => (None, vec![failure]),
         };
-        let clients = NodeClients::of(&declared, opened.as_ref());
+        let clients = self.node_clients(&declared, opened.as_ref());
         // Without certificates nobody would answer, and no node could start.
         let may_go_on = declared.tls.is_none() || opened.is_some();
         if may_go_on {
@@ -97,64 +107,67 @@ impl Tools {
         } else if let Some(why) = failures.first() {
             observed.nobody_was_asked(&why.to_string());
         }
+        let regions = Store {
+            declared: &declared,
+            observed: &observed,
+            clients: &clients,
+        };
+        // First, so that no other failure delays a revocation.
+        let access = Box::pin(self.revoke_access(regions)).await;
+        // No StatefulSet may get `Delete` before the status says so.
+        match retention {
+            Err(failure) if declared.deletion_policy == DeletionPolicy::Delete => {
+                return Err(failure);
+            }
+            retention => failures.extend(retention.err()),
+        }
+        if !declared.is_paused && self.applier.label_strays(&declared, &children).await? {
+            // Seen as soon as the API server tells of them.
+            return Ok(SOON);
+        }
         span.step(Step::Plan);
         let (mut plan, mut arranged) = (plan(&declared, &observed), None);
         if declared.is_paused {
             plan.chores.clear();
             plan.next = Next::Wait(Explanation {
                 reason: ConditionReason::ReconciliationPaused,
-                message: "spec.paused is set: nothing is changed or repaired, and no certificate is renewed".into(),
+                message: "spec.paused is set: nothing is changed or repaired, and no certificate is renewed; revocations still apply".into(),
             });
         } else if may_go_on {
-            let opened = opened.as_ref();
-            let arranging =
-                self.arrange_certificates(&declared, &observed, &plan, opened, &clients);
-            match arranging.await {
-                Ok(certificates) => {
-                    let lacks = certificates.as_ref().and_then(|all| all.lacks.clone());
-                    failures.extend(lacks.map(PassError::certificates));
-                    arranged = certificates;
-                }
-                Err(failure) => failures.push(failure),
-            }
-            span.step(Step::Make);
-            let made = self.make(&declared, &plan, arranged.as_ref(), &children);
-            let Made {
-                failures: failed,
-                are_nodes_as_seen,
-            } = made.await;
-            failures.extend(failed);
-            plan.next = plan.next.after_making(are_nodes_as_seen);
-            let waits =
-                |failure: &PassError| matches!(failure.class(), Class::User | Class::Others);
-            let is_time = are_nodes_as_seen && !failures.iter().any(waits);
-            span.step(Step::Act);
-            let acting = self.act(store, &declared, &observed, &clients, &plan, is_time);
-            failures.extend(acting.await);
+            arranged = Box::pin(self.change(
+                store,
+                regions,
+                opened.as_ref(),
+                &children,
+                &mut plan,
+                &mut failures,
+                span,
+            ))
+            .await;
         }
-        let jobs = match declared.is_paused {
-            true => Ok(false),
-            false => Box::pin(self.drive_jobs(store, &declared, &observed, &clients)).await,
+        // These failures hold up no other change.
+        failures.extend(finalizers);
+        let postponed = declared
+            .is_paused
+            .then_some("the drop starts when the GeoStore is no longer paused");
+        failures.extend(
+            Box::pin(self.finalize_collections(regions, &collections, postponed))
+                .await
+                .err(),
+        );
+        let (access, jobs) = match declared.is_paused {
+            true => (access.summary(regions), Ok(false)),
+            false => (
+                Box::pin(self.grant_access(regions, access, arranged.as_ref())).await,
+                Box::pin(self.drive_jobs(store, &declared, &observed, &clients)).await,
+            ),
         };
         let has_jobs = jobs.unwrap_or_else(|failure| {
             tracing::warn!(%failure, "cannot update the status of a backup or restore");
             true
         });
-        if !declared.is_paused {
-            let (declared, clients, arranged) = (&declared, &clients, arranged.as_ref());
-            let declaring = self.declare_access(crate::users::Store {
-                declared,
-                observed: &observed,
-                clients,
-                arranged,
-            });
-            observed.access = Box::pin(declaring).await;
-        }
-        let has_jobs = has_jobs
-            || observed
-                .access
-                .as_ref()
-                .is_some_and(|seen| seen.is_under_way);
+        let has_jobs = has_jobs || access.is_under_way || !declared.finalizing.is_empty();
+        observed.access = Some(access);
         let world = World {
             declared: &declared,
             observed: &observed,
@@ -173,6 +186,46 @@ impl Tools {
             None if declared.is_paused => Ok(self.at_rest()),
             None => Ok(self.again(&plan, arranged.as_ref(), &observed)),
         }
+    }
+
+    /// Issues certificates, applies the objects and acts on the plan. Returns the certificates.
+    #[allow(clippy::too_many_arguments, reason = "the state of one reconcile")]
+    async fn change(
+        &self,
+        store: &GeoStore,
+        regions: Store<'_>,
+        opened: Option<&Opened>,
+        children: &Children,
+        plan: &mut Plan,
+        failures: &mut Vec<PassError>,
+        span: &mut PassSpan,
+    ) -> Option<Arranged> {
+        let Store {
+            declared,
+            observed,
+            clients,
+        } = regions;
+        let arranging = self.arrange_certificates(declared, observed, plan, opened, clients);
+        let arranged = arranging.await.unwrap_or_else(|failure| {
+            failures.push(failure);
+            None
+        });
+        let lacks = arranged.as_ref().and_then(|all| all.lacks.clone());
+        failures.extend(lacks.map(PassError::certificates));
+        span.step(Step::Make);
+        let made = self.make(declared, plan, arranged.as_ref(), children).await;
+        failures.extend(made.failures);
+        let is_retaining =
+            declared.deletion_policy == DeletionPolicy::Retain && deletes_volumes(store);
+        plan.next = plan
+            .next
+            .clone()
+            .after_making(made.are_nodes_as_seen && !is_retaining);
+        let waits = |failure: &PassError| matches!(failure.class(), Class::User | Class::Others);
+        let is_time = made.are_nodes_as_seen && !failures.iter().any(waits);
+        span.step(Step::Act);
+        failures.extend(self.act(store, regions, children, plan, is_time).await);
+        arranged
     }
 
     /// When to look again. Of nodes that answer nobody yet, the API server tells when they do.
@@ -239,7 +292,14 @@ impl Tools {
             };
         }
         let applier = &self.applier;
-        let removing = applier.remove_orphans(declared, plan, &wanted, children);
+        let removing = async {
+            if !plan.dropped.is_empty() || !orphans(declared, plan, &wanted, children).is_empty() {
+                applier.confirm_storage(declared, children).await?;
+            }
+            applier
+                .remove_orphans(declared, plan, &wanted, children)
+                .await
+        };
         failures.extend(removing.await.err());
         Made {
             failures,
@@ -251,14 +311,24 @@ impl Tools {
     async fn act(
         &self,
         store: &GeoStore,
-        declared: &Declared,
-        observed: &Observed,
-        clients: &NodeClients,
+        regions: Store<'_>,
+        children: &Children,
         plan: &Plan,
         is_time: bool,
     ) -> Vec<PassError> {
+        let Store {
+            declared,
+            observed,
+            clients,
+        } = regions;
         let mut failed = Vec::new();
         for chore in &plan.chores {
+            if matches!(chore, Chore::RemoveClaim { .. } | Chore::RemakeNodes { .. })
+                && let Err(failure) = self.applier.confirm_storage(declared, children).await
+            {
+                failed.push(failure);
+                continue;
+            }
             let doing = self.applier.chore(declared, observed, clients, chore);
             failed.extend(doing.await);
         }
@@ -266,6 +336,14 @@ impl Tools {
             return failed;
         };
         if !is_time {
+            return failed;
+        }
+        if matches!(
+            action,
+            Action::DrainRegion { .. } | Action::RemoveNode { .. }
+        ) && let Err(failure) = self.applier.confirm_store(declared).await
+        {
+            failed.push(failure);
             return failed;
         }
         tracing::info!(
@@ -316,15 +394,23 @@ impl Tools {
         let mut failed = None;
         let status = report::of_store(store, &found);
         failed = failed.or(self.write_store(store, &status).await.err());
-        for collection in *collections {
-            let name = collection.name_any();
-            let verdict = verdicts.iter().find(|verdict| verdict.name == name);
-            let Some(verdict) = verdict else {
-                continue;
+        for object in collections.iter().filter(|object| !object.is_deleted()) {
+            let verdict = verdicts
+                .iter()
+                .find(|verdict| verdict.name == object.name());
+            let status = match (&object.parsed, verdict) {
+                (Ok(collection), Some(verdict)) => {
+                    report::of_collection(collection, verdict, &found)
+                }
+                (Ok(_), None) => continue,
+                (Err(error), _) => {
+                    let message = format!(
+                        "this version of the operator cannot read the object ({error}), and leaves the collection unchanged: correct the object, or upgrade the operator"
+                    );
+                    report::not_ready(object, ConditionReason::Unreadable, &message, found.now)
+                }
             };
-            let status = report::of_collection(collection, verdict, &found);
-            let written = self.write_collection(collection, &status);
-            failed = failed.or(written.await.err());
+            failed = failed.or(self.write_collection(object, &status).await.err());
         }
         let links = children.links.iter().map(|(_, link)| link);
         let links = links.filter(|link| declared.made(&link.kept));
@@ -336,6 +422,7 @@ impl Tools {
                 plural: "replicationlinks",
                 namespace: &namespace,
                 name: &name,
+                version: None,
             };
             let is_news = report::is_news_of_link(link.status.as_ref(), &status);
             let writing = self.statuses.write(
@@ -373,7 +460,7 @@ impl Tools {
         self.told.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn write_store(
+    pub(crate) async fn write_store(
         &self,
         store: &GeoStore,
         status: &GeoStoreStatus,
@@ -384,6 +471,7 @@ impl Tools {
             plural: "geostores",
             namespace: &namespace,
             name: &name,
+            version: store.metadata.resource_version.as_deref(),
         };
         let is_news = report::is_news(store.status.as_ref(), status);
         self.tell_of_stalling(store, status).await;
@@ -423,85 +511,62 @@ impl Tools {
 
     pub(crate) async fn write_collection(
         &self,
-        collection: &Collection,
-        status: &atoll_api::manifest::CollectionStatus,
+        object: &CollectionObject,
+        status: &CollectionStatus,
     ) -> Result<(), PassError> {
-        let (namespace, name) = report::place(collection);
-        let object = Written {
+        let target = Written {
             kind: "Collection",
             plural: "collections",
-            namespace: &namespace,
-            name: &name,
+            namespace: object.namespace(),
+            name: object.name(),
+            version: object.meta.resource_version.as_deref(),
         };
-        let before = collection.status.as_ref();
-        self.statuses
-            .write(&self.applier, &object, before, status, true)
-            .await
-    }
-
-    async fn tell_unusable(&self, store: &GeoStore, told: &Explanation) -> Result<(), PassError> {
-        let before = store.status.clone();
-        let generation = store.metadata.generation;
-        let status = report::of_unusable(before, generation, told, Timestamp::now());
-        self.write_store(store, &status).await
-    }
-
-    /// A store that cannot even be read: it alone stalls. Where the API server takes no status of it either, an event
-    /// says so.
-    pub(crate) async fn pass_unreadable(
-        &self,
-        store: &GuardedStore,
-        object: &InvalidObject,
-    ) -> Result<(), PassError> {
-        let told = Explanation {
-            reason: ConditionReason::Unreadable,
-            message: format!(
-                "this version of the operator cannot read the object ({}): correct it, or upgrade the operator",
-                object.error
-            ),
-        };
-        let meta = &object.metadata;
-        let (namespace, name) = (
-            meta.namespace.clone().unwrap_or_default(),
-            meta.name.clone().unwrap_or_default(),
-        );
-        // Its status cannot be read either, so what was told is remembered here.
-        let said = format!("{:?} {:?}: {}", meta.uid, meta.generation, told.message);
-        if self.statuses.has_told(&said) {
-            return Ok(());
-        }
-        let status = report::of_unusable(None, meta.generation, &told, Timestamp::now());
-        let object = Written {
-            kind: "GeoStore",
-            plural: "geostores",
-            namespace: &namespace,
-            name: &name,
-        };
-        let writing = self
+        match self
             .statuses
-            .write(&self.applier, &object, None, &status, true);
-        match writing.await {
-            Err(error) if error.class() == Class::User => {
-                tracing::warn!(%error, "cannot parse an object");
-                self.events.wrong(store, &told).await;
-            }
-            written => written?,
+            .write(&self.applier, &target, object.status.as_ref(), status, true)
+            .await
+        {
+            // The API server rejects every status of an object that violates the schema.
+            Err(error) if object.parsed.is_err() && error.class() == Class::User => Ok(()),
+            written => written,
         }
-        self.statuses.tell(said);
-        Ok(())
     }
 
     /// Collections of stores that are not there say so.
     pub(crate) async fn pass_over_collections_without_store(&self) {
-        for object in self.caches.collections_without_store() {
-            let Ok(collection) = &object.0 else {
-                continue;
-            };
-            let status = report::without_store(collection, Timestamp::now());
-            if let Err(error) = self.write_collection(collection, &status).await {
+        for object in self
+            .caches
+            .collections_without_store(|object| !object.is_deleted())
+        {
+            let message = format!(
+                "there is no GeoStore {} in this namespace: create it, or change storeRef",
+                object.store
+            );
+            let status = report::not_ready(
+                &object,
+                ConditionReason::StoreNotFound,
+                &message,
+                Timestamp::now(),
+            );
+            if let Err(error) = self.write_collection(&object, &status).await {
                 tracing::warn!(%error, "cannot update the status of a Collection whose GeoStore is missing");
             }
         }
+    }
+
+    /// A client of one region.
+    pub(crate) fn client_of(
+        &self,
+        store: Store<'_>,
+        region: &RegionName,
+    ) -> Result<Client, ClientError> {
+        ask::client_of(
+            store.declared,
+            store.observed,
+            store.clients,
+            region,
+            self.settings.timeout,
+        )
     }
 
     /// Forgets stores that are gone.
@@ -514,6 +579,7 @@ impl Tools {
             .collect();
         self.certificates.keep_only(|uid| uids.contains(uid));
         self.applier.keep_only(|uid| uids.contains(uid));
+        self.deletion_times.keep_only(|uid| uids.contains(uid));
         self.told().keep_only(|uid| uids.contains(uid));
         let rates = self.rates.lock();
         let mut rates = rates.unwrap_or_else(PoisonError::into_inner);
@@ -540,7 +606,7 @@ struct World<'a> {
     plan: &'a Plan,
     arranged: Option<&'a Arranged>,
     children: &'a Children,
-    collections: &'a [Arc<Collection>],
+    collections: &'a [Arc<CollectionObject>],
     verdicts: &'a [Verdict],
 }
 

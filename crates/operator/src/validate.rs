@@ -1,16 +1,18 @@
 //! Validate: from objects as people wrote them to a store that makes sense as a whole, or to all that is wrong.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use atoll_api::certificate::StoreId;
 use atoll_api::manifest::{
     ClientTls, Collection, CollectionDefinition, DataType, DeclaredRegion, DeletionPolicy,
-    Endpoint, GeoStore, ManifestError, Names, RegionName, SecretRef, StoreManifest, TimeSpan,
+    Endpoint, GeoStore, ManifestError, Names, RegionName, Role, SecretRef, StoreManifest, TimeSpan,
     TlsMode, TlsSpec, UpdateStrategySpec, declare_store,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt as _;
 
+use crate::cache::collections::CollectionObject;
 use crate::cache::kept::Kept;
 use crate::error::PassError;
 use crate::kinds::Kind;
@@ -46,10 +48,14 @@ pub struct Declared {
     pub is_paused: bool,
     /// The collections that make sense.
     pub collections: Vec<CollectionDefinition>,
-    /// The names of all that have an object.
-    pub collection_names: Vec<String>,
-    /// Those of which an object was seen deleted.
-    pub deleted_collections: Vec<String>,
+    /// The collections whose deletion is in progress, each with the name of its deleted object. These are not declared to regions.
+    pub finalizing: BTreeMap<String, String>,
+    /// In an invalid GeoStore, the namespaces whose entry in `spec.access.tenants` is unusable.
+    pub invalid_tenants: Vec<String>,
+    /// In an invalid GeoStore, the names of unusable issuers.
+    pub invalid_issuers: Vec<String>,
+    /// The GeoStore's `metadata.generation`.
+    pub generation: Option<i64>,
     /// The name of this cluster.
     pub cluster: Option<String>,
     /// The certificates; absent: everybody talks plainly.
@@ -123,10 +129,10 @@ pub(crate) fn validate(
         is_paused: store.spec.paused == Some(true),
         uid: store.uid().unwrap_or_default(),
         collections: good,
-        deleted_collections: Vec::new(),
-        collection_names: (collections.iter())
-            .map(|one| names::collection(one.as_ref()))
-            .collect(),
+        finalizing: BTreeMap::new(),
+        invalid_tenants: Vec::new(),
+        invalid_issuers: Vec::new(),
+        generation: store.metadata.generation,
         cluster: settings.cluster.clone(),
         namespace,
         name,
@@ -144,7 +150,7 @@ fn invalid(field: String, message: String) -> ManifestError {
     }
 }
 
-fn declare_tls(spec: Option<&TlsSpec>) -> Option<DeclaredTls> {
+pub(crate) fn declare_tls(spec: Option<&TlsSpec>) -> Option<DeclaredTls> {
     if TlsSpec::mode_of(spec) == TlsMode::Plain {
         return None;
     }
@@ -300,6 +306,31 @@ fn judge(collection: &Collection, known: Names<'_>) -> Result<CollectionDefiniti
 }
 
 impl Declared {
+    /// Whether this declaration comes from the current spec of the GeoStore with this metadata.
+    pub(crate) fn describes(&self, store: &ObjectMeta) -> bool {
+        store.uid.as_ref() == Some(&self.uid) && store.generation == self.generation
+    }
+
+    /// Whether this cluster's Collections can drop data. Only one cluster's can, so that removing another cluster drops nothing.
+    pub(crate) fn drops_collections(&self) -> bool {
+        let first = self
+            .manifest
+            .regions
+            .iter()
+            .find(|region| region.role == Role::Leader);
+        first.is_none_or(|region| self.is_here(region))
+    }
+
+    /// Stops declaring collections whose deletion is in progress, even if another object has taken the name.
+    pub(crate) fn exclude_finalizing(&mut self, objects: &[std::sync::Arc<CollectionObject>]) {
+        let finalizing = objects.iter().filter(|object| object.is_finalizing());
+        self.finalizing = finalizing
+            .map(|object| (object.collection.clone(), object.name().to_owned()))
+            .collect();
+        self.collections
+            .retain(|collection| !self.finalizing.contains_key(collection.name.as_str()));
+    }
+
     /// Whether an object was made for this store.
     pub(crate) fn owns(&self, object: &ObjectMeta) -> bool {
         let mut owners = object.owner_references.iter().flatten();

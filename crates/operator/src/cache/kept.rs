@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use atoll_api::manifest::{ByteSize, Collection, GeoStore, RegionName, ReplicationLink};
+use atoll_api::manifest::{ByteSize, GeoStore, RegionName, ReplicationLink};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -40,6 +40,8 @@ pub(crate) struct KeptSet {
     pub(crate) kept: Kept,
     /// Without pods and claims, which have watches of their own.
     pub(crate) objects: RegionObjects,
+    /// Whether Kubernetes deletes the volume claims together with the StatefulSet.
+    pub(crate) deletes_volumes: bool,
 }
 
 /// Of a pod.
@@ -91,9 +93,15 @@ impl Kept {
 
 impl KeptSet {
     pub(crate) fn of(set: &StatefulSet) -> Self {
+        let retention = set
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.persistent_volume_claim_retention_policy.as_ref());
         KeptSet {
             kept: Kept::of(&set.metadata),
             objects: of_set(set),
+            deletes_volumes: retention
+                .is_some_and(|policy| policy.when_deleted.as_deref() == Some("Delete")),
         }
     }
 }
@@ -147,14 +155,6 @@ pub(crate) fn without_notes(store: &mut DeserializeGuard<GeoStore>) {
         status.conditions.shrink_to_fit();
         status.regions.shrink_to_fit();
     }
-}
-
-/// The same of a collection.
-pub(crate) fn collection(
-    mut collection: DeserializeGuard<Collection>,
-) -> DeserializeGuard<Collection> {
-    forget_notes(collection.meta_mut());
-    collection
 }
 
 /// What a StatefulSet is, without its pods and claims.

@@ -3,6 +3,7 @@
 //! Children are found by label, most of them by their metadata alone, and kept as [`kept`] says. What the operator
 //! itself writes into status does not wake it: of stores, collections and links only changes of everything else count.
 
+pub(crate) mod collections;
 mod index;
 pub(crate) mod kept;
 mod pod;
@@ -18,7 +19,7 @@ use futures_util::stream::{self, Stream, StreamExt as _};
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::api::{Api, DynamicObject, PartialObjectMeta};
-use kube::core::{DeserializeGuard, NamespaceResourceScope};
+use kube::core::{ApiResource, DeserializeGuard, NamespaceResourceScope};
 use kube::runtime::WatchStreamExt as _;
 use kube::runtime::controller::ReconcileRequest;
 use kube::runtime::reflector::{self, ObjectRef, Store};
@@ -43,7 +44,7 @@ pub(crate) type Requests = Pin<Box<dyn Stream<Item = Result<Request, watcher::Er
 /// What the API server has of one namespace, or of all.
 pub(crate) struct Caches {
     pub(crate) stores: Store<GuardedStore>,
-    collections: ObjectIndex<DeserializeGuard<Collection>>,
+    collections: ObjectIndex<collections::CollectionObject>,
     /// Backups, and restores.
     jobs: [ObjectIndex<Option<Arc<OpenJob>>>; 2],
     users: ObjectIndex<users::KeptUser>,
@@ -131,9 +132,7 @@ pub(crate) fn watch_all(client: &Client, namespace: Option<&str>) -> (Caches, Re
         users,
         users_listing,
         stores: watches.keep_stores(plain.clone()),
-        collections: watches.keep(plain, of_its_spec, |before, now| {
-            fingerprint(before.meta()) != fingerprint(now.meta())
-        }),
+        collections: watches.keep_collections(plain),
         links: watches.keep(
             by_us.clone(),
             |link| by_label(link, KeptLink::of),
@@ -172,17 +171,6 @@ fn by_label<K: ResourceExt, V>(object: K, keep: impl FnOnce(K) -> V) -> Item<V> 
         name: object.name_any(),
         store: object.labels().get(STORE).cloned(),
         value: keep(object),
-    }
-}
-
-/// A collection of the store that it names itself.
-fn of_its_spec(object: DeserializeGuard<Collection>) -> Item<DeserializeGuard<Collection>> {
-    let readable = object.0.as_ref().ok();
-    Item {
-        namespace: object.namespace().unwrap_or_default(),
-        name: object.name_any(),
-        store: readable.map(|collection| collection.spec.store_ref.name.to_string()),
-        value: kept::collection(object),
     }
 }
 
@@ -225,6 +213,15 @@ impl Watches<'_> {
         store
     }
 
+    fn keep_collections(
+        &mut self,
+        config: watcher::Config,
+    ) -> ObjectIndex<collections::CollectionObject> {
+        let api = self.untyped(&ApiResource::erase::<Collection>(&()));
+        let events = watcher::watcher(api, config).default_backoff();
+        self.shelve(events, collections::by_store, collections::has_changed)
+    }
+
     fn keep<K, V>(
         &mut self,
         config: watcher::Config,
@@ -247,13 +244,19 @@ impl Watches<'_> {
     fn keep_metadata(&mut self, kind: Kind, config: watcher::Config) -> ObjectIndex<Kept> {
         type Meta = PartialObjectMeta<DynamicObject>;
         let read = |object: Meta| by_label(object, |object| Kept::of(&object.metadata));
-        let resource = kind.resource();
-        let api: Api<Meta> = match self.namespace {
-            Some(namespace) => Api::namespaced_with(self.client.clone(), namespace, &resource),
-            None => Api::all_with(self.client.clone(), &resource),
-        };
+        let api: Api<Meta> = self.untyped(&kind.resource());
         let events = watcher::watcher(api, config).default_backoff();
         self.shelve(events, read, |_, _| true)
+    }
+
+    fn untyped<K: Resource<Scope = kube::core::DynamicResourceScope, DynamicType = ApiResource>>(
+        &self,
+        resource: &ApiResource,
+    ) -> Api<K> {
+        match self.namespace {
+            Some(namespace) => Api::namespaced_with(self.client.clone(), namespace, resource),
+            None => Api::all_with(self.client.clone(), resource),
+        }
     }
 
     fn typed<K>(&self) -> Api<K>
@@ -387,30 +390,6 @@ impl Caches {
     pub(crate) async fn wait_until_ready(&self) {
         // When the watches have ended, nothing is waited for any more.
         let _ = self.listing.clone().wait_for(|missing| *missing == 0).await;
-    }
-
-    /// The collections of a store that can be read.
-    pub(crate) fn collections(&self, namespace: &str, store: &str) -> Vec<Arc<Collection>> {
-        let all = self.collections.of(namespace, store).into_iter();
-        all.filter_map(|(_, object)| object.0.clone().ok())
-            .filter(|collection| collection.meta().deletion_timestamp.is_none())
-            .map(Arc::new)
-            .collect()
-    }
-
-    /// Collections of stores that are not there.
-    pub(crate) fn collections_without_store(&self) -> Vec<Arc<DeserializeGuard<Collection>>> {
-        let mut all = self.collections.all();
-        all.retain(|object| match &object.0 {
-            Ok(collection) => {
-                let namespace = collection.namespace().unwrap_or_default();
-                let store = collection.spec.store_ref.name.as_str();
-                let place = ObjectRef::new(store).within(&namespace);
-                self.stores.get(&place).is_none()
-            }
-            Err(_) => true,
-        });
-        all
     }
 
     /// The backups and restores of a store that have not ended, oldest first.

@@ -16,6 +16,7 @@ use crate::kinds::Kind;
 pub(super) struct KeptUser {
     /// Its object; or, if that cannot be read, its namespace and name.
     object: Result<Arc<StoreUser>, [String; 2]>,
+    is_deleted: bool,
     pub(super) print: u64,
 }
 
@@ -25,6 +26,7 @@ pub(super) fn of_its_store(guarded: DeserializeGuard<StoreUser>) -> Item<KeptUse
         guarded.name_any(),
         super::fingerprint(kube::Resource::meta(&guarded)),
     );
+    let is_deleted = kube::Resource::meta(&guarded).deletion_timestamp.is_some();
     let object = guarded.0.map(|mut object| {
         (object.metadata.managed_fields, object.metadata.annotations) = (None, None);
         Arc::new(object)
@@ -42,6 +44,7 @@ pub(super) fn of_its_store(guarded: DeserializeGuard<StoreUser>) -> Item<KeptUse
         store: store.map(|store| store.name.to_string()),
         value: KeptUser {
             object: object.map_err(|_| [namespace, name]),
+            is_deleted,
             print,
         },
     }
@@ -69,6 +72,7 @@ impl Caches {
             .users
             .all()
             .into_iter()
+            .filter(|kept| !kept.is_deleted)
             .filter_map(|kept| kept.object.clone().err());
         unread
             .map(|[namespace, name]| {

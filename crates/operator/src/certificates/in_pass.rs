@@ -60,13 +60,14 @@ impl Tools {
             .arrange(opened, declared, tls, &heard, &nodes, now);
         arranged.map(Some)
     }
-}
 
-impl NodeClients {
     /// How the store's nodes are connected to.
-    pub(crate) fn of(declared: &Declared, opened: Option<&Opened>) -> Self {
+    pub(crate) fn node_clients(&self, declared: &Declared, opened: Option<&Opened>) -> NodeClients {
         let tls = opened.map(|opened| (opened.credentials.clone(), declared.store()));
-        NodeClients { tls }
+        NodeClients {
+            network: self.network.clone(),
+            tls,
+        }
     }
 }
 

@@ -5,7 +5,7 @@
 
 use atoll_api::http::DefinitionList;
 use atoll_api::manifest::{
-    CollectionDefinition, CollectionDeletionPolicy, DataType, DeclaredRegion, RegionName, Role,
+    CollectionDefinition, CollectionDeletionPolicy, DataType, DeclaredRegion, RegionName,
 };
 
 use super::{Chore, World};
@@ -32,33 +32,6 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
         collections: DefinitionList {
             collections: wanted,
         },
-    })
-}
-
-/// Drops a collection that was to go with its object. Only the store's first region is asked: a second drop would take what
-/// was written after the first. The type of an object never changes, so one of another type is a new one.
-pub(super) fn dropping(world: &World<'_>, region: &DeclaredRegion) -> Option<Chore> {
-    let mut writers = world.declared.manifest.regions.iter();
-    (writers.find(|one| one.role == Role::Leader)).filter(|first| first.name == region.name)?;
-    let seen = world.seen(&region.name).filter(|seen| seen.is_active())?;
-    let all = &seen.said()?.collections;
-    let is_gone = |has: &&CollectionDefinition| {
-        let mut declared = world.declared.collections.iter();
-        let mut fields = all
-            .iter()
-            .filter(|other| other.name != has.name)
-            .flat_map(|other| other.fields.iter().flatten());
-        has.deletion_policy == Some(CollectionDeletionPolicy::Delete)
-            && (world.declared.deleted_collections).contains(&has.name.to_string())
-            && !fields.any(|field| field.references.as_ref() == Some(&has.name))
-            && match declared.find(|wanted| wanted.name == has.name) {
-                Some(wanted) => wanted.data_type != has.data_type,
-                None => !(world.declared.collection_names).contains(&has.name.to_string()),
-            }
-    };
-    Some(Chore::DropCollection {
-        region: region.name.clone(),
-        collection: all.iter().find(is_gone)?.name.to_string(),
     })
 }
 

@@ -8,6 +8,7 @@
 //! lost? mended? formed? scaled? linked? joined? left? up to date?
 
 pub(crate) mod collections;
+pub(crate) mod deletion;
 mod disruption;
 mod forming;
 mod leaving;
@@ -72,13 +73,6 @@ pub enum Chore {
         region: RegionName,
         /// All of them.
         collections: DefinitionList,
-    },
-    /// Drop a collection whose object is gone.
-    DropCollection {
-        /// The region that is asked.
-        region: RegionName,
-        /// Which.
-        collection: String,
     },
     /// Tell a region its settings.
     PutSettings {
@@ -369,11 +363,8 @@ impl World<'_> {
             .here()
             .filter(|region| !is_restoring(&region.name));
         here.flat_map(|region| {
-            let dropping = collections::dropping(self, region);
-            let collections = dropping
-                .or_else(|| collections::declaring(self, region))
-                .into_iter();
-            collections
+            collections::declaring(self, region)
+                .into_iter()
                 .chain(settings::declaring(self, region))
                 .chain(volumes::chores(self, region))
                 .chain(scaling::left(self, region))
@@ -390,10 +381,14 @@ impl World<'_> {
                 seen.is_active() && seen.said().is_some_and(|said| said.leader.is_some())
             })
         };
-        let mut stays = self.declared.here().map(|region| &region.name);
+        let stays = self.declared.here().map(|region| &region.name);
         let seen = self.observed.regions.iter();
         let mut here = seen.filter_map(|(name, seen)| seen.objects.as_ref().map(|_| name));
-        stays.find(takes_part).or_else(|| here.find(takes_part))
+        // A change made on the small side of a partition would reach few regions.
+        let best = stays
+            .filter(takes_part)
+            .min_by_key(|region| std::cmp::Reverse(self.observed.side(region).len()));
+        best.or_else(|| here.find(takes_part))
     }
 }
 

@@ -426,38 +426,6 @@ fn collections_are_told_to_regions_that_lack_them_and_never_dropped() {
 }
 
 #[test]
-fn a_collection_that_goes_with_its_object_is_dropped_once_and_only_then() {
-    let had = at_rest().replace(
-        "isConverged: true",
-        "isConverged: true\n      collections: [{name: tags, type: Set, deletionPolicy: Delete}]",
-    );
-    let drops_if = |spec: Option<&str>, was_deleted: bool| {
-        let object = spec.map(|spec| format!(
-            "---\napiVersion: atoll.dev/v1alpha1\nkind: Collection\nmetadata: {{ name: tags, namespace: team }}\n\
-             spec: {{ storeRef: {{ name: shop }}, {spec} }}\n"
-        ));
-        let mut store = declared(&format!("{STORE}{}", object.unwrap_or_default()));
-        store
-            .deleted_collections
-            .extend(was_deleted.then(|| "tags".to_owned()));
-        let chores = plan(&store, &world(&had)).chores.into_iter();
-        chores
-            .filter(|chore| matches!(chore, super::Chore::DropCollection { .. }))
-            .count()
-    };
-    assert_eq!(drops_if(None, false), 0, "a restore has brought it");
-    let drops = |spec| drops_if(spec, true);
-    assert_eq!(drops(None), 1);
-    assert_eq!(drops(Some("type: Counter")), 1);
-    assert_eq!(drops(Some("type: Set")), 0);
-    assert_eq!(
-        drops(Some("type: Set, deletes: Soft")),
-        0,
-        "it is only invalid"
-    );
-}
-
-#[test]
 fn volumes_grow_and_their_template_stays() {
     let larger = STORE.replace("10Gi", "20Gi");
     let world_text = at_rest().replacen(

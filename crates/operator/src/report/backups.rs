@@ -114,6 +114,7 @@ pub(crate) fn of_job(
     let before = before.map_or(&[][..], |status| &status.conditions);
     JobStatus {
         observed_generation: generation,
+        region: None,
         conditions: dated(states, before, generation, now),
     }
 }

@@ -2,11 +2,14 @@
 
 use atoll_api::http::{Reason, RulesStatus};
 use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
-use atoll_api::manifest::{Collection, CollectionDefinition, CollectionStatus};
+use atoll_api::manifest::{
+    Collection, CollectionDefinition, CollectionDeletionPolicy, CollectionStatus,
+};
 use jiff::Timestamp;
 
 use super::conditions::{Holds, dated};
 use super::{ConditionState, Found};
+use crate::cache::collections::{CollectionObject, has_finalizer};
 use crate::error::PassError;
 use crate::names;
 use crate::observe::NodeReport;
@@ -29,16 +32,25 @@ pub(crate) fn of_collection(
     status(collection, states, found.now)
 }
 
-/// Of a collection whose store is not there.
-pub(crate) fn without_store(collection: &Collection, now: Timestamp) -> CollectionStatus {
-    let store = &collection.spec.store_ref.name;
-    let words =
-        format!("there is no GeoStore {store} in this namespace: create it, or change storeRef");
-    status(
-        collection,
-        stalled(ConditionReason::StoreNotFound, &words),
-        now,
-    )
+/// The status of an object that is not declared to the regions: because of its store, its deletion or an unreadable spec.
+pub(crate) fn not_ready(
+    object: &CollectionObject,
+    reason: ConditionReason,
+    message: &str,
+    now: Timestamp,
+) -> CollectionStatus {
+    let states = match reason == ConditionReason::Dropping {
+        true => under_way(reason, message),
+        false => stalled(reason, message),
+    };
+    let before = object
+        .status
+        .as_ref()
+        .map_or(&[][..], |status| &status.conditions);
+    CollectionStatus {
+        observed_generation: object.meta.generation,
+        conditions: dated(states, before, object.meta.generation, now),
+    }
 }
 
 fn status(
@@ -130,6 +142,19 @@ fn rules(name: &str, found: &Found<'_>) -> Vec<ConditionState> {
 
 fn progress(collection: &Collection, found: &Found<'_>) -> Vec<ConditionState> {
     let name = names::collection(collection);
+    if let Some(object) = found.declared.finalizing.get(&name) {
+        return under_way(
+            ConditionReason::Dropping,
+            &format!("waiting for the deletion of Collection {object}, which also names {name}"),
+        );
+    }
+    let deletes_data = collection.spec.deletion_policy == Some(CollectionDeletionPolicy::Delete);
+    if deletes_data && found.declared.drops_collections() && !has_finalizer(&collection.metadata) {
+        return under_way(
+            ConditionReason::TryingAgain,
+            "the finalizer has not been added yet; see the GeoStore's status",
+        );
+    }
     let wanted = found
         .declared
         .collections

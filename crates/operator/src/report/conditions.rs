@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
 use super::{Found, shortened};
 use crate::error::{Class, PassError};
-use crate::observe::{Answer, RegionSeen};
+use crate::observe::{AccessSeen, Answer, RegionSeen};
 use crate::plan::{Chore, Explanation, Next};
 
 /// Whether a condition holds.
@@ -99,6 +99,7 @@ pub(super) fn unusable(
     before: &[Condition],
     generation: Option<i64>,
     told: &Explanation,
+    access: Option<&AccessSeen>,
     now: Timestamp,
 ) -> Vec<Condition> {
     let states = [
@@ -106,8 +107,22 @@ pub(super) fn unusable(
         (ConditionKind::Stalled, Holds::True),
     ]
     .map(|(kind, holds)| ConditionState::new(kind, holds, told.reason, told.message.clone()));
-    let mut all = dated(states.into(), before, generation, now);
-    let ours = ["Ready", "Stalled", "Reconciling"];
+    let access = access
+        .into_iter()
+        .flat_map(|seen| super::access::conditions(seen, before));
+    let mut all = dated(
+        states.into_iter().chain(access).collect(),
+        before,
+        generation,
+        now,
+    );
+    let ours = [
+        "Ready",
+        "Stalled",
+        "Reconciling",
+        "AccessControlled",
+        "RevocationsApplied",
+    ];
     let rest = before
         .iter()
         .filter(|old| !ours.contains(&old.type_.as_str()));
@@ -120,7 +135,7 @@ pub(super) fn of_store(
     store: &GeoStore,
     before: &[Condition],
 ) -> Vec<Condition> {
-    let mut states = progress(found);
+    let mut states = progress(found, before);
     let converged = not_before_ready(converged(found), &states[0], found, before);
     states.extend([
         super::health::healthy(found),
@@ -134,7 +149,13 @@ pub(super) fn of_store(
     states.extend(connected(found));
     states.extend(majority_available(found));
     states.extend(super::backups::backed_up(found));
-    states.extend(found.observed.access.as_ref().map(access_controlled));
+    states.extend(
+        found
+            .observed
+            .access
+            .iter()
+            .flat_map(|seen| super::access::conditions(seen, before)),
+    );
     dated(states, before, store.metadata.generation, found.now)
 }
 
@@ -160,22 +181,6 @@ fn majority_available(found: &Found<'_>) -> Option<ConditionState> {
         reason,
         message,
     ))
-}
-
-fn access_controlled(seen: &crate::observe::AccessSeen) -> ConditionState {
-    let (holds, reason, message) = match seen.closed {
-        true => (
-            Holds::True,
-            ConditionReason::Closed,
-            "authentication is required and permissions are enforced",
-        ),
-        false => (
-            Holds::False,
-            ConditionReason::Open,
-            "authentication is disabled, so anyone who can reach the store can read and write all data: create StoreUsers and set spec.access.closed",
-        ),
-    };
-    ConditionState::new(ConditionKind::AccessControlled, holds, reason, message)
 }
 
 /// Whoever waits until a store that starts has converged goes on to use it.
@@ -206,7 +211,7 @@ fn not_before_ready(
 }
 
 /// Ready, and Reconciling or Stalled while they are true.
-fn progress(found: &Found<'_>) -> Vec<ConditionState> {
+fn progress(found: &Found<'_>, before: &[Condition]) -> Vec<ConditionState> {
     let told = |reason, message: String| Explanation { reason, message };
     let mut failures = found.failures.iter();
     let of = |class: Class| failures.clone().find(|failure| failure.class() == class);
@@ -230,7 +235,7 @@ fn progress(found: &Found<'_>) -> Vec<ConditionState> {
         (false, told(reason, failure.to_string()))
     } else if let Next::Wait(why) | Next::Act { told: why, .. } = &found.plan.next {
         (false, why.clone())
-    } else if let Some(why) = unsettled(found) {
+    } else if let Some(why) = unsettled(found, before) {
         (false, why)
     } else {
         let passed_over = &found.declared.manifest.warnings();
@@ -258,7 +263,7 @@ fn progress(found: &Found<'_>) -> Vec<ConditionState> {
 }
 
 /// What is being done besides the plan's one thing.
-fn unsettled(found: &Found<'_>) -> Option<Explanation> {
+fn unsettled(found: &Found<'_>, before: &[Condition]) -> Option<Explanation> {
     if let Some(message) = silent_here(found).first() {
         return Some(Explanation {
             reason: ConditionReason::RegionUnreachable,
@@ -272,11 +277,15 @@ fn unsettled(found: &Found<'_>) -> Option<Explanation> {
         return Some(changing);
     }
     let access = found.observed.access.as_ref();
-    let unclosed = (access.is_none() && found.declared.manifest.access.closed == Some(true))
-        .then(|| "the store has not confirmed that authentication is required".to_owned());
-    if let Some(message) = access.and_then(|seen| seen.waits.clone()).or(unclosed) {
+    if let Some(why) =
+        access.and_then(|seen| super::access::unsettled(seen, found.declared, before))
+    {
+        return Some(why);
+    }
+    if let Some(object) = found.declared.finalizing.values().next() {
+        let message = format!("Collection {object} is being deleted; see its status");
         return Some(Explanation {
-            reason: ConditionReason::NotEverywhere,
+            reason: ConditionReason::DeclaringCollections,
             message,
         });
     }
@@ -292,10 +301,6 @@ fn unsettled(found: &Found<'_>) -> Option<Explanation> {
         Chore::PutCollections { region, .. } => Some((
             ConditionReason::DeclaringCollections,
             format!("applying collections to region {region}"),
-        )),
-        Chore::DropCollection { collection, .. } => Some((
-            ConditionReason::DeclaringCollections,
-            format!("dropping collection {collection}"),
         )),
         // No node is changed by it, and it may have to wait for the end of an upgrade.
         Chore::PutSettings { .. } => None,

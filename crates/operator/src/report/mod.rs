@@ -4,6 +4,7 @@
 //! not answer keeps what was known of it, marked stale. They are written when they changed; figures alone, at
 //! most every few seconds.
 
+mod access;
 mod backups;
 mod certificates;
 mod clusters;
@@ -27,13 +28,13 @@ use serde_json::json;
 use crate::apply::Applier;
 use crate::certificates::Arranged;
 use crate::error::PassError;
-use crate::observe::Observed;
+use crate::observe::{AccessSeen, Observed};
 use crate::plan::{Explanation, Next, Plan};
 use crate::rate::{self, Rates};
 use crate::validate::Declared;
 
 pub(crate) use backups::{JobProgress, of_job};
-pub(crate) use collections::{of_collection, without_store};
+pub(crate) use collections::{not_ready, of_collection};
 pub(crate) use conditions::{ConditionState, Holds, dated};
 pub(crate) use links::{is_news as is_news_of_link, of_link};
 
@@ -101,6 +102,7 @@ pub(crate) fn of_store(store: &GeoStore, found: &Found<'_>) -> GeoStoreStatus {
             false => before.restore_from,
         },
         restore: backups::restore(found.observed, before.restore),
+        deletes_volumes: before.deletes_volumes,
         step: step(&found.plan.next),
         regions,
     }
@@ -108,15 +110,18 @@ pub(crate) fn of_store(store: &GeoStore, found: &Found<'_>) -> GeoStoreStatus {
 
 /// The status of a store that makes no sense, or cannot be read: what was known stays.
 pub(crate) fn of_unusable(
-    before: Option<GeoStoreStatus>,
-    generation: Option<i64>,
+    store: &GeoStore,
     told: &Explanation,
+    access: Option<&AccessSeen>,
     now: Timestamp,
 ) -> GeoStoreStatus {
-    let before = before.unwrap_or_default();
+    let (before, generation) = (
+        store.status.clone().unwrap_or_default(),
+        store.metadata.generation,
+    );
     GeoStoreStatus {
         observed_generation: generation,
-        conditions: conditions::unusable(&before.conditions, generation, told, now),
+        conditions: conditions::unusable(&before.conditions, generation, told, access, now),
         step: None,
         ..before
     }
@@ -182,6 +187,7 @@ impl StatusWriter {
             plural,
             namespace,
             name,
+            version,
         } = object;
         if before == Some(status) {
             return Ok(());
@@ -199,12 +205,15 @@ impl StatusWriter {
         let resource = ApiResource::from_gvk_with_plural(&gvk, plural);
         let api: Api<DynamicObject> =
             Api::namespaced_with(applier.client.clone(), namespace, &resource);
-        let body = json!({
+        let mut body = json!({
             "apiVersion": API_VERSION,
             "kind": kind,
             "metadata": { "name": name },
             "status": status,
         });
+        if let Some(version) = version {
+            body["metadata"]["resourceVersion"] = json!(version);
+        }
         let parameters = PatchParams::apply(MANAGER).force();
         let what = format!("status of {kind} {name}");
         let patch = Patch::Apply(body);
@@ -259,6 +268,8 @@ pub(crate) struct Written<'a> {
     pub(crate) plural: &'static str,
     pub(crate) namespace: &'a str,
     pub(crate) name: &'a str,
+    /// The version that the status describes. Without this precondition, a recreated object could get its predecessor's `Ready`.
+    pub(crate) version: Option<&'a str>,
 }
 
 /// Whether more than figures and words changed between two statuses of a store.

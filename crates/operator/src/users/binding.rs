@@ -1,183 +1,182 @@
 //! The Secret of a StoreUser, by the Service Binding convention. It belongs to the StoreUser, and goes with it.
 
 use std::collections::BTreeMap;
-use std::sync::PoisonError;
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, ResourceExt as _};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use atoll_api::access::{Binding, User};
+use atoll_api::access::Binding;
 use atoll_api::manifest::conditions::ConditionReason;
-use atoll_api::manifest::{API_VERSION, ClientTls, DeclaredUser, Role, StoreUser};
-use atoll_client::{BindingOwner, Client, WriteOptions};
+use atoll_api::manifest::{API_VERSION, ClientTls, Role};
 
-use super::{Store, because};
+use super::token::{self, Holder};
+use super::{again, because, lock};
 use crate::cache::kept::fingerprint;
-use crate::names::{self, MANAGED_BY, OPERATOR, PORT};
+use crate::certificates::Arranged;
+use crate::names::{self, MANAGED_BY, OPERATOR, PORT, REDIS_PORT};
 use crate::pass::Tools;
 use crate::plan::Explanation;
 
 /// The annotation with the id of the token.
 const TOKEN_ID: &str = "atoll.dev/token-id";
 
-/// What was last found or written, so that a Secret at rest is not read.
-#[derive(Clone, PartialEq)]
+/// What was last written, so that a Secret at rest is not read.
+#[derive(Clone)]
 pub(super) struct Written {
-    token_id: String,
-    /// Of all that is wanted but the token.
-    wanted: u64,
+    token: String,
+    /// Fingerprints of the request and of the resulting object.
+    sent: u64,
     secret: u64,
 }
 
-fn again(error: impl std::fmt::Display) -> Explanation {
-    because(ConditionReason::TryingAgain, error.to_string())
-}
-
 impl Tools {
-    /// Answers with the id of the token that the Secret holds. A Secret that cannot be read changes nothing.
+    /// Updates the user's Secret, and returns the token once the Secret contains the declared one.
     pub(super) async fn bind(
         &self,
-        client: &Client,
-        store: Store<'_>,
-        object: &StoreUser,
-        user: &DeclaredUser,
-        has: &User,
+        holder: Holder<'_>,
+        arranged: Option<&Arranged>,
     ) -> Result<String, Explanation> {
         let (namespace, uid) = (
-            object.namespace().unwrap_or_default(),
-            object.uid().unwrap_or_default(),
+            holder.object.namespace().unwrap_or_default(),
+            holder.object.uid().unwrap_or_default(),
         );
-        let mut binding =
-            address(store, &user.name).ok_or_else(|| again("the store has no certificates yet"))?;
-        let wanted = names::print(&format!("{:?} {}", binding.files(), user.token_revision));
-        let remembered = || {
-            self.users
-                .bindings
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-        };
-        let is_current = |known: &Written| {
-            known.wanted == wanted
-                && Some(known.secret) == self.caches.secret(&namespace, &user.binding)
-        };
-        let known = remembered().get(&uid).cloned().filter(is_current);
-        if let Some(known) =
-            known.filter(|known| has.tokens.iter().any(|token| token.id == known.token_id))
-        {
-            return Ok(known.token_id);
-        }
-        let (api, what) = (
+        let (api, name) = (
             Api::<Secret>::namespaced(self.applier.client.clone(), &namespace),
-            format!("Secret {}", user.binding),
+            &holder.user.binding,
         );
-        let found = self
-            .applier
-            .call(&what, api.get_opt(&user.binding))
-            .await
-            .map_err(again)?;
-        if found.as_ref().is_some_and(|secret| {
-            secret
-                .owner_references()
-                .iter()
-                .all(|owner| owner.uid != uid)
-        }) {
-            let message = format!(
-                "{what} already exists and does not belong to this user: delete it, or give the user another name"
-            );
-            return Err(because(ConditionReason::NameTaken, message));
-        }
-        let token = found.as_ref().and_then(|secret| {
-            String::from_utf8(secret.data.as_ref()?.get("password")?.0.clone()).ok()
-        });
-        let held = token
+        let what = format!("Secret {name}");
+        let ca = match holder
+            .store
+            .declared
+            .tls
             .as_ref()
-            .and(found.as_ref())
-            .and_then(|secret| secret.annotations().get(TOKEN_ID).cloned());
-        let owner = BindingOwner {
-            keeper: store.declared.cluster.as_deref().unwrap_or("cluster"),
-            object: &uid,
+            .filter(|tls| tls.clients == ClientTls::Tls)
+        {
+            Some(_) => Some(
+                &*arranged
+                    .ok_or_else(|| again("the store has no certificates yet"))?
+                    .published
+                    .bundle,
+            ),
+            None => None,
         };
-        let new = client
-            .bind(has, owner, user.token_revision, held.as_deref())
-            .await
-            .map_err(again)?;
-        let token_id = new
-            .as_ref()
-            .map(|new| new.id.clone())
-            .or(held)
-            .unwrap_or_default();
-        binding.password = new
-            .as_ref()
-            .map(|new| new.token.clone())
-            .or(token)
-            .unwrap_or_default();
-        let body = json!({
-            "apiVersion": "v1",
-            "kind": "Secret",
-            "metadata": {
-                "name": user.binding,
-                "labels": { MANAGED_BY: OPERATOR },
-                "annotations": { TOKEN_ID: token_id },
-                "ownerReferences": [{ "apiVersion": API_VERSION, "kind": "StoreUser", "name": object.name_any(), "uid": uid, "controller": true }],
-            },
-            "type": format!("servicebinding.io/{}", Binding::TYPE),
-            "data": BTreeMap::from_iter(binding.files().into_iter().map(|(name, text)| (name, ByteString(text.into())))),
-        });
-        let (parameters, patch) = (PatchParams::apply(OPERATOR).force(), Patch::Apply(body));
-        let applied = self
-            .applier
-            .call(&what, api.patch(&user.binding, &parameters, &patch))
-            .await;
-        if applied.is_err() && new.is_some() {
-            // Nobody has it.
-            let _ = client
-                .revoke_token(&user.name, &token_id, &WriteOptions::default())
-                .await;
+        let known = lock(&self.users.bindings).get(&uid).cloned();
+        let known =
+            known.filter(|known| Some(known.secret) == self.caches.secret(&namespace, name));
+        let published = if let Some(known) = &known {
+            Some(known.token.clone())
+        } else {
+            let found = self
+                .applier
+                .call(&what, api.get_opt(name))
+                .await
+                .map_err(again)?;
+            if found
+                .as_ref()
+                .is_some_and(|secret| !belongs_to(secret, holder))
+            {
+                let message = format!(
+                    "{what} already exists and does not belong to this user: delete it, or give the user another name"
+                );
+                return Err(because(ConditionReason::NameTaken, message));
+            }
+            found.and_then(|secret| value(&secret, "password"))
+        };
+        let next = self.next_token(holder, published.as_deref()).await;
+        // Addresses and the CA stay up to date while a new token waits.
+        if let Some(token) = next.clone().ok().or(published) {
+            let body = secret(holder, &token, ca);
+            let sent = names::print(&body.to_string());
+            if known.is_none_or(|known| known.sent != sent) {
+                // A write that times out may still succeed.
+                lock(&self.users.bindings).remove(&uid);
+                let (parameters, patch) =
+                    (PatchParams::apply(OPERATOR).force(), Patch::Apply(body));
+                let applied = self
+                    .applier
+                    .call(&what, api.patch(name, &parameters, &patch))
+                    .await
+                    .map_err(again)?;
+                self.applier.metrics.wrote("Secret");
+                let secret = fingerprint(&applied.metadata);
+                lock(&self.users.bindings).insert(
+                    uid,
+                    Written {
+                        token,
+                        sent,
+                        secret,
+                    },
+                );
+            }
         }
-        self.applier.metrics.wrote("Secret");
-        let secret = fingerprint(&applied.map_err(again)?.metadata);
-        remembered().insert(
-            uid,
-            Written {
-                token_id: token_id.clone(),
-                wanted,
-                secret,
-            },
-        );
-        Ok(token_id)
+        let token = next?;
+        holder.expire_others(&token).await;
+        Ok(token)
     }
 }
 
-/// A binding without its token. The regions that take writes come first.
-fn address(store: Store<'_>, user: &str) -> Option<Binding> {
-    let declared = store.declared;
-    let is_by_tls = declared
-        .tls
-        .as_ref()
-        .is_some_and(|tls| tls.clients == ClientTls::Tls);
-    let (scheme, mut regions) = (
-        if is_by_tls { "https" } else { "http" },
-        Vec::from_iter(declared.here()),
-    );
-    regions.sort_by_key(|region| region.role != Role::Leader);
-    let endpoint = |region: &&atoll_api::manifest::DeclaredRegion| {
+/// Whether the StoreUser owns the Secret, or may adopt it because the operator created it for an earlier object of the same name.
+fn belongs_to(secret: &Secret, holder: Holder<'_>) -> bool {
+    let (owners, object) = (secret.owner_references(), holder.object);
+    let is_orphan = owners
+        .iter()
+        .all(|owner| owner.kind == "StoreUser" && owner.name == object.name_any())
+        && secret.annotations().contains_key(TOKEN_ID)
+        && value(secret, "username").as_ref() == Some(&holder.user.name);
+    is_orphan
+        || owners
+            .iter()
+            .any(|owner| Some(&owner.uid) == object.metadata.uid.as_ref())
+}
+
+fn value(secret: &Secret, key: &str) -> Option<String> {
+    String::from_utf8(secret.data.as_ref()?.get(key)?.0.clone()).ok()
+}
+
+/// The preferred region comes first, followed by the writable regions.
+fn secret(holder: Holder<'_>, token: &str, ca: Option<&str>) -> Value {
+    let (declared, object) = (holder.store.declared, holder.object);
+    let mut regions = Vec::from_iter(declared.here());
+    regions.sort_by_key(|region| {
+        (
+            object.spec.preferred_region.as_ref() != Some(&region.name),
+            region.role != Role::Leader,
+        )
+    });
+    let hosts = Vec::from_iter(regions.iter().map(|region| {
         format!(
-            "{scheme}://{}.{}.svc:{PORT}",
+            "{}.{}.svc",
             declared.names(&region.name).object(),
             declared.namespace
         )
+    }));
+    let scheme = if ca.is_some() { "https" } else { "http" };
+    let binding = Binding {
+        endpoints: hosts
+            .iter()
+            .map(|host| format!("{scheme}://{host}:{PORT}"))
+            .collect(),
+        username: holder.user.name.clone(),
+        password: token.to_owned(),
+        ca: ca.map(str::to_owned),
     };
-    Some(Binding {
-        endpoints: regions.iter().map(endpoint).collect(),
-        username: user.to_owned(),
-        password: String::new(),
-        ca: if is_by_tls {
-            Some(store.arranged?.published.bundle.clone())
-        } else {
-            None
+    let mut files = binding.files();
+    if let Some(host) = hosts.first().filter(|_| declared.manifest.redis.is_some()) {
+        files.extend(binding.redis_files(host, REDIS_PORT));
+    }
+    json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": {
+            "name": holder.user.binding,
+            "labels": { MANAGED_BY: OPERATOR },
+            "annotations": { TOKEN_ID: token::id_of(token) },
+            "ownerReferences": [{ "apiVersion": API_VERSION, "kind": "StoreUser", "name": object.name_any(), "uid": object.uid(), "controller": true }],
         },
+        "type": format!("servicebinding.io/{}", Binding::TYPE),
+        "data": BTreeMap::from_iter(files.into_iter().map(|(name, text)| (name, ByteString(text.into())))),
     })
 }

@@ -11,7 +11,6 @@ use tokio::time::Instant;
 
 use atoll_api::access::Issuer;
 use atoll_api::manifest::AccessSpec;
-use atoll_client::Client;
 
 use crate::pass::Tools;
 use crate::validate::Declared;
@@ -65,12 +64,11 @@ impl Tools {
         all
     }
 
-    /// Lets the tokens of this cluster's service accounts count.
-    pub(super) async fn declare_cluster(
+    /// The name and definition of the issuer of this cluster's service account tokens.
+    pub(super) async fn cluster_issuer(
         &self,
-        client: &Client,
         declared: &Declared,
-    ) -> Result<(), String> {
+    ) -> Result<(String, Issuer), String> {
         let Discovered { url, keys, .. } = self.discover().await?;
         let issuer = Issuer {
             url,
@@ -85,13 +83,7 @@ impl Tools {
                 .chain(declared.cluster.as_deref()),
         )
         .join(".");
-        let failures = client
-            .declare_issuers(&name, &[(name.clone(), Some(issuer))].into())
-            .await;
-        failures
-            .map_err(|error| error.to_string())?
-            .pop()
-            .map_or(Ok(()), Err)
+        Ok((name, issuer))
     }
 
     async fn discover(&self) -> Result<Discovered, String> {

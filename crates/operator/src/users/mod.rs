@@ -1,33 +1,37 @@
-//! `spec.access` and StoreUsers: declared to one region, which passes them on.
+//! Applies `spec.access` and StoreUsers to the store.
 //!
-//! There is no finalizer. Each pass removes the users that an operator has made and whose object is gone.
+//! Each reconcile compares every reachable region with the declaration, so a StoreUser needs no finalizer. Revocations go to all
+//! regions that lack them, before anything else and also while the store is paused or invalid. Grants go to one region and replicate.
 //!
-//! - `binding`: a user's Secret
+//! - `changes`: the comparison; `region`: the requests
+//! - `binding`: a user's Secret; `token`: the token in that Secret
 //! - `issuers`: whose JWTs count, this cluster among them
 //! - `status`: what a StoreUser says
 
 mod binding;
+mod changes;
 mod issuers;
+mod region;
 mod status;
+mod token;
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::join_all;
 use kube::ResourceExt as _;
 
-use atoll_api::access::{ANONYMOUS, FieldFault, User};
-use atoll_api::http::Reason;
+use atoll_api::access::{ANONYMOUS, FieldFault};
 use atoll_api::manifest::conditions::ConditionReason;
-use atoll_api::manifest::{DeclaredUser, Role, StoreUser, UserFault, UserPlace};
-use atoll_client::{AccessDeclaration, AccessDeclared, BindingOwner, Client};
+use atoll_api::manifest::{DeclaredUser, RegionName, StoreUser, UserFault, UserPlace};
 
-use crate::ask::{self, NodeClients};
+use self::changes::{Change, Desired};
+use self::region::Region;
+use self::token::Holder;
 use crate::certificates::Arranged;
-use crate::observe::{AccessSeen, Observed};
-use crate::pass::Tools;
+use crate::observe::AccessSeen;
+use crate::pass::{Store, Tools};
 use crate::plan::{self, Explanation};
-use crate::validate::Declared;
 
 /// From this level on, a store has users.
 const USERS_FROM_LEVEL: u8 = 9;
@@ -38,16 +42,18 @@ const MANAGER: &str = "operator";
 pub(crate) struct Users {
     /// By the uid of their StoreUser.
     bindings: Mutex<HashMap<String, binding::Written>>,
+    unpublished: Mutex<HashMap<String, token::Unpublished>>,
     cluster: Mutex<Option<issuers::Discovered>>,
 }
 
-/// What a pass knows of a store.
-#[derive(Clone, Copy)]
-pub(crate) struct Store<'a> {
-    pub(crate) declared: &'a Declared,
-    pub(crate) observed: &'a Observed,
-    pub(crate) clients: &'a NodeClients,
-    pub(crate) arranged: Option<&'a Arranged>,
+/// The declared and the enforced access rules of a store, during one reconcile.
+pub(crate) struct Access {
+    wanted: Vec<Wanted>,
+    desired: Desired,
+    /// The regions whose rules are known.
+    regions: BTreeMap<RegionName, Region>,
+    /// Why parts of the declaration are not in effect.
+    problems: Vec<String>,
 }
 
 /// A StoreUser, and what it comes to.
@@ -56,288 +62,243 @@ struct Wanted {
     user: Result<DeclaredUser, UserFault>,
 }
 
-fn because(reason: ConditionReason, message: impl Into<String>) -> Explanation {
-    Explanation {
-        reason,
-        message: message.into(),
-    }
-}
-
 impl Tools {
-    /// `None` when no region answers.
-    pub(crate) async fn declare_access(&self, store: Store<'_>) -> Option<AccessSeen> {
-        let (declared, access) = (store.declared, &store.declared.manifest.access);
-        let judge = |object: Arc<StoreUser>| {
+    /// Reads all regions, and sends each the revocations that it lacks. A slow region delays no other.
+    pub(crate) async fn revoke_access(&self, store: Store<'_>) -> Access {
+        let mut access = self.declared_access(store).await;
+        let Access {
+            wanted, desired, ..
+        } = &access;
+        let regions = store.observed.regions.keys().map(async |name| {
+            let mut region = self.read_region(store, name).await?;
+            let revocations = desired.changes(&region.enforced).revocations;
+            self.change_region(store.declared, wanted, &mut region, revocations)
+                .await;
+            Some((name.clone(), region))
+        });
+        access.regions = join_all(regions).await.into_iter().flatten().collect();
+        access
+    }
+
+    async fn declared_access(&self, store: Store<'_>) -> Access {
+        let (declared, spec) = (store.declared, &store.declared.manifest.access);
+        let objects = self.caches.users(&declared.namespace, &declared.name);
+        let mut desired = Desired {
+            is_manager: plan::declares_for_all(declared, store.observed),
+            cluster: declared.cluster.as_deref().unwrap_or("cluster").to_owned(),
+            closed: spec.closed,
+            users: objects.as_ref().map(|_| BTreeMap::new()),
+            untouched_users: self
+                .caches
+                .unread_users(&declared.namespace)
+                .into_iter()
+                .collect(),
+            issuers: BTreeMap::new(),
+        };
+        let (mut wanted, mut problems) = (Vec::new(), Vec::new());
+        for object in objects.into_iter().flatten() {
             let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
             let place = UserPlace {
                 name: &name,
                 namespace: &namespace,
                 store_namespace: &declared.namespace,
             };
-            Wanted {
-                user: access.declare_user(place, &object.spec),
-                object,
+            let user = spec.declare_user(place, &object.spec);
+            if let Ok(user) = &user {
+                let entry = (object.uid().unwrap_or_default(), user.spec.clone());
+                desired
+                    .users
+                    .get_or_insert_default()
+                    .insert(user.name.clone(), entry);
+            } else if declared.invalid_tenants.contains(&namespace) {
+                desired
+                    .untouched_users
+                    .insert(format!("{namespace}.{name}"));
             }
+            wanted.push(Wanted { object, user });
+        }
+        if desired.is_manager {
+            let invalid = declared
+                .invalid_issuers
+                .iter()
+                .map(|name| (name.clone(), None));
+            let issuers = self
+                .issuers(declared, &mut problems)
+                .await
+                .into_iter()
+                .chain(invalid);
+            desired
+                .issuers
+                .extend(issuers.map(|(name, issuer)| (name, (MANAGER.to_owned(), issuer))));
+        }
+        let has_service_account = |user: &DeclaredUser| {
+            user.spec
+                .identities
+                .iter()
+                .any(|identity| identity.service_account.is_some())
         };
-        let objects = self.caches.users(&declared.namespace, &declared.name);
-        let wanted = objects.map(|objects| Vec::from_iter(objects.into_iter().map(judge)));
-        let is_declared = access.closed == Some(true)
-            || !access.issuers.is_empty()
-            || wanted.iter().flatten().next().is_some();
-        let (waits, closed) = match self.region_for_users(store) {
-            Ok(client) => {
-                return Some(Box::pin(self.declare_to(&client, store, wanted.as_deref())).await);
-            }
-            Err(why) => (
-                why,
-                store
-                    .observed
-                    .answering()
-                    .next()
-                    .filter(|(_, said)| said.level < USERS_FROM_LEVEL)
-                    .map(|_| false),
-            ),
-        };
-        for one in wanted.iter().flatten() {
-            // What was Ready stays so: the store has it.
-            if one.user.is_err() || !status::is_ready(&one.object) {
-                let why = one.user.as_ref().err().map_or_else(
-                    || because(ConditionReason::NotEverywhere, &waits),
-                    status::of_fault,
-                );
-                self.write_user(&one.object, Some(declared), Err(why)).await;
+        if wanted
+            .iter()
+            .any(|one| one.user.as_ref().is_ok_and(has_service_account))
+        {
+            match self.cluster_issuer(declared).await {
+                Ok((name, issuer)) => {
+                    desired.issuers.insert(name.clone(), (name, Some(issuer)));
+                }
+                Err(problem) => problems.push(problem),
             }
         }
-        Some(AccessSeen {
-            closed: closed?,
-            waits: is_declared.then_some(waits),
-            is_under_way: false,
-        })
+        Access {
+            wanted,
+            desired,
+            regions: BTreeMap::new(),
+            problems,
+        }
     }
 
-    /// The first of this cluster's that takes writes; in a cluster without one, any.
-    fn region_for_users(&self, store: Store<'_>) -> Result<Client, String> {
-        let Store {
-            declared,
-            observed,
-            clients,
-            ..
-        } = store;
-        let mut writing = declared
-            .here()
-            .chain(&declared.manifest.regions)
-            .filter(|region| region.role == Role::Leader);
-        let is_up = |name| {
-            observed.regions.get(name).is_some_and(|seen| {
-                seen.is_active()
-                    && seen
-                        .said()
-                        .is_some_and(|said| said.leader.is_some() && said.restoring.is_none())
-            })
-        };
-        let region = &writing
-            .find(|region| is_up(&region.name))
-            .ok_or("no writable region is reachable")?
-            .name;
-        if observed
-            .said(region)
-            .is_some_and(|said| said.level < USERS_FROM_LEVEL)
-        {
-            return Err(format!(
+    /// Sends the remaining changes to the first region that accepts them, and gives each user its Secret and its status.
+    pub(crate) async fn grant_access(
+        &self,
+        store: Store<'_>,
+        mut access: Access,
+        arranged: Option<&Arranged>,
+    ) -> AccessSeen {
+        let mut primary = Err(match is_too_old(store) {
+            true => format!(
                 "users require feature level {USERS_FROM_LEVEL}: upgrade every node to this version, and wait for the rollback window to end"
+            ),
+            false => "no writable region is reachable".to_owned(),
+        });
+        for name in store.observed.writers(store.declared) {
+            let Some(region) = access.regions.get_mut(name) else {
+                continue;
+            };
+            if !region.is_failing {
+                let grants = access.desired.changes(&region.enforced).grants;
+                self.change_region(store.declared, &access.wanted, region, grants)
+                    .await;
+            }
+            if !region.is_failing {
+                access.problems.extend(region.errors.clone());
+                primary = Ok(name);
+                break;
+            }
+            primary = Err(format!("region {name}: {}", region.errors.join("; ")));
+        }
+        let mut seen = access.summary(store);
+        for Wanted { object, user } in &access.wanted {
+            let outcome = match (user, &primary) {
+                (Err(fault), _) => Err(status::of_fault(fault)),
+                (Ok(user), Ok(primary)) => {
+                    let outcome = self
+                        .provision(
+                            Holder {
+                                store,
+                                access: &access,
+                                primary,
+                                object,
+                                user,
+                            },
+                            arranged,
+                        )
+                        .await;
+                    seen.is_under_way |= outcome
+                        .as_ref()
+                        .is_err_and(|why| !status::stalls(why.reason));
+                    outcome
+                }
+                // What was Ready stays so: the store has it.
+                (Ok(_), Err(_)) if status::is_ready(object) => continue,
+                (Ok(_), Err(why)) => Err(because(ConditionReason::NotEverywhere, why)),
+            };
+            self.write_user(object, Some(store.declared), outcome).await;
+        }
+        seen.waits = primary
+            .err()
+            .filter(|_| access.is_declared(store))
+            .or(seen.waits);
+        seen
+    }
+
+    /// Writes the user's Secret. Succeeds when the user works in every region.
+    async fn provision(
+        &self,
+        holder: Holder<'_>,
+        arranged: Option<&Arranged>,
+    ) -> Result<(), Explanation> {
+        let Holder {
+            store,
+            access,
+            object,
+            user,
+            ..
+        } = holder;
+        let (primary, name) = (&access.regions[holder.primary], &user.name);
+        let differs = |message| match access.desired.is_manager {
+            true => again(format!(
+                "region {} has not applied the user yet",
+                holder.primary
+            )),
+            false => because(ConditionReason::SpecsDiffer, message),
+        };
+        if let Some(error) = primary.rejected_users.get(name) {
+            return Err(because(ConditionReason::Refused, error));
+        }
+        let has = primary.enforced.users.get(name).ok_or_else(|| differs("this user is missing in the cluster that manages the topology: apply the StoreUser there too"))?;
+        if !changes::is_managed(has) {
+            let message = format!(
+                "the store already has a user {name} that this StoreUser does not manage: remove that user, or choose another name"
+            );
+            return Err(because(ConditionReason::NameTaken, message));
+        }
+        let token = match name == ANONYMOUS {
+            true => None,
+            false => Some(self.bind(holder, arranged).await?),
+        };
+        if !changes::matches(has, &user.spec) {
+            return Err(differs(
+                "this user is defined differently in the cluster that manages the topology: apply the same StoreUser there",
             ));
         }
-        ask::client_of(declared, observed, clients, region, self.settings.timeout)
-            .map_err(|error| error.to_string())
-    }
-
-    /// `wanted` is `None` while StoreUsers have not been listed.
-    async fn declare_to(
-        &self,
-        client: &Client,
-        store: Store<'_>,
-        wanted: Option<&[Wanted]>,
-    ) -> AccessSeen {
-        let declared = store.declared;
-        let valid = || {
-            wanted
-                .into_iter()
-                .flatten()
-                .filter_map(|one| one.user.as_ref().ok())
-        };
-        // Other clusters only read.
-        let (mut declaration, mut failures) = (AccessDeclaration::default(), Vec::new());
-        if plan::declares_for_all(declared, store.observed) {
-            declaration = AccessDeclaration {
-                manager: MANAGER,
-                users: wanted.map(|_| valid().collect()),
-                unread: self.caches.unread_users(&declared.namespace),
-                issuers: self.issuers(declared, &mut failures).await,
-                closed: declared.manifest.access.closed,
-            };
-        }
-        if valid()
-            .flat_map(|user| &user.spec.identities)
-            .any(|identity| identity.service_account.is_some())
+        let manifest = &store.declared.manifest;
+        if let Some(unknown) = object
+            .spec
+            .preferred_region
+            .as_ref()
+            .filter(|region| manifest.region(region.as_str()).is_none())
         {
-            failures.extend(self.declare_cluster(client, declared).await.err());
+            let message = format!(
+                "spec.preferredRegion: the GeoStore has no region {unknown}, so the binding uses the default order"
+            );
+            return Err(because(ConditionReason::InvalidSpec, message));
         }
-        let mut done = match client.declare_access(&declaration).await {
-            Ok(done) => done,
-            Err(error) => {
-                return AccessSeen {
-                    closed: self.is_closed(store).await,
-                    waits: Some(format!("applying users: {error}")),
-                    is_under_way: true,
-                };
+        let lacks_user = |region: &&RegionName| match access.regions.get(*region) {
+            Some(region) => {
+                !region
+                    .enforced
+                    .users
+                    .get(name)
+                    .is_some_and(|has| changes::matches(has, &user.spec))
+                    || token
+                        .as_ref()
+                        .is_some_and(|token| holder.find(region, token).is_none())
             }
+            // A region does not lose a user by becoming unreachable.
+            None => !status::is_ready(object),
         };
-        failures.append(&mut done.failures);
-        let mut is_under_way = false;
-        if let Some(wanted) = wanted {
-            is_under_way = self.bind_all(client, store, wanted, &done).await;
-        }
-        let closed = self.is_closed(store).await;
-        if declared.manifest.access.closed == Some(true) && !closed {
-            failures.push("not all regions require authentication yet".to_owned());
-        }
-        AccessSeen {
-            closed,
-            is_under_way: is_under_way || !failures.is_empty(),
-            waits: failures.into_iter().next(),
-        }
-    }
-
-    /// Whether it is, in every region that answers.
-    async fn is_closed(&self, store: Store<'_>) -> bool {
-        let asked = self
-            .regions(store)
-            .into_values()
-            .flatten()
-            .map(async |client| client.access_status().await.ok()?);
-        let said = Vec::from_iter(join_all(asked).await.into_iter().flatten());
-        !said.is_empty() && said.iter().all(|status| status.closed)
-    }
-
-    /// A client of each declared region that answers.
-    fn regions<'a>(&self, store: Store<'a>) -> BTreeMap<&'a str, Option<Client>> {
-        let Store {
-            declared,
-            observed,
-            clients,
-            ..
-        } = store;
-        let client = |name| {
-            observed.said(name).and_then(|_| {
-                ask::client_of(declared, observed, clients, name, self.settings.timeout).ok()
-            })
-        };
-        declared
-            .manifest
+        let lacking = manifest
             .regions
             .iter()
-            .map(|region| (region.name.as_str(), client(&region.name)))
-            .collect()
-    }
-
-    /// Gives each user its Secret and its status. Answers whether any is yet to become Ready by itself.
-    async fn bind_all(
-        &self,
-        client: &Client,
-        store: Store<'_>,
-        wanted: &[Wanted],
-        done: &AccessDeclared,
-    ) -> bool {
-        let declared = store.declared;
-        let keeper = declared.cluster.as_deref().unwrap_or("cluster");
-        let mut unbound = BTreeMap::from_iter(done.users.iter());
-        for name in wanted
-            .iter()
-            .flat_map(|one| &one.user)
-            .map(|user| &user.name)
-            .chain(&self.caches.unread_users(&declared.namespace))
-        {
-            unbound.remove(name);
+            .map(|region| &region.name)
+            .filter(lacks_user);
+        let lacking = Vec::from_iter(lacking.map(RegionName::as_str)).join(", ");
+        match lacking.is_empty() {
+            true => Ok(()),
+            false => Err(because(
+                ConditionReason::NotEverywhere,
+                format!("these regions are unreachable or do not have the user yet: {lacking}"),
+            )),
         }
-        // Where another cluster declares the user, it outlives this one's object.
-        for user in unbound.into_values() {
-            if let Err(error) = client
-                .unbind(user, BindingOwner { keeper, object: "" })
-                .await
-            {
-                tracing::warn!(%error, "the token of a deleted StoreUser has not been revoked yet");
-            }
-        }
-        let (mut elsewhere, mut is_under_way) = (None, false);
-        for Wanted { object, user } in wanted {
-            let outcome = async {
-                let user = user.as_ref().map_err(status::of_fault)?;
-                let has = taken(user, done)?;
-                let token = match user.name == ANONYMOUS {
-                    true => None,
-                    false => Some(self.bind(client, store, object, user, has).await?),
-                };
-                if has.spec != user.spec {
-                    return Err(because(
-                        ConditionReason::SpecsDiffer,
-                        "this user is defined differently in the cluster that manages the topology: apply the same StoreUser there",
-                    ));
-                }
-                if status::is_ready(object)
-                    && token
-                        .as_ref()
-                        .is_none_or(|id| has.tokens.iter().any(|token| token.id == *id))
-                {
-                    return Ok(());
-                }
-                if elsewhere.is_none() {
-                    elsewhere = Some(self.users_of_all(store).await);
-                }
-                let has_it = |users: &[User]| {
-                    users.iter().any(|one| {
-                        one.name == user.name
-                            && one.spec == user.spec
-                            && token
-                                .iter()
-                                .all(|id| one.tokens.iter().any(|token| token.id == *id))
-                    })
-                };
-                let lacking = Vec::from_iter(
-                    elsewhere
-                        .iter()
-                        .flatten()
-                        .filter(|(_, users)| !has_it(users))
-                        .map(|(region, _)| *region),
-                );
-                match lacking.is_empty() {
-                    true => Ok(()),
-                    false => Err(because(
-                        ConditionReason::NotEverywhere,
-                        format!(
-                            "these regions are unreachable or do not have the user yet: {}",
-                            lacking.join(", ")
-                        ),
-                    )),
-                }
-            };
-            let outcome = outcome.await;
-            is_under_way |= outcome
-                .as_ref()
-                .is_err_and(|why| !status::stalls(why.reason));
-            self.write_user(object, Some(declared), outcome).await;
-        }
-        is_under_way
-    }
-
-    async fn users_of_all<'a>(&self, store: Store<'a>) -> Vec<(&'a str, Vec<User>)> {
-        let asked = self
-            .regions(store)
-            .into_iter()
-            .map(async |(region, client)| match client {
-                Some(client) => (region, client.users().await.unwrap_or_default()),
-                None => (region, Vec::new()),
-            });
-        join_all(asked).await
     }
 
     /// StoreUsers of stores that are not there say so.
@@ -361,39 +322,84 @@ impl Tools {
             .await;
         }
         let uids = self.caches.user_uids();
-        self.users
-            .bindings
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
-            .retain(|uid, _| uids.contains(uid));
+        lock(&self.users.bindings).retain(|uid, _| uids.contains(uid));
+        lock(&self.users.unpublished).retain(|uid, _| uids.contains(uid));
     }
 }
 
-/// The user as the store has it, if an operator has made it.
-fn taken<'a>(user: &DeclaredUser, done: &'a AccessDeclared) -> Result<&'a User, Explanation> {
-    match (done.refused.get(&user.name), done.users.get(&user.name)) {
-        (_, Some(has)) if has.managed_by.as_deref() != Some(MANAGER) => {
-            let message = format!(
-                "the store already has a user {} that this StoreUser does not manage: remove that user, or choose another name",
-                user.name
-            );
-            Err(because(ConditionReason::NameTaken, message))
+impl Access {
+    /// The state to report in the GeoStore's status.
+    pub(crate) fn summary(&self, store: Store<'_>) -> AccessSeen {
+        let (mut unrevoked, mut waits) = (BTreeMap::new(), self.problems.first().cloned());
+        for (name, region) in &self.regions {
+            let changes = self.desired.changes(&region.enforced);
+            if let Some(first) = changes.revocations.first() {
+                let error = region
+                    .errors
+                    .last()
+                    .map_or_else(String::new, |error| format!(" ({error})"));
+                unrevoked.insert(name.clone(), format!("{first}{error}"));
+            }
+            // A StoreUser reports its own progress.
+            if let Some(change) = changes
+                .grants
+                .iter()
+                .find(|change| !matches!(change, Change::PutUser(..)))
+            {
+                waits.get_or_insert_with(|| format!("region {name} has not applied {change} yet"));
+            }
         }
-        (Some(error), _)
-            if matches!(
-                error.reason(),
-                Some(Reason::InvalidValue | Reason::TooLarge)
-            ) =>
-        {
-            Err(because(ConditionReason::Refused, error.to_string()))
+        let known = || self.regions.values().map(|region| &region.enforced);
+        let closed = match is_too_old(store) {
+            true => Some(false),
+            false => known()
+                .map(|rules| rules.closed)
+                .reduce(|one, other| one && other),
+        };
+        if self.desired.closed == Some(true) && closed != Some(true) {
+            waits.get_or_insert_with(|| "not all regions require authentication yet".to_owned());
         }
-        (Some(error), _) => Err(because(ConditionReason::TryingAgain, error.to_string())),
-        (None, Some(has)) => Ok(has),
-        (None, None) => Err(because(
-            ConditionReason::SpecsDiffer,
-            "this user is missing in the cluster that manages the topology: apply the StoreUser there too",
-        )),
+        let unknown = store
+            .observed
+            .regions
+            .keys()
+            .filter(|name| !self.regions.contains_key(*name));
+        AccessSeen {
+            closed,
+            is_used: self.is_declared(store)
+                || known().any(|rules| rules.users.values().any(changes::is_managed)),
+            is_under_way: !self.regions.is_empty() && waits.is_some() || !unrevoked.is_empty(),
+            unknown: unknown.cloned().collect(),
+            unrevoked,
+            waits,
+        }
     }
+
+    fn is_declared(&self, store: Store<'_>) -> bool {
+        let spec = &store.declared.manifest.access;
+        spec.closed == Some(true) || !spec.issuers.is_empty() || !self.wanted.is_empty()
+    }
+}
+
+/// Whether the store's feature level has no users yet.
+fn is_too_old(store: Store<'_>) -> bool {
+    let levels = store.observed.answering().map(|(_, report)| report.level);
+    levels.max().is_some_and(|level| level < USERS_FROM_LEVEL)
+}
+
+fn because(reason: ConditionReason, message: impl Into<String>) -> Explanation {
+    Explanation {
+        reason,
+        message: message.into(),
+    }
+}
+
+fn again(error: impl std::fmt::Display) -> Explanation {
+    because(ConditionReason::TryingAgain, error.to_string())
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// In one line.

@@ -94,11 +94,13 @@ impl Tools {
             plural: "storeusers",
             namespace: &namespace,
             name: &name,
+            version: object.metadata.resource_version.as_deref(),
         };
         if let Err(error) = self
             .statuses
             .write(&self.applier, &written, before, &status, true)
             .await
+            && !error.is_stale()
         {
             tracing::warn!(%error, "cannot update the status of a StoreUser");
         }

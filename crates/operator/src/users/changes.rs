@@ -1,0 +1,205 @@
+//! Compares one region's users and issuers with the declared ones. Pure.
+//!
+//! A revocation is safe to send to several regions at once, because concurrent versions grant only their intersection. Other changes
+//! go to one region: two regions that recreate a user concurrently can pick different generations, which invalidates all credentials.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use atoll_api::access::{Issuer, IssuerStatus, User, UserSpec};
+use atoll_client::BindingOwner;
+
+use super::MANAGER;
+
+/// The access rules that this cluster declares.
+#[derive(Debug, Default)]
+pub(super) struct Desired {
+    /// Whether this cluster manages users and settings. Other clusters manage only their own tokens and their own issuer.
+    pub(super) is_manager: bool,
+    /// This cluster's name in the notes of tokens.
+    pub(super) cluster: String,
+    pub(super) closed: Option<bool>,
+    /// The uid of the StoreUser and the spec, by user name. `None` until StoreUsers have been listed.
+    pub(super) users: Option<BTreeMap<String, (String, UserSpec)>>,
+    /// Users whose declaration exists but cannot be evaluated.
+    pub(super) untouched_users: BTreeSet<String>,
+    /// The manager and the definition, by issuer name. An issuer without a definition is left as it is.
+    pub(super) issuers: BTreeMap<String, (String, Option<Issuer>)>,
+}
+
+/// The access rules that one region enforces.
+#[derive(Debug, Default)]
+pub(super) struct Enforced {
+    /// The replicated setting, which every node of the region obeys.
+    pub(super) closed: bool,
+    /// Whether only the responding node's configuration file requires authentication.
+    pub(super) closed_by_config: bool,
+    pub(super) users: BTreeMap<String, User>,
+    pub(super) issuers: Vec<IssuerStatus>,
+}
+
+/// One request to a region.
+#[derive(Debug, PartialEq)]
+pub(super) enum Change<'a> {
+    SetClosed(bool),
+    RemoveUser(String),
+    PutUser(&'a str, &'a UserSpec),
+    RevokeToken {
+        user: String,
+        id: String,
+    },
+    RemoveIssuer(String),
+    PutIssuer {
+        name: &'a str,
+        manager: &'a str,
+        issuer: &'a Issuer,
+    },
+}
+
+/// The differences between a region and the declaration.
+#[derive(Debug, Default)]
+pub(super) struct Changes<'a> {
+    /// Changes that may take access away.
+    pub(super) revocations: Vec<Change<'a>>,
+    pub(super) grants: Vec<Change<'a>>,
+}
+
+impl Desired {
+    pub(super) fn changes(&self, region: &Enforced) -> Changes<'_> {
+        let mut changes = Changes::default();
+        if let Some(closed) = self.closed.filter(|closed| {
+            self.is_manager && (*closed != region.closed || region.closed_by_config)
+        }) {
+            changes.add(closed, Change::SetClosed(closed));
+        }
+        self.compare_users(region, &mut changes);
+        for has in region
+            .issuers
+            .iter()
+            .filter(|has| has.managed_by.as_deref() == Some(MANAGER))
+        {
+            if self.is_manager && !self.issuers.contains_key(&has.name) {
+                changes
+                    .revocations
+                    .push(Change::RemoveIssuer(has.name.clone()));
+            }
+        }
+        for (name, (manager, issuer)) in &self.issuers {
+            let has = region
+                .issuers
+                .iter()
+                .find(|has| has.name == *name && has.managed_by.as_ref() == Some(manager));
+            let trusted = has.and_then(|has| has.issuer.as_ref());
+            if let Some(issuer) = issuer.as_ref().filter(|issuer| trusted != Some(issuer)) {
+                changes.add(
+                    trusted.is_some(),
+                    Change::PutIssuer {
+                        name,
+                        manager,
+                        issuer,
+                    },
+                );
+            }
+        }
+        changes
+    }
+
+    fn compare_users<'a>(&'a self, region: &Enforced, changes: &mut Changes<'a>) {
+        let Some(users) = &self.users else {
+            return;
+        };
+        for (name, has) in region
+            .users
+            .iter()
+            .filter(|(name, _)| !self.untouched_users.contains(*name))
+        {
+            let object = users.get(name).map(|(uid, _)| uid.as_str());
+            if object.is_none() && self.is_manager && is_managed(has) {
+                changes.revocations.push(Change::RemoveUser(name.clone()));
+                continue;
+            }
+            let owner = BindingOwner {
+                keeper: &self.cluster,
+                object: object.unwrap_or_default(),
+            };
+            let orphaned = has
+                .tokens
+                .iter()
+                .filter(|token| owner.has_kept(token) && !token.note.starts_with(&owner.notes()));
+            changes
+                .revocations
+                .extend(orphaned.map(|token| Change::RevokeToken {
+                    user: name.clone(),
+                    id: token.id.clone(),
+                }));
+        }
+        for (name, (_, spec)) in users.iter().filter(|_| self.is_manager) {
+            let has = region.users.get(name);
+            if has.is_none_or(|has| is_managed(has) && !matches(has, spec)) {
+                changes.add(
+                    has.is_some_and(|has| may_exceed(has, spec)),
+                    Change::PutUser(name, spec),
+                );
+            }
+        }
+    }
+}
+
+impl<'a> Changes<'a> {
+    fn add(&mut self, is_revocation: bool, change: Change<'a>) {
+        match is_revocation {
+            true => self.revocations.push(change),
+            false => self.grants.push(change),
+        }
+    }
+}
+
+pub(super) fn is_managed(user: &User) -> bool {
+    user.managed_by.as_deref() == Some(MANAGER)
+}
+
+pub(super) fn matches(user: &User, spec: &UserSpec) -> bool {
+    user.versions.is_empty() && user.spec == *spec
+}
+
+/// Whether the user may be allowed something that `spec` does not allow.
+fn may_exceed(user: &User, spec: &UserSpec) -> bool {
+    let exceeds = |version: &UserSpec| {
+        let UserSpec {
+            permissions,
+            roles,
+            administration,
+            identities,
+            limits,
+        } = version;
+        permissions
+            .iter()
+            .any(|one| !spec.permissions.contains(one))
+            || roles.iter().any(|one| !spec.roles.contains(one))
+            || identities.iter().any(|one| !spec.identities.contains(one))
+            || *administration > spec.administration
+            || spec.limits.is_some() && *limits != spec.limits
+    };
+    match user.versions.is_empty() {
+        true => exceeds(&user.spec),
+        false => user
+            .versions
+            .iter()
+            .all(|version| version.as_ref().is_some_and(exceeds)),
+    }
+}
+
+impl fmt::Display for Change<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Change::SetClosed(closed) => write!(f, "spec.access.closed: {closed}"),
+            Change::RemoveUser(name) => write!(f, "the removal of user {name}"),
+            Change::PutUser(name, _) => write!(f, "the permissions of user {name}"),
+            Change::RevokeToken { user, .. } => {
+                write!(f, "the revocation of a token of user {user}")
+            }
+            Change::RemoveIssuer(name) => write!(f, "the removal of issuer {name}"),
+            Change::PutIssuer { name, .. } => write!(f, "the settings of issuer {name}"),
+        }
+    }
+}
