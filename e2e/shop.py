@@ -1,15 +1,18 @@
 """The store that most stories are about: a shop, with a region on each of the three machines."""
 
+import base64
 import json
 import os
 import socket
 import ssl
 
 from load import Load
-from story import Story
+from story import Failed, Story
 
 REGIONS = ("eu", "us", "ap")
 SERVER = "https://shop-{}:7400"
+LOCAL = "https://localhost:7400"
+REGISTER = {"storeRef": {"name": "shop"}, "type": "Register"}
 # The template of a store whose image does not exist: no machine asks a registry for it.
 NEVER_PULLS = {"storage": {"size": "1Gi"}, "imagePullPolicy": "Never"}
 
@@ -130,3 +133,74 @@ def condition(story, kind, what="geostore/shop"):
         if one["type"] == kind:
             return one["status"], one["reason"], one["message"]
     return None
+
+
+def wait_for_status(story: Story, what: str, kind: str, status: str, reason: str | None = None, text: str = "") -> None:
+    """Waits until a current condition has this status and reason, and a message that contains `text`."""
+
+    def matches() -> bool:
+        found = condition(story, kind, what)
+        if found and found[0] == status and reason in (None, found[1]) and text in found[2]:
+            return True
+        raise Failed(f"{kind} is {found}")
+
+    story.eventually(f"{what} has {kind}={status} {reason or ''} {text}", matches, 120)
+
+
+def wait_for_event(story: Story, name: str, reason: str, text: str) -> None:
+    """Waits for an event about the Collection `name`, which may be deleted."""
+    selector = f"--field-selector=involvedObject.kind=Collection,involvedObject.name={name},reason={reason}"
+    story.eventually(f"{name} has the event {reason}: {text}", lambda: any(text in one["message"] for one in story.get("events", selector)["items"]))
+
+
+def patch(story: Story, what: str, **spec: object) -> None:
+    story.kubectl("patch", what, "--type=merge", "-p", json.dumps({"spec": spec}))
+
+
+def finalizers(story: Story, what: str) -> list[str]:
+    return story.get(what)["metadata"].get("finalizers", [])
+
+
+def local(story: Story, region: str, *arguments: str) -> str:
+    """Runs `atoll` against a region from inside the region's pod, which also works during a partition."""
+    return story.atoll(f"shop-{region}-0", *arguments, "--server", LOCAL)
+
+
+def create_droppable(story: Story, *names: str) -> None:
+    """Creates Collections with `deletionPolicy: Delete`, and writes a sample key to each."""
+    for name in names:
+        story.apply(as_json("Collection", name, REGISTER | {"deletionPolicy": "Delete"}))
+    for name in names:
+        story.wait("Ready", f"collection/{name}")
+        story.expect(f"{name} has the finalizer when Ready", finalizers(story, f"collection/{name}") == ["atoll.dev/drop-collection"])
+        local(story, "eu", "put", name, "sample", "1")
+
+
+def has_sample(story: Story, name: str, region: str = "eu") -> bool:
+    """Whether the key from `create_droppable` exists. An unavailable region raises an error."""
+    try:
+        return story.read(f"shop-{region}-0", LOCAL, name, "sample") == 1
+    except Failed as error:
+        if f'collection "{name}" does not exist' in str(error):
+            return False
+        raise
+
+
+def user(name: str, **spec: object) -> str:
+    """A StoreUser that can read and write `pages`."""
+    return as_json("StoreUser", name, {"storeRef": {"name": "shop"}, "permissions": [{"collections": ["pages"], "verbs": ["Read", "Write"]}]} | spec)
+
+
+def binding(story: Story, name: str) -> dict[str, str]:
+    """The decoded Secret of a StoreUser."""
+    return {key: base64.b64decode(value).decode() for key, value in story.get(f"secret/{name}-shop")["data"].items()}
+
+
+def accepts(story: Story, region: str, token: str) -> bool:
+    """Whether the token can read `pages`, or is revoked. Any other outcome raises an error."""
+    error = story.refusal(lambda: local(story, region, "get", "pages", "never-written", "--token", token))
+    if "invalid or revoked" in error:
+        return False
+    if "holds nothing under" in error:
+        return True
+    raise Failed(error)

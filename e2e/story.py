@@ -51,7 +51,7 @@ class Story:
     def __exit__(self, failed, *_):
         """The namespace goes when the story held; otherwise it stays to be looked at until the cluster goes."""
         if failed is None:
-            self.kubectl("delete", "namespace", self.namespace, "--timeout=120s", timeout=130)
+            self.kubectl("delete", "namespace", self.namespace, "--ignore-not-found", "--timeout=120s", timeout=130)
 
     # What a person types.
 

@@ -4,6 +4,7 @@ import json
 from typing import Any
 
 import bucket
+import faults
 import shop
 
 PATIENCE = 900
@@ -19,6 +20,7 @@ def tell(story: Any) -> None:
         back_up(story)
         restore_into_it(story)
         begin_another(story)
+        restore_without_first_region(story)
 
 
 def job(story: Any, kind: str, name: str, condition: str, **spec: object) -> str:
@@ -54,6 +56,15 @@ def restore_into_it(story: Any) -> None:
     shop.put(story, "eu", "home", "later")
     for reason in ("StoreBackupComplete", "StoreRestoreComplete", "StoreRestoreFailed"):
         story.eventually(f"there is an event {reason}", lambda reason=reason: story.names("events", f"--field-selector=reason={reason}"))
+
+
+def restore_without_first_region(story: Any) -> None:
+    story.wait("Ready", "geostore/shop")
+    with faults.unreachable(story, "eu"):
+        shop.local(story, "us", "delete", "pages", "home")
+        job(story, "StoreRestore", "during-outage", "Complete", backup="before-sale", collections=["pages"])
+        story.expect("the status names the region", story.get("storerestore/during-outage")["status"].get("region") == "us")
+        story.expect("the key is restored", story.read("shop-us-0", shop.LOCAL, "pages", "home") == "good")
 
 
 def begin_another(story: Any) -> None:

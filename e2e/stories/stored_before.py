@@ -5,8 +5,9 @@ import json
 
 import hostile
 import shop
+from story import Story
 
-PATIENCE = 300
+PATIENCE = 540
 ALONE = True
 DEFINITION = "customresourcedefinition/geostores.atoll.dev"
 SCHEMA = "/spec/versions/0/schema/openAPIV3Schema"
@@ -32,6 +33,27 @@ def tell(story):
     story.figure(f"a collection of the store beside it: {seconds:.0f} s")
     story.apply(json.dumps(hostile.store(name="odd", deletionPolicy="Delete")))
     story.wait("Ready", "geostore/odd", 120)
+    unreadable_collection(story)
+
+
+def unreadable_collection(story: Story) -> None:
+    """A Collection with a value from a newer CRD keeps its data, even when deleted, until the object is corrected."""
+    shop.create_droppable(story, "carts")
+    crd = "customresourcedefinition/collections.atoll.dev"
+    strict = story.get(crd)["spec"]["versions"][0]["schema"]["openAPIV3Schema"]
+    story.kubectl("patch", crd, "--type=json", "-p", json.dumps([{"op": "remove", "path": f"{SCHEMA}/properties/spec/properties/expiresAfter/pattern"}]))
+    try:
+        unreadable = shop.as_json("Collection", "carts", shop.REGISTER | {"deletionPolicy": "Delete", "expiresAfter": "one fortnight"})
+        story.eventually("the API server accepts the value", lambda: story.apply(unreadable), 30)
+        shop.wait_for_status(story, "collection/carts", "Stalled", "True", "Unreadable")
+        story.kubectl("delete", "collection/carts", "--wait=false")
+        shop.wait_for_status(story, "collection/carts", "Stalled", "True", "DropBlocked", "cannot read the object")
+        story.expect("the unreadable Collection has its data", shop.has_sample(story, "carts"))
+        shop.patch(story, "collection/carts", expiresAfter=None)
+        shop.wait_for_event(story, "carts", "Dropped", "in all regions")
+        story.expect("the corrected Collection is dropped", not shop.has_sample(story, "carts"))
+    finally:
+        story.kubectl("patch", crd, "--type=json", "-p", json.dumps([{"op": "replace", "path": SCHEMA, "value": strict}]))
 
 
 def replace(story, schema):

@@ -1,5 +1,5 @@
-"""A store is deleted, with and without its volumes, and so is the operator: what is left is what was meant to be. Nothing
-has a finalizer that only the operator could take away, so a store can be deleted while none runs."""
+"""A store is deleted, with and without its volumes, and so is the operator: what is left is what was meant to be. A GeoStore
+has no finalizer, so a store can be deleted while no operator runs."""
 
 import pathlib
 
@@ -103,7 +103,7 @@ def uninstalled(story):
 def of_operator(story):
     """What is there of the chart, in its namespace and of the cluster."""
     inside = story.kubectl("get", "all,configmaps,leases,roles,rolebindings", "-n", "atoll-system", "-o", "name").split()
-    outside = story.kubectl("get", "clusterroles,clusterrolebindings", "-o", "name").split()
+    outside = story.kubectl("get", "clusterroles,clusterrolebindings,validatingadmissionpolicies,validatingadmissionpolicybindings", "-o", "name").split()
     return inside + [name for name in outside if "/atoll" in name]
 
 
