@@ -102,6 +102,12 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              region:
+                description: The region that runs the restore. Absent for a backup.
+                maxLength: 40
+                nullable: true
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
             type: object
         required:
         - spec

@@ -131,6 +131,12 @@ spec:
                     rule: self.collections.size() > 0 && self.collections.all(c, c.matches('^([a-z0-9][a-z0-9._-]*[*]?|[*])$'))
                 maxItems: 64
                 type: array
+              preferredRegion:
+                description: 'Region nearest to the application, which the binding lists first. Default: the first writable region of this cluster.'
+                maxLength: 40
+                nullable: true
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
               roles:
                 description: 'StoreUsers in the same namespace whose permissions this user inherits. Inheritance is not transitive. Default: none.'
                 items:
@@ -164,6 +170,24 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
+              tokenSecretRef:
+                description: 'Existing Secret in this namespace that supplies the token. Change the Secret to rotate the token. Default: a generated token.'
+                nullable: true
+                properties:
+                  key:
+                    description: 'Key whose value is `atoll_USER_SECRET` or only `SECRET`, which is 32 to 256 random letters, digits and `-+/=`. Default: token.'
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  name:
+                    description: Name of the Secret.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
             required:
             - storeRef
             type: object

@@ -917,9 +917,9 @@ spec:
                     as 50Mi, or omit the field'
                   rule: '!has(self.catchUpRate) || !self.catchUpRate.matches(''^0+([.]0+)?[A-Za-z]*$'')'
               paused:
-                description: 'Pause reconciliation. The operator still reports status,
-                  but makes no changes or repairs and renews no certificates. Default:
-                  false.'
+                description: |-
+                  Pause reconciliation. The operator still reports status, but makes no repairs and renews no certificates. Only revocations
+                  and changes to `deletionPolicy: Retain` take effect. Default: false.
                 nullable: true
                 type: boolean
               redis:
@@ -3673,6 +3673,11 @@ spec:
                 maxLength: 32768
                 nullable: true
                 type: string
+              deletesVolumes:
+                description: 'True while deleting the GeoStore may delete its volumes.
+                  Absent once `deletionPolicy: Retain` has reached all volumes.'
+                nullable: true
+                type: boolean
               maxLag:
                 description: Highest replication lag of all links, rounded up.
                 maxLength: 32768
@@ -3767,6 +3772,39 @@ spec:
                 maxLength: 32768
                 nullable: true
                 type: string
+              restore:
+                description: The restore that gave the store its initial data, by
+                  `restoreFrom` or by automatic recovery.
+                nullable: true
+                properties:
+                  archive:
+                    description: URL of the archive.
+                    maxLength: 32768
+                    type: string
+                  completedAt:
+                    description: When the archive had been read completely.
+                    maxLength: 40
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$
+                    type: string
+                  incompleteRegions:
+                    description: For a partial recovery point, the regions whose earlier
+                      writes may also be missing.
+                    items:
+                      maxLength: 32768
+                      type: string
+                    maxItems: 64
+                    type: array
+                  pointInTime:
+                    description: The recovery point. Writes made after this time may
+                      be missing.
+                    maxLength: 40
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$
+                    type: string
+                required:
+                - archive
+                - completedAt
+                - pointInTime
+                type: object
               restoreFrom:
                 description: The `restoreFrom` that was declared while the store had
                   no data.
@@ -4155,6 +4193,12 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              region:
+                description: The region that runs the restore. Absent for a backup.
+                maxLength: 40
+                nullable: true
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
             type: object
         required:
         - spec
@@ -4349,6 +4393,12 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              region:
+                description: The region that runs the restore. Absent for a backup.
+                maxLength: 40
+                nullable: true
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
             type: object
         required:
         - spec
@@ -4501,6 +4551,13 @@ spec:
                     rule: self.collections.size() > 0 && self.collections.all(c, c.matches('^([a-z0-9][a-z0-9._-]*[*]?|[*])$'))
                 maxItems: 64
                 type: array
+              preferredRegion:
+                description: 'Region nearest to the application, which the binding
+                  lists first. Default: the first writable region of this cluster.'
+                maxLength: 40
+                nullable: true
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
               roles:
                 description: 'StoreUsers in the same namespace whose permissions this
                   user inherits. Inheritance is not transitive. Default: none.'
@@ -4538,6 +4595,28 @@ spec:
                 minimum: 0
                 nullable: true
                 type: integer
+              tokenSecretRef:
+                description: 'Existing Secret in this namespace that supplies the
+                  token. Change the Secret to rotate the token. Default: a generated
+                  token.'
+                nullable: true
+                properties:
+                  key:
+                    description: 'Key whose value is `atoll_USER_SECRET` or only `SECRET`,
+                      which is 32 to 256 random letters, digits and `-+/=`. Default:
+                      token.'
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  name:
+                    description: Name of the Secret.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
             required:
             - storeRef
             type: object
@@ -4658,6 +4737,13 @@ rules:
   - apiGroups: [atoll.dev]
     resources: [geostores/status, collections/status, replicationlinks/status, storebackups/status, storerestores/status, storeusers/status]
     verbs: [patch]
+  # For `deletionPolicy: Delete`: the finalizer of a Collection, and the check whether its namespace is being deleted.
+  - apiGroups: [atoll.dev]
+    resources: [collections]
+    verbs: [patch]
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [get]
   # Needed for owner references that block the deletion of a store.
   - apiGroups: [atoll.dev]
     resources: [geostores/finalizers]
@@ -4873,3 +4959,47 @@ spec:
             capabilities: { drop: [ALL] }
       nodeSelector:
         kubernetes.io/os: linux
+---
+# Rejects the deletion of a GeoStore whose change to `deletionPolicy: Retain` has not reached the volumes yet.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: atoll-retain-volumes
+  labels:
+    app.kubernetes.io/name: atoll
+    app.kubernetes.io/instance: atoll
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: kubectl
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+      - { apiGroups: [atoll.dev], apiVersions: [v1alpha1], resources: [geostores], operations: [DELETE], scope: Namespaced }
+  validations:
+    - expression: >-
+        !oldObject.?status.?deletesVolumes.orValue(false)
+        || oldObject.spec.?deletionPolicy.orValue('Retain') == 'Delete'
+        || has(oldObject.metadata.deletionTimestamp)
+        || has(namespaceObject.metadata.deletionTimestamp)
+      message: >-
+        deletionPolicy Retain has not reached the volumes yet, so this request would delete them.
+        Make sure that the Atoll operator is running, and retry in a few seconds
+      reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: atoll-retain-volumes
+  labels:
+    app.kubernetes.io/name: atoll
+    app.kubernetes.io/instance: atoll
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/version: "0.4.0"
+    app.kubernetes.io/managed-by: kubectl
+spec:
+  policyName: atoll-retain-volumes
+  validationActions: [Deny]

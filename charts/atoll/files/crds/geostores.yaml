@@ -289,7 +289,9 @@ spec:
                 - message: 'catchUpRate must be greater than zero: use a value such as 50Mi, or omit the field'
                   rule: '!has(self.catchUpRate) || !self.catchUpRate.matches(''^0+([.]0+)?[A-Za-z]*$'')'
               paused:
-                description: 'Pause reconciliation. The operator still reports status, but makes no changes or repairs and renews no certificates. Default: false.'
+                description: |-
+                  Pause reconciliation. The operator still reports status, but makes no repairs and renews no certificates. Only revocations
+                  and changes to `deletionPolicy: Retain` take effect. Default: false.
                 nullable: true
                 type: boolean
               redis:
@@ -2890,6 +2892,10 @@ spec:
                 maxLength: 32768
                 nullable: true
                 type: string
+              deletesVolumes:
+                description: 'True while deleting the GeoStore may delete its volumes. Absent once `deletionPolicy: Retain` has reached all volumes.'
+                nullable: true
+                type: boolean
               maxLag:
                 description: Highest replication lag of all links, rounded up.
                 maxLength: 32768
@@ -2977,6 +2983,36 @@ spec:
                 maxLength: 32768
                 nullable: true
                 type: string
+              restore:
+                description: The restore that gave the store its initial data, by `restoreFrom` or by automatic recovery.
+                nullable: true
+                properties:
+                  archive:
+                    description: URL of the archive.
+                    maxLength: 32768
+                    type: string
+                  completedAt:
+                    description: When the archive had been read completely.
+                    maxLength: 40
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$
+                    type: string
+                  incompleteRegions:
+                    description: For a partial recovery point, the regions whose earlier writes may also be missing.
+                    items:
+                      maxLength: 32768
+                      type: string
+                    maxItems: 64
+                    type: array
+                  pointInTime:
+                    description: The recovery point. Writes made after this time may be missing.
+                    maxLength: 40
+                    pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}[Tt ][0-9:.]+([Zz]|[+-][0-9:]+)$
+                    type: string
+                required:
+                - archive
+                - completedAt
+                - pointInTime
+                type: object
               restoreFrom:
                 description: The `restoreFrom` that was declared while the store had no data.
                 maxLength: 32768
