@@ -179,7 +179,17 @@ impl Applier {
         for region in &plan.dropped {
             self.remove_claims(declared, region, children).await?;
         }
-        for (kind, name, kept) in orphans(declared, plan, wanted, children) {
+        self.remove(declared, orphans(declared, plan, wanted, children))
+            .await
+    }
+
+    /// Deletes exactly these objects.
+    pub(crate) async fn remove(
+        &self,
+        declared: &Declared,
+        objects: Vec<(Kind, &str, &Kept)>,
+    ) -> Result<(), PassError> {
+        for (kind, name, kept) in objects {
             let what = format!("deleting {} {name}", kind.name());
             let api = self.api(kind, &declared.namespace);
             let parameters = exactly(&kept.uid);

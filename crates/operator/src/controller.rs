@@ -184,7 +184,7 @@ async fn lead(
     }
 }
 
-fn tools(
+pub(crate) fn tools(
     client: &Client,
     settings: &Settings,
     metrics: &Metrics,
@@ -213,7 +213,7 @@ struct Context {
     failures: Mutex<HashMap<ObjectRef<GuardedStore>, u32>>,
 }
 
-async fn work(tools: Arc<Tools>, requests: Requests, stop: CancellationToken) {
+pub(crate) async fn work(tools: Arc<Tools>, requests: Requests, stop: CancellationToken) {
     let config = Config::default()
         .concurrency(tools.settings.concurrency)
         .debounce(DEBOUNCE);
@@ -339,7 +339,7 @@ impl Context {
 }
 
 /// Removes the finalizers of a deleted store's Collections promptly, because a reinstall may be waiting for their names.
-async fn release(tools: Arc<Tools>, stop: CancellationToken) {
+pub(crate) async fn release(tools: Arc<Tools>, stop: CancellationToken) {
     tools.caches.wait_until_ready().await;
     while stop
         .run_until_cancelled(tokio::time::sleep(Duration::from_secs(1)))
@@ -351,7 +351,7 @@ async fn release(tools: Arc<Tools>, stop: CancellationToken) {
 }
 
 /// What belongs to no store.
-async fn tidy(tools: Arc<Tools>, stop: CancellationToken) {
+pub(crate) async fn tidy(tools: Arc<Tools>, stop: CancellationToken) {
     tools.caches.wait_until_ready().await;
     loop {
         tokio::select! {

@@ -23,7 +23,7 @@ use crate::names::{DROP_FINALIZER, DROP_PROGRESS};
 use crate::pass::{Store, Tools};
 use crate::plan::deletion::{Deletion, DeletionStep, DropProgress, DropRequest};
 use crate::report;
-use crate::validate::Declared;
+use crate::validate::{Declared, judge_all};
 
 /// Helm and `kubectl delete -f` may delete a Collection just before its GeoStore. The drop waits this long to notice that.
 const GRACE: Duration = Duration::from_secs(10);
@@ -70,8 +70,17 @@ impl Tools {
         objects: &mut [Arc<CollectionObject>],
     ) -> Vec<PassError> {
         let mut failures = Vec::new();
+        let active = Vec::from_iter(objects.iter().filter_map(|object| object.active()));
+        let verdicts =
+            std::sync::LazyLock::new(|| judge_all(&active, &declared.manifest.region_names()).1);
         for object in objects.iter_mut().filter(|object| !object.is_deleted()) {
-            let is_needed = object.deletes_data && declared.drops_collections();
+            // An object that was never valid, such as a duplicate, has never owned any data.
+            let is_valid = || {
+                verdicts
+                    .iter()
+                    .any(|verdict| verdict.name == object.name() && verdict.fault.is_none())
+            };
+            let is_needed = object.deletes_data && (object.has_finalizer() || is_valid());
             if is_needed != object.has_finalizer() {
                 match self.set_finalizer(object, is_needed).await {
                     Ok(patched) => *object = Arc::new(patched),
@@ -115,6 +124,7 @@ impl Tools {
                 declared,
                 observed: store.observed,
                 postponed: postponed.or(grace),
+                age: since.elapsed(),
             };
             let finalized = self.finalize(store, &deletion).await;
             if let Err(failure @ PassError::NotAllowed { .. }) = &finalized {
@@ -163,6 +173,16 @@ impl Tools {
             .applier
             .live::<GeoStore>(&declared.namespace, &declared.name)
             .await?;
+        // The deletion guard rejects the deletion of such a store, but not of the Collections that were deleted with it.
+        if live.as_ref().is_some_and(|live| {
+            live.data["status"]["deletesVolumes"] == true
+                && live.data["spec"]["deletionPolicy"] != "Delete"
+        }) && DropProgress::of(object).requests.is_empty()
+        {
+            return Ok(Some(
+                "the GeoStore has just changed to Retain, and may have been meant to be deleted too",
+            ));
+        }
         let Some(store) = live
             .map(|live| live.metadata)
             .filter(|store| store.deletion_timestamp.is_none())

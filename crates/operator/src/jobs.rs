@@ -29,6 +29,8 @@ const FINAL: [Reason; 4] = [
     Reason::BackupUnusable,
 ];
 
+const STARTING: &str = "the restore is starting in region";
+
 /// A kind's name, and its plural.
 type JobKind = (&'static str, &'static str);
 
@@ -307,11 +309,17 @@ impl Tools {
         for job in &jobs {
             let region = job.region(declared, observed);
             let chosen = region.clone().ok().filter(|_| job.restore.is_some());
-            // The choice is recorded first. The default region is exempt, because an outdated CRD prunes the record.
-            let is_unrecorded =
-                chosen != job.recorded_region() && chosen != first_writable(declared);
+            // The choice is recorded first. An outdated CRD has no field for the record, and then allows only the default region.
+            let mut conditions = job.status.iter().flat_map(|status| &status.conditions);
+            let was_announced = conditions.any(|one| {
+                one.message.starts_with(STARTING) || one.reason == ConditionReason::Running.as_str()
+            });
+            let recorded = job
+                .recorded_region()
+                .or(first_writable(declared).filter(|_| was_announced));
+            let is_unrecorded = chosen.is_some() && chosen != recorded;
             let client = region.and_then(|region| match observed.said(region) {
-                _ if is_unrecorded => Err(format!("the restore is starting in region {region}")),
+                _ if is_unrecorded => Err(format!("{STARTING} {region}")),
                 None => Err(format!("region {region} is unreachable")),
                 Some(said) if said.newest_level < ARCHIVES_FROM_LEVEL => Err(format!(
                     "region {region} runs a version that does not support backups"
@@ -434,6 +442,44 @@ mod tests {
         assert_eq!(once("1", "good", 8), once("2", "good", 8));
         assert_ne!(once("1", "good", 8), once("1", "other", 8));
         assert_eq!(once("1", "good", 7), None);
+    }
+
+    #[test]
+    fn a_restore_starts_in_a_reachable_region_and_stays_there_until_that_region_retires() {
+        use crate::plan::scenarios::{STORE, at_rest, declared, world};
+        let declared = declared(&format!("{STORE}  backup: {{ to: 's3://bucket/shop' }}\n"));
+        let without_eu = at_rest().replacen("state: Active", "state: Joining", 1);
+        let eu_retired = without_eu.replace("r-eu, state: Active", "r-eu, state: Retired");
+        let running = report::of_job(
+            &JobProgress::Runs(String::new()),
+            None,
+            None,
+            Timestamp::UNIX_EPOCH,
+        );
+        for (status, regions, expected) in [
+            (json!(null), &*at_rest(), Some("eu")),
+            (json!(null), &without_eu, Some("us")),
+            (json!(null), "regions: {}", None),
+            (json!({ "region": "us" }), &at_rest(), Some("us")),
+            (json!({ "region": "eu" }), &without_eu, Some("eu")),
+            (json!({ "region": "eu" }), &eu_retired, Some("us")),
+            // Started by version 0.3.0, which recorded no region.
+            (json!(running), &without_eu, Some("eu")),
+        ] {
+            let object = json!({
+                "metadata": { "name": "a", "namespace": "team", "uid": "1", "creationTimestamp": "2026-01-01T00:00:00Z" },
+                "spec": { "storeRef": { "name": "shop" }, "collections": ["pages"], "backup": "good" },
+                "status": status,
+            });
+            let job = OpenJob::of_restore(serde_json::from_value(object).unwrap()).unwrap();
+            assert_eq!(
+                job.region(&declared, &world(regions))
+                    .ok()
+                    .map(RegionName::as_str),
+                expected,
+                "{status}"
+            );
+        }
     }
 
     #[test]

@@ -48,6 +48,9 @@ mod report;
 mod safeguard;
 mod serve;
 mod settings;
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+mod simulation;
 mod step;
 mod traces;
 mod users;

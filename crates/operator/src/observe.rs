@@ -53,6 +53,8 @@ pub struct AccessSeen {
     pub unrevoked: BTreeMap<RegionName, String>,
     /// The regions whose access rules could not be read.
     pub unknown: Vec<RegionName>,
+    /// Whether those regions are all in other clusters, and receive changes through replication.
+    pub unknown_are_connected: bool,
     /// Why it is not as declared.
     pub waits: Option<String>,
     /// Whether more will come of looking again soon.

@@ -285,7 +285,10 @@ impl Tools {
             }
         }
         if declared.tls.is_some() && arranged.is_none() {
-            // Nobody knows which Secrets are needed.
+            // Nobody knows which Secrets are needed. A pod that matches two budgets cannot be evicted, so obsolete budgets still go.
+            let mut budgets = orphans(declared, plan, &wanted, children);
+            budgets.retain(|(kind, ..)| *kind == build::Kind::PodDisruptionBudget);
+            failures.extend(self.applier.remove(declared, budgets).await.err());
             return Made {
                 failures,
                 are_nodes_as_seen,

@@ -239,7 +239,7 @@ fn check_endpoints(manifest: &StoreManifest, has_tls: bool) -> Result<(), Vec<Ma
 
 /// The collections that make sense, and what is wrong with the others. Of two with one name, the object that was there
 /// first counts.
-fn judge_all(
+pub(crate) fn judge_all(
     collections: &[impl AsRef<Collection>],
     regions: &[RegionName],
 ) -> (Vec<CollectionDefinition>, Vec<Verdict>) {

@@ -61,7 +61,8 @@ impl Applier {
             .await?;
         self.metrics.wrote("status");
         store.metadata.resource_version = patched.metadata.resource_version;
-        store.status.get_or_insert_default().deletes_volumes = deletes.then_some(true);
+        store.status.get_or_insert_default().deletes_volumes =
+            patched.data["status"]["deletesVolumes"].as_bool();
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use atoll_api::http::ClockState;
+use atoll_api::http::{ClockState, MemberState};
 use atoll_api::manifest::{RegionName, Role};
 
 use super::Observed;
@@ -55,6 +55,15 @@ impl Observed {
         }));
         ranked.sort_by_key(|(rank, _)| *rank);
         ranked.into_iter().map(|(_, name)| name).collect()
+    }
+
+    /// Whether a reachable region is connected to `region`, to which the operator itself may have no route.
+    pub(crate) fn is_connected(&self, region: &RegionName) -> bool {
+        self.answering().any(|(name, report)| {
+            report.connectivity.is_some() && self.side(name).contains(&region)
+        }) && self
+            .member(region)
+            .is_some_and(|member| member.state == MemberState::Active)
     }
 
     /// Whether applications may be able to reach a region of this cluster, even if the operator cannot.

@@ -6,6 +6,7 @@
 //! - Each request is recorded in the object before it is sent, because the response can be lost and the operator can restart.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use atoll_api::http::{MemberState, RecoveryPhase, Vector};
 use atoll_api::manifest::{CollectionDefinition, RegionName};
@@ -17,6 +18,8 @@ use crate::observe::{NodeReport, Observed};
 use crate::validate::Declared;
 
 const DROPS_FROM_LEVEL: u8 = 9;
+/// How long a connected cluster waits for the drop of the cluster that drops collections.
+const FOREIGN_DROP_WAIT: Duration = Duration::from_secs(60);
 
 /// The next step of a deletion.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,11 +65,19 @@ pub(crate) struct Deletion<'a> {
     pub(crate) observed: &'a Observed,
     /// Why no drop may be sent at the moment.
     pub(crate) postponed: Option<&'a str>,
+    /// How long this operator has known of the deletion.
+    pub(crate) age: Duration,
 }
 
 impl Deletion<'_> {
     /// Updates `progress` from the regions' reports, and returns the next step.
     pub(crate) fn next(&self, progress: &mut DropProgress) -> DeletionStep {
+        if self.object.deletes_data
+            && !self.declared.drops_collections()
+            && progress.requests.is_empty()
+        {
+            return self.await_foreign_drop();
+        }
         let (regions, retained) = (self.regions(), self.reason_to_retain());
         progress
             .requests
@@ -111,6 +122,37 @@ impl Deletion<'_> {
         retained
             .filter(|_| !is_dropped)
             .map_or(DeletionStep::Done, DeletionStep::Skip)
+    }
+
+    /// Keeps the name taken while another cluster's drop may be on its way, which would void the writes to a recreated collection.
+    fn await_foreign_drop(&self) -> DeletionStep {
+        let mut pending = self.regions();
+        pending.retain(|region| {
+            self.is_here(region)
+                && self
+                    .report(region)
+                    .is_none_or(|report| self.definition(report).is_some())
+        });
+        let lag_seconds_max = self
+            .declared
+            .manifest
+            .objectives
+            .max_lag
+            .as_duration()
+            .as_secs_f64();
+        let is_current = |region: &&RegionName| {
+            self.report(region)
+                .is_some_and(|report| report.sides.is_empty() && report.is_in_step(lag_seconds_max))
+        };
+        if pending.is_empty() && self.definitions().next().is_none() {
+            DeletionStep::Done
+        } else if self.age >= FOREIGN_DROP_WAIT && pending.iter().all(is_current) {
+            DeletionStep::Skip(
+                "collections are dropped by the cluster of the first writable region".to_owned(),
+            )
+        } else {
+            DeletionStep::Wait("waiting for a drop by the cluster of the first writable region, for one minute or until all regions are connected".to_owned())
+        }
     }
 
     fn reason_to_retain(&self) -> Option<String> {
@@ -202,14 +244,7 @@ impl Deletion<'_> {
                 "drops require feature level {DROPS_FROM_LEVEL}: upgrade every node"
             )));
         }
-        let referrer = report.collections.iter().find(|other| {
-            let mut targets = other
-                .fields
-                .iter()
-                .flatten()
-                .filter_map(|field| field.references.as_ref());
-            other.name.as_str() != name && targets.any(|target| target.as_str() == name)
-        })?;
+        let referrer = referrer_of(name, report)?;
         let message = format!(
             "collection {} has a foreign key to {name}, and must be dropped or changed first",
             referrer.name
@@ -217,7 +252,11 @@ impl Deletion<'_> {
         let is_next = |other: &CollectionObject| {
             other.collection == referrer.name.as_str() && other.is_finalizing()
         };
-        Some(match self.siblings.iter().any(is_next) {
+        let mut chain = std::iter::successors(Some(referrer), |last| {
+            referrer_of(last.name.as_str(), report)
+        });
+        let is_cycle = chain.nth(report.collections.len()).is_some();
+        Some(match self.siblings.iter().any(is_next) && !is_cycle {
             true => DeletionStep::Wait(message),
             false => DeletionStep::Blocked(message),
         })
@@ -363,8 +402,24 @@ impl DropRequest {
     }
 }
 
+/// Another collection with a foreign key to `name`.
+fn referrer_of<'r>(name: &str, report: &'r NodeReport) -> Option<&'r CollectionDefinition> {
+    report.collections.iter().find(|other| {
+        let mut targets = other
+            .fields
+            .iter()
+            .flatten()
+            .filter_map(|field| field.references.as_ref());
+        other.name.as_str() != name && targets.any(|target| target.as_str() == name)
+    })
+}
+
 fn covers(vector: &Vector, other: &Vector) -> bool {
     other
         .iter()
         .all(|(origin, sequence)| vector.get(origin).unwrap_or(&0) >= sequence)
 }
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
+mod tests;

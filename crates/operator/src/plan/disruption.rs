@@ -100,7 +100,14 @@ fn tolerated_failures(voters: usize) -> usize {
 fn is_serving(world: &World<'_>, region: &RegionName) -> bool {
     let report = world.observed.said(region);
     let objects = world.seen(region).and_then(|seen| seen.objects.as_ref());
-    report.is_some_and(|report| report.leader.is_some())
+    let mut remote = world
+        .declared
+        .manifest
+        .regions
+        .iter()
+        .filter(|one| !world.declared.is_here(one));
+    let is_connected = remote.any(|one| one.name == *region) && world.observed.is_connected(region);
+    report.map_or(is_connected, |report| report.leader.is_some())
         && objects.is_none_or(|objects| {
             let ready = objects.pods.iter().filter(|pod| pod.is_ready).count();
             ready > usize::from(objects.replicas) / 2

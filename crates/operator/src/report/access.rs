@@ -54,12 +54,14 @@ fn controlled(seen: &AccessSeen, before: &[Condition]) -> Option<ConditionState>
         .iter()
         .any(|old| old.type_ == kind.as_str() && old.status == "True");
     Some(match seen.closed? {
-        true if was_confirmed || seen.unknown.is_empty() => ConditionState::new(
-            kind,
-            Holds::True,
-            ConditionReason::Closed,
-            "authentication is required and permissions are enforced",
-        ),
+        true if was_confirmed || seen.unknown.is_empty() || seen.unknown_are_connected => {
+            ConditionState::new(
+                kind,
+                Holds::True,
+                ConditionReason::Closed,
+                "authentication is required and permissions are enforced",
+            )
+        }
         true => {
             let message = format!(
                 "these regions have not confirmed that authentication is required: {}",
@@ -105,7 +107,7 @@ fn revocations(seen: &AccessSeen, before: &[Condition]) -> Option<ConditionState
         (None, None) => (
             Holds::True,
             ConditionReason::AsDeclared,
-            "every region has applied all revocations".to_owned(),
+            "every region has applied all revocations that this cluster makes".to_owned(),
         ),
     };
     is_relevant.then(|| ConditionState::new(kind, holds, reason, message))
@@ -113,4 +115,57 @@ fn revocations(seen: &AccessSeen, before: &[Condition]) -> Option<ConditionState
 
 fn list<'a>(regions: impl IntoIterator<Item = &'a RegionName>) -> String {
     Vec::from_iter(regions.into_iter().map(RegionName::as_str)).join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::scenarios::{STORE, declared};
+
+    #[test]
+    fn an_unreachable_region_confirms_nothing_and_is_named() {
+        use Holds::{False, True, Unknown};
+        let healthy = AccessSeen {
+            closed: Some(true),
+            is_used: true,
+            ..AccessSeen::default()
+        };
+        let unreachable = AccessSeen {
+            unknown: vec!["us".parse().unwrap()],
+            ..healthy.clone()
+        };
+        let lagging = AccessSeen {
+            unrevoked: [("eu".parse().unwrap(), "a removal".to_owned())].into(),
+            ..unreachable.clone()
+        };
+        let last_user_deleted = AccessSeen {
+            closed: Some(false),
+            is_used: false,
+            ..unreachable.clone()
+        };
+        let confirmed = &crate::report::dated(
+            conditions(&healthy, &[]),
+            &[],
+            None,
+            jiff::Timestamp::UNIX_EPOCH,
+        )[..];
+        // The expected values are `AccessControlled`, `RevocationsApplied` and a part of the latter's message.
+        for (seen, before, expected, text) in [
+            (&healthy, &[][..], [True, True], "every region"),
+            (&unreachable, &[], [Unknown, Unknown], ": us"),
+            (&unreachable, confirmed, [True, Unknown], ": us"),
+            (&lagging, confirmed, [True, False], ": us; eu lacks"),
+            (&last_user_deleted, confirmed, [False, Unknown], ": us"),
+        ] {
+            let found = conditions(seen, before);
+            assert_eq!([found[0].holds, found[1].holds], expected, "{seen:?}");
+            assert!(found[1].message.contains(text), "{found:?}");
+            assert_eq!(
+                unsettled(seen, &declared(STORE), before).is_none(),
+                expected[1] == True,
+                "{seen:?}"
+            );
+        }
+        assert_eq!(revocations(&last_user_deleted, &[]), None);
+    }
 }

@@ -149,7 +149,7 @@ fn progress(collection: &Collection, found: &Found<'_>) -> Vec<ConditionState> {
         );
     }
     let deletes_data = collection.spec.deletion_policy == Some(CollectionDeletionPolicy::Delete);
-    if deletes_data && found.declared.drops_collections() && !has_finalizer(&collection.metadata) {
+    if deletes_data && !has_finalizer(&collection.metadata) {
         return under_way(
             ConditionReason::TryingAgain,
             "the finalizer has not been added yet; see the GeoStore's status",

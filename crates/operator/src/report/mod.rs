@@ -167,7 +167,7 @@ const TOLD_MAX: usize = 1000;
 /// Writes statuses.
 #[derive(Default)]
 pub(crate) struct StatusWriter {
-    written: Mutex<HashMap<String, Instant>>,
+    written: Mutex<HashMap<String, tokio::time::Instant>>,
     /// What was said of objects whose status cannot be read back.
     told: Mutex<BTreeSet<String>>,
 }
@@ -193,7 +193,7 @@ impl StatusWriter {
             return Ok(());
         }
         let key = format!("{kind}/{namespace}/{name}");
-        let now = Instant::now();
+        let now = tokio::time::Instant::now();
         let is_early = self
             .written()
             .get(&key)
@@ -216,9 +216,21 @@ impl StatusWriter {
         }
         let parameters = PatchParams::apply(MANAGER).force();
         let what = format!("status of {kind} {name}");
-        let patch = Patch::Apply(body);
-        let patching = api.patch_status(name, &parameters, &patch);
-        match applier.call(&what, patching).await {
+        let outcome = loop {
+            let outcome = applier
+                .call(
+                    &what,
+                    api.patch_status(name, &parameters, &Patch::Apply(&body)),
+                )
+                .await;
+            if !outcome
+                .as_ref()
+                .is_err_and(|error| remove_undeclared(&mut body["status"], error))
+            {
+                break outcome;
+            }
+        };
+        match outcome {
             Ok(_) => {}
             // Gone meanwhile.
             Err(PassError::Kube { source, .. }) if matches!(&*source, kube::Error::Api(status) if status.code == 404) =>
@@ -230,7 +242,7 @@ impl StatusWriter {
         Ok(())
     }
 
-    fn written(&self) -> std::sync::MutexGuard<'_, HashMap<String, Instant>> {
+    fn written(&self) -> std::sync::MutexGuard<'_, HashMap<String, tokio::time::Instant>> {
         self.written
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner)
@@ -260,6 +272,18 @@ impl StatusWriter {
     pub(crate) fn forget_old(&self) {
         self.written().retain(|_, at| at.elapsed() < FIGURES_EVERY);
     }
+}
+
+/// Removes the fields that an outdated CRD rejects, so that the conditions stay current. Returns whether there were any.
+fn remove_undeclared(status: &mut serde_json::Value, error: &PassError) -> bool {
+    let (PassError::Refused { message, .. }, Some(fields)) = (error, status.as_object_mut()) else {
+        return false;
+    };
+    let count = fields.len();
+    fields.retain(|field, _| {
+        !message.contains(&format!(".status.{field}: field not declared in schema"))
+    });
+    fields.len() < count
 }
 
 /// Whose status is written.

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use atoll_api::access::{Issuer, IssuerStatus, User, UserSpec};
+use atoll_api::access::{Issuer, IssuerStatus, Permission, User, UserSpec};
 use atoll_client::BindingOwner;
 
 use super::MANAGER;
@@ -16,6 +16,9 @@ use super::MANAGER;
 pub(super) struct Desired {
     /// Whether this cluster manages users and settings. Other clusters manage only their own tokens and their own issuer.
     pub(super) is_manager: bool,
+    /// Whether a partition may keep the managing cluster from this cluster's regions. This cluster then makes the revocations that
+    /// the managing cluster can undo.
+    pub(super) is_partitioned: bool,
     /// This cluster's name in the notes of tokens.
     pub(super) cluster: String,
     pub(super) closed: Option<bool>,
@@ -43,6 +46,8 @@ pub(super) struct Enforced {
 pub(super) enum Change<'a> {
     SetClosed(bool),
     RemoveUser(String),
+    /// Removes all permissions, but keeps the credentials.
+    SuspendUser(String),
     PutUser(&'a str, &'a UserSpec),
     RevokeToken {
         user: String,
@@ -68,7 +73,7 @@ impl Desired {
     pub(super) fn changes(&self, region: &Enforced) -> Changes<'_> {
         let mut changes = Changes::default();
         if let Some(closed) = self.closed.filter(|closed| {
-            self.is_manager && (*closed != region.closed || region.closed_by_config)
+            self.may_change(*closed) && (*closed != region.closed || region.closed_by_config)
         }) {
             changes.add(closed, Change::SetClosed(closed));
         }
@@ -78,7 +83,7 @@ impl Desired {
             .iter()
             .filter(|has| has.managed_by.as_deref() == Some(MANAGER))
         {
-            if self.is_manager && !self.issuers.contains_key(&has.name) {
+            if self.may_change(true) && !self.issuers.contains_key(&has.name) {
                 changes
                     .revocations
                     .push(Change::RemoveIssuer(has.name.clone()));
@@ -90,7 +95,9 @@ impl Desired {
                 .iter()
                 .find(|has| has.name == *name && has.managed_by.as_ref() == Some(manager));
             let trusted = has.and_then(|has| has.issuer.as_ref());
-            if let Some(issuer) = issuer.as_ref().filter(|issuer| trusted != Some(issuer)) {
+            if let Some(issuer) = issuer.as_ref().filter(|issuer| trusted != Some(issuer))
+                && (manager != MANAGER || self.may_change(trusted.is_some()))
+            {
                 changes.add(
                     trusted.is_some(),
                     Change::PutIssuer {
@@ -102,6 +109,10 @@ impl Desired {
             }
         }
         changes
+    }
+
+    fn may_change(&self, is_revocation: bool) -> bool {
+        self.is_manager || self.is_partitioned && is_revocation
     }
 
     fn compare_users<'a>(&'a self, region: &Enforced, changes: &mut Changes<'a>) {
@@ -126,6 +137,15 @@ impl Desired {
                 .tokens
                 .iter()
                 .filter(|token| owner.has_kept(token) && !token.note.starts_with(&owner.notes()));
+            // The token shows that the StoreUser existed in this cluster.
+            let was_deleted = object.is_none() && orphaned.clone().next().is_some();
+            if was_deleted
+                && self.is_partitioned
+                && is_managed(has)
+                && may_exceed(has, &UserSpec::default())
+            {
+                changes.revocations.push(Change::SuspendUser(name.clone()));
+            }
             changes
                 .revocations
                 .extend(orphaned.map(|token| Change::RevokeToken {
@@ -133,13 +153,13 @@ impl Desired {
                     id: token.id.clone(),
                 }));
         }
-        for (name, (_, spec)) in users.iter().filter(|_| self.is_manager) {
+        for (name, (_, spec)) in users {
             let has = region.users.get(name);
-            if has.is_none_or(|has| is_managed(has) && !matches(has, spec)) {
-                changes.add(
-                    has.is_some_and(|has| may_exceed(has, spec)),
-                    Change::PutUser(name, spec),
-                );
+            let is_revocation = has.is_some_and(|has| may_exceed(has, spec));
+            if has.is_none_or(|has| is_managed(has) && !matches(has, spec))
+                && self.may_change(is_revocation)
+            {
+                changes.add(is_revocation, Change::PutUser(name, spec));
             }
         }
     }
@@ -172,9 +192,7 @@ fn may_exceed(user: &User, spec: &UserSpec) -> bool {
             identities,
             limits,
         } = version;
-        permissions
-            .iter()
-            .any(|one| !spec.permissions.contains(one))
+        permissions.iter().any(|one| !is_granted(one, spec))
             || roles.iter().any(|one| !spec.roles.contains(one))
             || identities.iter().any(|one| !spec.identities.contains(one))
             || *administration > spec.administration
@@ -189,17 +207,148 @@ fn may_exceed(user: &User, spec: &UserSpec) -> bool {
     }
 }
 
+/// Whether `spec` names every collection and verb of the permission, for the same keys or for all keys.
+fn is_granted(permission: &Permission, spec: &UserSpec) -> bool {
+    let granted = |collection, verb| {
+        spec.permissions.iter().any(|one| {
+            one.collections.contains(collection)
+                && one.verbs.contains(verb)
+                && (one.keys.is_empty() || one.keys == permission.keys)
+        })
+    };
+    permission.collections.iter().all(|collection| {
+        permission
+            .verbs
+            .iter()
+            .all(|verb| granted(collection, verb))
+    })
+}
+
 impl fmt::Display for Change<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Change::SetClosed(closed) => write!(f, "spec.access.closed: {closed}"),
-            Change::RemoveUser(name) => write!(f, "the removal of user {name}"),
+            Change::RemoveUser(name) | Change::SuspendUser(name) => {
+                write!(f, "the removal of user {name}")
+            }
             Change::PutUser(name, _) => write!(f, "the permissions of user {name}"),
             Change::RevokeToken { user, .. } => {
                 write!(f, "the revocation of a token of user {user}")
             }
             Change::RemoveIssuer(name) => write!(f, "the removal of issuer {name}"),
             Change::PutIssuer { name, .. } => write!(f, "the settings of issuer {name}"),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn each_difference_is_a_revocation_a_grant_or_the_concern_of_somebody_else() {
+        type Row = (fn(&mut Desired, &mut User), &'static str, &'static str);
+        fn spec(roles: &[&str]) -> UserSpec {
+            from_value(json!({ "roles": roles })).unwrap()
+        }
+        fn declare(desired: &mut Desired, uid: &str, roles: &[&str]) {
+            desired.users = Some([("web".to_owned(), (uid.to_owned(), spec(roles)))].into());
+        }
+        fn delete(desired: &mut Desired, _: &mut User) {
+            desired.users = Some(BTreeMap::new());
+        }
+        // The change, the revocations and the grants.
+        let manager: &[Row] = &[
+            (|_, _| {}, "", ""),
+            (delete, "RemoveUser", ""),
+            (|desired, _| desired.users = None, "", ""),
+            (
+                |desired, user| {
+                    delete(desired, user);
+                    desired.untouched_users.insert("web".into());
+                },
+                "",
+                "",
+            ),
+            (
+                |_, user| (user.managed_by, user.spec) = (None, spec(&["b"])),
+                "",
+                "",
+            ),
+            (|desired, _| declare(desired, "1", &[]), "PutUser", ""),
+            (
+                |desired, _| declare(desired, "1", &["a", "b"]),
+                "",
+                "PutUser",
+            ),
+            (
+                |desired, _| declare(desired, "2", &["a"]),
+                "RevokeToken",
+                "",
+            ),
+            (
+                |_, user| user.tokens[0].note = "binding west/2 revision 0".into(),
+                "",
+                "",
+            ),
+            (
+                |_, user| user.versions = vec![None, Some(spec(&["b"]))],
+                "",
+                "PutUser",
+            ),
+            (|desired, _| desired.closed = Some(true), "SetClosed", ""),
+        ];
+        let connected: &[Row] = &[
+            (delete, "RevokeToken", ""),
+            (|desired, _| declare(desired, "1", &[]), "", ""),
+        ];
+        let partitioned: &[Row] = &[
+            (delete, "SuspendUser RevokeToken", ""),
+            (|desired, _| declare(desired, "1", &[]), "PutUser", ""),
+            (|desired, _| declare(desired, "1", &["a", "b"]), "", ""),
+        ];
+        let variants = |changes: &[Change<'_>]| {
+            let variant = |change| {
+                String::from_iter(
+                    format!("{change:?}")
+                        .chars()
+                        .take_while(char::is_ascii_alphabetic),
+                )
+            };
+            Vec::from_iter(changes.iter().map(variant)).join(" ")
+        };
+        for (is_manager, is_partitioned, rows) in [
+            (true, false, manager),
+            (false, false, connected),
+            (false, true, partitioned),
+        ] {
+            for (change, revocations, grants) in rows {
+                let mut desired = Desired {
+                    is_manager,
+                    is_partitioned,
+                    cluster: "east".into(),
+                    ..Desired::default()
+                };
+                declare(&mut desired, "1", &["a"]);
+                let mut user = User::default();
+                (user.spec, user.managed_by) = (spec(&["a"]), Some(MANAGER.into()));
+                user.tokens =
+                    from_value(json!([{ "id": "7", "note": "binding east/1 revision 0" }]))
+                        .unwrap();
+                change(&mut desired, &mut user);
+                let region = Enforced {
+                    users: [("web".to_owned(), user)].into(),
+                    ..Enforced::default()
+                };
+                let found = desired.changes(&region);
+                assert_eq!(
+                    [variants(&found.revocations), variants(&found.grants)],
+                    [*revocations, *grants],
+                    "{desired:?} {region:?}"
+                );
+            }
         }
     }
 }

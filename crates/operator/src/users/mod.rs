@@ -15,7 +15,7 @@ mod region;
 mod status;
 mod token;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::future::join_all;
@@ -52,6 +52,8 @@ pub(crate) struct Access {
     desired: Desired,
     /// The regions whose rules are known.
     regions: BTreeMap<RegionName, Region>,
+    /// Users that one region removed while another region created or changed them.
+    concurrently_removed: BTreeSet<String>,
     /// Why parts of the declaration are not in effect.
     problems: Vec<String>,
 }
@@ -77,6 +79,25 @@ impl Tools {
             Some((name.clone(), region))
         });
         access.regions = join_all(regions).await.into_iter().flatten().collect();
+        let users = access
+            .regions
+            .values()
+            .flat_map(|region| region.enforced.users.values());
+        access.concurrently_removed = users
+            .filter(|user| user.versions.contains(&None))
+            .map(|user| user.name.clone())
+            .collect();
+        for Wanted { object, user } in &access.wanted {
+            if let Err(fault) = user
+                && !store
+                    .declared
+                    .invalid_tenants
+                    .contains(&object.namespace().unwrap_or_default())
+            {
+                self.write_user(object, Some(store.declared), Err(status::of_fault(fault)))
+                    .await;
+            }
+        }
         access
     }
 
@@ -84,7 +105,9 @@ impl Tools {
         let (declared, spec) = (store.declared, &store.declared.manifest.access);
         let objects = self.caches.users(&declared.namespace, &declared.name);
         let mut desired = Desired {
-            is_manager: plan::declares_for_all(declared, store.observed),
+            is_manager: declared.here().count() == declared.manifest.regions.len()
+                || plan::declares_for_all(declared, store.observed),
+            is_partitioned: is_separated_from_first_region(store),
             cluster: declared.cluster.as_deref().unwrap_or("cluster").to_owned(),
             closed: spec.closed,
             users: objects.as_ref().map(|_| BTreeMap::new()),
@@ -117,7 +140,7 @@ impl Tools {
             }
             wanted.push(Wanted { object, user });
         }
-        if desired.is_manager {
+        if desired.is_manager || desired.is_partitioned {
             let invalid = declared
                 .invalid_issuers
                 .iter()
@@ -152,6 +175,7 @@ impl Tools {
             wanted,
             desired,
             regions: BTreeMap::new(),
+            concurrently_removed: BTreeSet::new(),
             problems,
         }
     }
@@ -188,7 +212,7 @@ impl Tools {
         let mut seen = access.summary(store);
         for Wanted { object, user } in &access.wanted {
             let outcome = match (user, &primary) {
-                (Err(fault), _) => Err(status::of_fault(fault)),
+                (Err(_), _) => continue,
                 (Ok(user), Ok(primary)) => {
                     let outcome = self
                         .provision(
@@ -359,16 +383,22 @@ impl Access {
         if self.desired.closed == Some(true) && closed != Some(true) {
             waits.get_or_insert_with(|| "not all regions require authentication yet".to_owned());
         }
-        let unknown = store
-            .observed
-            .regions
-            .keys()
-            .filter(|name| !self.regions.contains_key(*name));
+        let unknown = store.observed.regions.keys().filter(|name| {
+            // Users cannot be compared until StoreUsers have been listed.
+            self.regions.get(*name).is_none_or(|region| {
+                self.desired.users.is_none()
+                    && region.enforced.users.values().any(changes::is_managed)
+            })
+        });
         AccessSeen {
             closed,
             is_used: self.is_declared(store)
                 || known().any(|rules| rules.users.values().any(changes::is_managed)),
             is_under_way: !self.regions.is_empty() && waits.is_some() || !unrevoked.is_empty(),
+            unknown_are_connected: unknown.clone().all(|name| {
+                store.declared.here().all(|region| region.name != *name)
+                    && store.observed.is_connected(name)
+            }),
             unknown: unknown.cloned().collect(),
             unrevoked,
             waits,
@@ -379,6 +409,16 @@ impl Access {
         let spec = &store.declared.manifest.access;
         spec.closed == Some(true) || !spec.issuers.is_empty() || !self.wanted.is_empty()
     }
+}
+
+/// Whether a partition separates a region of this cluster from the first region, whose cluster manages the users.
+fn is_separated_from_first_region(store: Store<'_>) -> bool {
+    let first = store.declared.manifest.regions.first();
+    let mut sides = store
+        .declared
+        .here()
+        .map(|region| store.observed.side(&region.name));
+    first.is_some_and(|first| sides.any(|side| !side.is_empty() && !side.contains(&&first.name)))
 }
 
 /// Whether the store's feature level has no users yet.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use atoll_api::access::UserSpec;
 use atoll_api::compat::Document;
 use atoll_api::http::Reason;
 use atoll_api::manifest::{RegionName, StoreUser};
@@ -152,7 +153,8 @@ async fn read(client: &Client) -> Result<Enforced, ClientError> {
         closed_by_config: state.closed_by_config,
         ..Enforced::default()
     };
-    if state.users > 0 {
+    // The count omits users that were removed concurrently.
+    if state.users > 0 || state.closed {
         enforced.users = client
             .users()
             .await?
@@ -171,6 +173,16 @@ async fn send(client: &Client, change: &Change<'_>) -> Result<(), ClientError> {
     let receipt = match change {
         Change::SetClosed(closed) => client.set_closed(*closed, &options).await,
         Change::RemoveUser(name) => client.remove_user(name, &options).await,
+        Change::SuspendUser(name) => {
+            client
+                .put_managed(
+                    Document::User,
+                    ["users", name],
+                    &UserSpec::default(),
+                    MANAGER,
+                )
+                .await
+        }
         Change::PutUser(name, spec) => {
             client
                 .put_managed(Document::User, ["users", name], spec, MANAGER)

@@ -26,10 +26,11 @@ const ID_DIGITS: usize = 16;
 /// The first feature level of the version whose nodes accept supplied tokens.
 const IMPORTS_FROM_LEVEL: u8 = 10;
 
-/// A token that is not in the Secret yet.
+/// A token that has not reached the Secret and all regions yet.
 #[derive(Clone)]
 pub(super) struct Unpublished {
     token: String,
+    note: String,
     since: Instant,
 }
 
@@ -54,18 +55,35 @@ impl Tools {
         let (supplied, uid) = (self.supplied_token(holder).await?, holder.owner().object);
         let is_current = |token: &str| holder.is_current(token, supplied.as_deref());
         if let Some(token) = published.filter(|token| is_current(token)) {
-            lock(&self.users.unpublished).remove(uid);
+            if super::status::is_ready(holder.object) {
+                lock(&self.users.unpublished).remove(uid);
+            }
             return Ok(token.to_owned());
         }
         let remembered = lock(&self.users.unpublished).get(uid).cloned();
-        let Some(Unpublished { token, since }) =
+        // A user that was recreated during a partition loses its token to the other side's removal. Applications may have that token.
+        let note = holder.request().note;
+        let voided = remembered.clone().filter(|known| {
+            known.note == note
+                && holder
+                    .access
+                    .concurrently_removed
+                    .contains(&holder.user.name)
+        });
+        let Some(Unpublished { token, since, .. }) =
             remembered.filter(|known| is_current(&known.token))
         else {
-            let token = holder.create(supplied.as_deref(), published).await?;
+            let token = holder
+                .create(
+                    supplied.or(voided.map(|known| known.token)).as_deref(),
+                    published,
+                )
+                .await?;
             lock(&self.users.unpublished).insert(
                 uid.to_owned(),
                 Unpublished {
                     token,
+                    note,
                     since: Instant::now(),
                 },
             );
