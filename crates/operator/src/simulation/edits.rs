@@ -9,7 +9,9 @@ use super::retention;
 use super::world::World;
 
 /// Object names. The part before a hyphen is the collection's name, so two objects can declare one collection.
-const COLLECTION_NAMES: [&str; 8] = ["carts", "pages", "tags", "votes", "likes", "notes", "carts-2", "pages-2"];
+const COLLECTION_NAMES: [&str; 8] = [
+    "carts", "pages", "tags", "votes", "likes", "notes", "carts-2", "pages-2",
+];
 const USER_NAMES: [&str; 3] = ["web", "batch", "audit"];
 
 /// The kind that gets most edits in one phase, so that edits of the same object overlap.
@@ -52,12 +54,14 @@ pub(super) fn draw(world: &mut World) {
 
 /// Edits the object that a request is about.
 pub(super) fn race(world: &mut World, path: &str) {
-for name in path.split('/') {
-if USER_NAMES.contains(&name) {
-edit_user(world, name);
-} else if let Some(object) = world.cluster.get(COLLECTIONS, name) {
-flip_policy(world, COLLECTIONS, &object);
-}}}
+    for name in path.split('/') {
+        if USER_NAMES.contains(&name) {
+            edit_user(world, name);
+        } else if let Some(object) = world.cluster.get(COLLECTIONS, name) {
+            flip_policy(world, COLLECTIONS, &object);
+        }
+    }
+}
 
 /// Corrects every mistake, and resumes the store.
 pub(super) fn repair(world: &mut World) {
@@ -114,7 +118,7 @@ fn resume(world: &mut World) {
 fn edit_store(world: &mut World) {
     let store = world.cluster.store().unwrap();
     match world.dice.below(5) {
-        0 if world.dice.one_in(2) => flip_policy(world, STORES, &store),,
+        0 if world.dice.one_in(2) => flip_policy(world, STORES, &store),
         _ if is_stalled(&store) => resume(world),
         1 | 2 => stall(world),
         _ => {

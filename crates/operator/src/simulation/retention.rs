@@ -21,6 +21,8 @@ pub(super) struct History {
     due: Vec<(Value, usize)>,
     /// Whether the GeoStore was deleted with `Delete`.
     pub(super) may_delete_volumes: bool,
+    /// Whether the Collections were deleted as part of removing the whole store.
+    pub(super) is_uninstalling: bool,
 }
 
 pub(super) fn record_deletion(world: &mut World, kind: &str, object: &Value) {
@@ -70,6 +72,10 @@ pub(super) fn check_drop(world: &mut World, index: usize, name: &str) {
         state.is_some_and(|object| requests_drop(object) && !edits::is_unreadable(object))
     };
     let conditions = [
+        (
+            !world.retention.is_uninstalling,
+            "the whole store is being removed",
+        ),
         (
             owners
                 .iter()

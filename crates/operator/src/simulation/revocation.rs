@@ -19,6 +19,8 @@ use super::{edits, readiness};
 
 /// One reconcile may have read the cache before the edit, and another may be overtaken by replication.
 const RECONCILES_MAX: u32 = 3;
+/// Longer than the longest pause after a failed request to a region.
+const CONTACT_EVERY: Duration = Duration::from_secs(35);
 /// The operator limits the rate of status updates that change only a message.
 const STATUS_DELAY: Duration = Duration::from_secs(6);
 
@@ -28,6 +30,8 @@ pub(super) struct History {
     published: Vec<Credential>,
     /// By region and description of the access.
     pending: BTreeMap<(String, String), Pending>,
+    /// When a reconcile last contacted a region, or a fault prevented that.
+    last_contact: Option<Instant>,
 }
 
 struct Credential {
@@ -128,9 +132,34 @@ pub(super) fn excuse(world: &mut World) {
     }
 }
 
+/// A bound on the number of reconciles means nothing if the operator stops contacting regions.
+pub(super) fn check_contact(world: &mut World) {
+    let faults = &world.faults;
+    if faults.has(Fault::OperatorDown, "")
+        || faults.has(Fault::ApiErrors, "")
+        || faults.has(Fault::StaleWatch, STORES)
+        || world
+            .regions
+            .serving()
+            .all(|region| faults.has(Fault::Unreachable, &region.name))
+    {
+        world.revocation.last_contact = Some(Instant::now());
+    }
+    if world
+        .revocation
+        .last_contact
+        .is_some_and(|at| at.elapsed() > CONTACT_EVERY)
+    {
+        world
+            .log
+            .fail("the operator has stopped contacting regions".to_owned());
+    }
+}
+
 /// Called when a reconcile first contacts the region `index`.
 pub(super) fn count_reconcile(world: &mut World, index: usize) {
     excuse(world);
+    world.revocation.last_contact = Some(Instant::now());
     let Some(store) = world.cluster.store() else {
         return;
     };

@@ -91,6 +91,7 @@ async fn remove(shared: &Shared) -> Option<()> {
             edits::stall(world);
         }
         faults::draw(world);
+        world.retention.is_uninstalling = true;
         for object in world.cluster.all(COLLECTIONS) {
             edits::delete(world, COLLECTIONS, object.name());
         }
@@ -145,6 +146,7 @@ async fn advance(shared: &Shared, ticks: u32) -> Option<()> {
         retention::check_writes(world);
         retention::check_completed_deletions(world);
         revocation::excuse(world);
+        revocation::check_contact(world);
         world.faults.expire();
         controllers::run(world);
         world.regions.replicate(&world.faults, &mut world.dice);

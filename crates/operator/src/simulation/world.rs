@@ -72,17 +72,17 @@ impl Shared {
             return;
         }
         // Drops are rare among requests, so they attract their own faults.
-if path.starts_with("admin/collections/") {
-faults::disturb_drop(world);
-}
-match world.dice.below(200) {
+        if path.starts_with("admin/collections/") {
+            faults::disturb_drop(world);
+        }
+        match world.dice.below(200) {
             0 => {
                 world.log.reach("crash during a reconcile");
                 faults::crash(world);
             }
-            1 | 2 => edits::draw(world),,
+            1 | 2 => edits::draw(world),
             3..=10 => edits::race(world, path),
-11..=30 => world.regions.replicate(&world.faults, &mut world.dice),
+            11..=30 => world.regions.replicate(&world.faults, &mut world.dice),
             _ => {}
         }
     }
