@@ -14,8 +14,8 @@ use super::index::Item;
 use crate::kinds::Kind;
 
 pub(super) struct KeptUser {
-    /// Its object; or, if that cannot be read, its namespace and name.
-    object: Result<Arc<StoreUser>, [String; 2]>,
+    /// Its object; or, if that cannot be read, its namespace, name and uid.
+    object: Result<Arc<StoreUser>, [String; 3]>,
     is_deleted: bool,
     pub(super) print: u64,
 }
@@ -27,6 +27,7 @@ pub(super) fn of_its_store(guarded: DeserializeGuard<StoreUser>) -> Item<KeptUse
         super::fingerprint(kube::Resource::meta(&guarded)),
     );
     let is_deleted = kube::Resource::meta(&guarded).deletion_timestamp.is_some();
+    let uid = guarded.uid().unwrap_or_default();
     let object = guarded.0.map(|mut object| {
         (object.metadata.managed_fields, object.metadata.annotations) = (None, None);
         Arc::new(object)
@@ -43,7 +44,7 @@ pub(super) fn of_its_store(guarded: DeserializeGuard<StoreUser>) -> Item<KeptUse
             .unwrap_or_else(|| namespace.clone()),
         store: store.map(|store| store.name.to_string()),
         value: KeptUser {
-            object: object.map_err(|_| [namespace, name]),
+            object: object.map_err(|_| [namespace, name, uid]),
             is_deleted,
             print,
         },
@@ -66,8 +67,8 @@ impl Caches {
         })
     }
 
-    /// What those that cannot be read would be called in a store of this namespace.
-    pub(crate) fn unread_users(&self, store_namespace: &str) -> Vec<String> {
+    /// The user name in a store of this namespace, and the uid, of each unreadable StoreUser.
+    pub(crate) fn unread_users(&self, store_namespace: &str) -> Vec<(String, String)> {
         let unread = self
             .users
             .all()
@@ -75,11 +76,11 @@ impl Caches {
             .filter(|kept| !kept.is_deleted)
             .filter_map(|kept| kept.object.clone().err());
         unread
-            .map(|[namespace, name]| {
+            .map(|[namespace, name, uid]| {
                 if namespace == store_namespace {
-                    name
+                    (name, uid)
                 } else {
-                    format!("{namespace}.{name}")
+                    (format!("{namespace}.{name}"), uid)
                 }
             })
             .collect()

@@ -3,7 +3,7 @@
 //! A revocation is safe to send to several regions at once, because concurrent versions grant only their intersection. Other changes
 //! go to one region: two regions that recreate a user concurrently can pick different generations, which invalidates all credentials.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 
 use atoll_api::access::{Issuer, IssuerStatus, Permission, User, UserSpec};
@@ -24,8 +24,8 @@ pub(super) struct Desired {
     pub(super) closed: Option<bool>,
     /// The uid of the StoreUser and the spec, by user name. `None` until StoreUsers have been listed.
     pub(super) users: Option<BTreeMap<String, (String, UserSpec)>>,
-    /// Users whose declaration exists but cannot be evaluated.
-    pub(super) untouched_users: BTreeSet<String>,
+    /// The uids of StoreUsers that cannot be evaluated, by user name. Only the tokens of their deleted predecessors are revoked.
+    pub(super) untouched_users: BTreeMap<String, String>,
     /// The manager and the definition, by issuer name. An issuer without a definition is left as it is.
     pub(super) issuers: BTreeMap<String, (String, Option<Issuer>)>,
 }
@@ -119,12 +119,12 @@ impl Desired {
         let Some(users) = &self.users else {
             return;
         };
-        for (name, has) in region
-            .users
-            .iter()
-            .filter(|(name, _)| !self.untouched_users.contains(*name))
-        {
-            let object = users.get(name).map(|(uid, _)| uid.as_str());
+        for (name, has) in &region.users {
+            let object = users
+                .get(name)
+                .map(|(uid, _)| uid)
+                .or(self.untouched_users.get(name))
+                .map(String::as_str);
             if object.is_none() && self.is_manager && is_managed(has) {
                 changes.revocations.push(Change::RemoveUser(name.clone()));
                 continue;
@@ -267,9 +267,17 @@ mod tests {
             (
                 |desired, user| {
                     delete(desired, user);
-                    desired.untouched_users.insert("web".into());
+                    desired.untouched_users.insert("web".into(), "1".into());
                 },
                 "",
+                "",
+            ),
+            (
+                |desired, user| {
+                    delete(desired, user);
+                    desired.untouched_users.insert("web".into(), "2".into());
+                },
+                "RevokeToken",
                 "",
             ),
             (

@@ -74,7 +74,7 @@ impl Tools {
         let regions = store.observed.regions.keys().map(async |name| {
             let mut region = self.read_region(store, name).await?;
             let revocations = desired.changes(&region.enforced).revocations;
-            self.change_region(store.declared, wanted, &mut region, revocations)
+            self.change_region(store.declared, wanted, desired, &mut region, revocations)
                 .await;
             Some((name.clone(), region))
         });
@@ -134,9 +134,10 @@ impl Tools {
                     .get_or_insert_default()
                     .insert(user.name.clone(), entry);
             } else if declared.invalid_tenants.contains(&namespace) {
-                desired
-                    .untouched_users
-                    .insert(format!("{namespace}.{name}"));
+                desired.untouched_users.insert(
+                    format!("{namespace}.{name}"),
+                    object.uid().unwrap_or_default(),
+                );
             }
             wanted.push(Wanted { object, user });
         }
@@ -199,8 +200,14 @@ impl Tools {
             };
             if !region.is_failing {
                 let grants = access.desired.changes(&region.enforced).grants;
-                self.change_region(store.declared, &access.wanted, region, grants)
-                    .await;
+                self.change_region(
+                    store.declared,
+                    &access.wanted,
+                    &access.desired,
+                    region,
+                    grants,
+                )
+                .await;
             }
             if !region.is_failing {
                 access.problems.extend(region.errors.clone());

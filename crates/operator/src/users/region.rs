@@ -8,7 +8,7 @@ use atoll_api::http::Reason;
 use atoll_api::manifest::{RegionName, StoreUser};
 use atoll_client::{Client, ClientError, WriteOptions};
 
-use super::changes::{Change, Enforced};
+use super::changes::{Change, Desired, Enforced};
 use super::{MANAGER, USERS_FROM_LEVEL, Wanted};
 use crate::error::PassError;
 use crate::pass::{Store, Tools};
@@ -52,6 +52,7 @@ impl Tools {
         &self,
         declared: &Declared,
         wanted: &[Wanted],
+        desired: &Desired,
         region: &mut Region,
         changes: Vec<Change<'_>>,
     ) {
@@ -59,7 +60,7 @@ impl Tools {
         for change in changes {
             // Credentials cannot be brought back.
             if let Change::RemoveUser(user) | Change::RevokeToken { user, .. } = &change
-                && let Err(failure) = self.confirm_user(declared, wanted, user).await
+                && let Err(failure) = self.confirm_user(declared, wanted, desired, user).await
             {
                 region.errors.push(failure.to_string());
                 continue;
@@ -106,6 +107,7 @@ impl Tools {
         &self,
         declared: &Declared,
         wanted: &[Wanted],
+        desired: &Desired,
         user: &str,
     ) -> Result<(), PassError> {
         let (namespace, name) = user.split_once('.').unwrap_or((&declared.namespace, user));
@@ -138,7 +140,12 @@ impl Tools {
             return Ok(());
         };
         let mut cached = wanted.iter().map(|one| &one.object.metadata);
-        match cached.any(|cached| (&cached.uid, cached.generation) == (&live.uid, live.generation))
+        let is_untouched = desired
+            .untouched_users
+            .get(user)
+            .is_some_and(|uid| live.uid.as_ref() == Some(uid));
+        match is_untouched
+            || cached.any(|cached| (&cached.uid, cached.generation) == (&live.uid, live.generation))
         {
             true => Ok(()),
             false => Err(PassError::Stale(format!("StoreUser {namespace}/{name}"))),
