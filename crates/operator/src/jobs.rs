@@ -136,7 +136,7 @@ impl OpenJob {
     /// The one that writes the archive. A restore stays in the writable region in which it started, because two regions would
     /// both write the differences.
     fn region<'a>(
-        &self,
+        &'a self,
         declared: &'a Declared,
         observed: &'a Observed,
     ) -> Result<&'a RegionName, String> {
@@ -149,7 +149,7 @@ impl OpenJob {
             return Ok(observed.archive_writer(&backup.region));
         }
         let status = self.status.as_ref();
-        let recorded = status.and_then(|status| manifest.region(status.region.as_ref()?.as_str()));
+
         // Earlier versions recorded no region.
         let is_running = status.is_some_and(|status| {
             status
@@ -157,8 +157,8 @@ impl OpenJob {
                 .iter()
                 .any(|one| one.reason == ConditionReason::Running.as_str())
         });
-        let started = recorded
-            .map(|region| &region.name)
+        let started = self
+            .recorded_region()
             .or(first_writable(declared).filter(|_| is_running));
         let is_member = |region: &&RegionName| {
             observed

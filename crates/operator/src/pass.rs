@@ -478,7 +478,12 @@ impl Tools {
         };
         let is_news = report::is_news(store.status.as_ref(), status);
         self.tell_of_stalling(store, status).await;
-        self.events.restored(store, status).await;
+        // An outdated CRD does not store the restore, so the status alone cannot tell whether the event was published.
+        let key = format!("{:?} {:?}", store.metadata.uid, status.restore);
+        if status.restore.is_some() && !self.statuses.has_told(&key) {
+            self.events.restored(store, status).await;
+            self.statuses.tell(key);
+        }
         self.statuses
             .write(
                 &self.applier,

@@ -27,7 +27,7 @@ use atoll_api::manifest::{ByteSize, DeclaredRegion, RegionName};
 use serde::Serialize;
 
 pub use self::disruption::SharedBudget;
-pub(crate) use self::topology::declares_for_all;
+
 use crate::observe::{Answer, ClaimTemplate, Observed, RegionSeen};
 pub use crate::validate::Declared;
 

@@ -3,7 +3,6 @@
 //! One cluster declares: that of the first region of the topology that runs, so that clusters with differing
 //! manifests do not declare against each other for ever. The others say that they differ.
 
-use crate::observe::Observed;
 use crate::validate::Declared;
 use atoll_api::http::{
     JoinProgress, MemberState, MemberStatus, TopologyDeclaration, TopologyRegion, TopologyStatus,
@@ -131,15 +130,6 @@ fn declares(declared: &Declared, is: &TopologyStatus) -> bool {
     // Of a store that gets all new regions none runs yet.
     let first = first.or(manifest.regions.first());
     first.is_some_and(|region| declared.is_here(region))
-}
-
-/// The same by the newest topology that any region tells of.
-pub(crate) fn declares_for_all(declared: &Declared, observed: &Observed) -> bool {
-    let told = observed
-        .answering()
-        .filter_map(|(_, said)| said.topology.as_ref());
-    told.max_by_key(|is| is.revision)
-        .is_some_and(|is| declares(declared, is))
 }
 
 /// Whether the store is linked as wanted. Where nodes of other clusters are, those know better.

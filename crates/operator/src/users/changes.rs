@@ -96,7 +96,7 @@ impl Desired {
                 .find(|has| has.name == *name && has.managed_by.as_ref() == Some(manager));
             let trusted = has.and_then(|has| has.issuer.as_ref());
             if let Some(issuer) = issuer.as_ref().filter(|issuer| trusted != Some(issuer))
-                && (manager != MANAGER || self.may_change(trusted.is_some()))
+                && (manager != MANAGER || self.is_manager)
             {
                 changes.add(
                     trusted.is_some(),
@@ -138,9 +138,9 @@ impl Desired {
                 .iter()
                 .filter(|token| owner.has_kept(token) && !token.note.starts_with(&owner.notes()));
             // The token shows that the StoreUser existed in this cluster.
-            let was_deleted = object.is_none() && orphaned.clone().next().is_some();
+            let was_deleted = !users.contains_key(name) && orphaned.clone().next().is_some();
             if was_deleted
-                && self.is_partitioned
+                && self.may_change(true)
                 && is_managed(has)
                 && may_exceed(has, &UserSpec::default())
             {
@@ -156,8 +156,10 @@ impl Desired {
         for (name, (_, spec)) in users {
             let has = region.users.get(name);
             let is_revocation = has.is_some_and(|has| may_exceed(has, spec));
+            // Another cluster's copy of a StoreUser may be outdated, and must not bring back a permission.
             if has.is_none_or(|has| is_managed(has) && !matches(has, spec))
-                && self.may_change(is_revocation)
+                && self
+                    .may_change(is_revocation && has.is_some_and(|has| !exceeds(spec, &has.spec)))
             {
                 changes.add(is_revocation, Change::PutUser(name, spec));
             }
@@ -184,20 +186,7 @@ pub(super) fn matches(user: &User, spec: &UserSpec) -> bool {
 
 /// Whether the user may be allowed something that `spec` does not allow.
 fn may_exceed(user: &User, spec: &UserSpec) -> bool {
-    let exceeds = |version: &UserSpec| {
-        let UserSpec {
-            permissions,
-            roles,
-            administration,
-            identities,
-            limits,
-        } = version;
-        permissions.iter().any(|one| !is_granted(one, spec))
-            || roles.iter().any(|one| !spec.roles.contains(one))
-            || identities.iter().any(|one| !spec.identities.contains(one))
-            || *administration > spec.administration
-            || spec.limits.is_some() && *limits != spec.limits
-    };
+    let exceeds = |version| exceeds(version, spec);
     match user.versions.is_empty() {
         true => exceeds(&user.spec),
         false => user
@@ -205,6 +194,21 @@ fn may_exceed(user: &User, spec: &UserSpec) -> bool {
             .iter()
             .all(|version| version.as_ref().is_some_and(exceeds)),
     }
+}
+
+fn exceeds(version: &UserSpec, spec: &UserSpec) -> bool {
+    let UserSpec {
+        permissions,
+        roles,
+        administration,
+        identities,
+        limits,
+    } = version;
+    permissions.iter().any(|one| !is_granted(one, spec))
+        || roles.iter().any(|one| !spec.roles.contains(one))
+        || identities.iter().any(|one| !spec.identities.contains(one))
+        || *administration > spec.administration
+        || spec.limits.is_some() && *limits != spec.limits
 }
 
 /// Whether `spec` names every collection and verb of the permission, for the same keys or for all keys.

@@ -31,7 +31,7 @@ use self::token::Holder;
 use crate::certificates::Arranged;
 use crate::observe::AccessSeen;
 use crate::pass::{Store, Tools};
-use crate::plan::{self, Explanation};
+use crate::plan::Explanation;
 
 /// From this level on, a store has users.
 const USERS_FROM_LEVEL: u8 = 9;
@@ -105,8 +105,7 @@ impl Tools {
         let (declared, spec) = (store.declared, &store.declared.manifest.access);
         let objects = self.caches.users(&declared.namespace, &declared.name);
         let mut desired = Desired {
-            is_manager: declared.here().count() == declared.manifest.regions.len()
-                || plan::declares_for_all(declared, store.observed),
+            is_manager: manages_users(store),
             is_partitioned: is_separated_from_first_region(store),
             cluster: declared.cluster.as_deref().unwrap_or("cluster").to_owned(),
             closed: spec.closed,
@@ -416,6 +415,29 @@ impl Access {
         let spec = &store.declared.manifest.access;
         spec.closed == Some(true) || !spec.issuers.is_empty() || !self.wanted.is_empty()
     }
+}
+
+/// Whether this cluster runs the first region of the store. The running topology decides, because a manifest may omit that region by mistake.
+fn manages_users(store: Store<'_>) -> bool {
+    let Store {
+        declared, observed, ..
+    } = store;
+    let topologies = observed
+        .answering()
+        .filter_map(|(_, report)| report.topology.as_ref());
+    let running = topologies
+        .filter(|topology| topology.revision > 0)
+        .max_by_key(|topology| topology.revision);
+    let first = running.and_then(|topology| Some(&topology.regions.first()?.name));
+    let first = first.or(declared.manifest.regions.first().map(|region| &region.name));
+    declared.cluster.is_none()
+        || first.is_some_and(|first| {
+            declared.here().any(|region| region.name == *first)
+                || observed
+                    .regions
+                    .get(first)
+                    .is_some_and(|seen| seen.objects.is_some())
+        })
 }
 
 /// Whether a partition separates a region of this cluster from the first region, whose cluster manages the users.

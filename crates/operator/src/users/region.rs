@@ -59,7 +59,9 @@ impl Tools {
         let mut has_changed = false;
         for change in changes {
             // Credentials cannot be brought back.
-            if let Change::RemoveUser(user) | Change::RevokeToken { user, .. } = &change
+            if let Change::RemoveUser(user)
+            | Change::SuspendUser(user)
+            | Change::RevokeToken { user, .. } = &change
                 && let Err(failure) = self.confirm_user(declared, wanted, desired, user).await
             {
                 region.errors.push(failure.to_string());
