@@ -33,16 +33,18 @@ def tell(story):
 
 
 def drained(story, machine):
-    story.kubectl("drain", machine, "--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout=120s", timeout=130)
-    shows(story, f"`kubectl drain {machine}`", names_both_regions)
-    operator = story.get("pods", *OPERATORS_PODS)["items"]
-    story.expect("the operator went elsewhere", all(pod["spec"].get("nodeName") != machine for pod in operator))
-    story.kubectl("uncordon", machine)
+    """Both regions have local volumes on the machine, and the majority needs one of them."""
+    drain = ("drain", machine, "--ignore-daemonsets", "--delete-emptydir-data", "--force", "--timeout=40s")
+    try:
+        story.expect("the drain stops at the second region", "global timeout reached" in story.refusal(lambda: story.kubectl(*drain)))
+        evicted = [region for region in ("us", "ap") if story.get(f"pod/shop-{region}-0")["status"]["phase"] != "Running"]
+        story.expect(f"exactly one region is evicted: {evicted}", len(evicted) == 1)
+        shows(story, f"`kubectl drain {machine}`", lambda told: re.search(f"event MachineDrained: .*region {evicted[0]}", told))
+        operator = story.get("pods", *OPERATORS_PODS)["items"]
+        story.expect("the operator went elsewhere", all(pod["spec"].get("nodeName") != machine for pod in operator))
+    finally:
+        story.kubectl("uncordon", machine)
     story.wait("Ready", "geostore/shop", 240)
-
-
-def names_both_regions(told: str) -> bool:
-    return all(re.search(f"event MachineDrained: .*region {region}", told) for region in ("us", "ap"))
 
 
 def died(story, machine):
