@@ -198,7 +198,12 @@ impl Book {
     }
 
     /// Adds a token with the given secret instead of the random one in `minting`.
-    pub fn import_token(&self, name: &str, token: &str, minting: Minting) -> Result<(Vec<Edit>, NewToken), NoAccess> {
+    pub fn import_token(
+        &self,
+        name: &str,
+        token: &str,
+        minting: Minting,
+    ) -> Result<(Vec<Edit>, NewToken), NoAccess> {
         let secret = access::secret_of_token(name, token).map_err(invalid)?;
         let Minting {
             request,

@@ -162,7 +162,10 @@ impl LocalStore {
 
     /// The Redis address of a region's first node.
     pub(crate) fn redis_address(&self, region: &str) -> Option<std::net::SocketAddr> {
-        let (_, node) = self.nodes.iter().find(|(name, _)| name.as_str() == region)?;
+        let (_, node) = self
+            .nodes
+            .iter()
+            .find(|(name, _)| name.as_str() == region)?;
         node.redis_address()
     }
 

@@ -127,10 +127,20 @@ impl Data {
     }
 
     /// Adds a token that the caller chose. Users cannot do this for themselves, because they could bring back a revoked token.
-    pub async fn import_token(&self, name: &str, token: &str, request: TokenRequest, how: Change) -> Result<(Receipt, NewToken), DataError> {
+    pub async fn import_token(
+        &self,
+        name: &str,
+        token: &str,
+        request: TokenRequest,
+        how: Change,
+    ) -> Result<(Receipt, NewToken), DataError> {
         self.check_administers(Administration::Grant)?;
-        let minting = Minting { request, ..self.minting() };
-        self.change_users(how, |book| book.import_token(name, token, minting)).await
+        let minting = Minting {
+            request,
+            ..self.minting()
+        };
+        self.change_users(how, |book| book.import_token(name, token, minting))
+            .await
     }
 
     pub(super) fn minting(&self) -> Minting {
