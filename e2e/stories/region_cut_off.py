@@ -35,9 +35,12 @@ def tell(story):
     story.figure(f"from healed to Converged: {seconds:.0f} s")
     story.eventually("one value is shown everywhere", lambda: len(homes(story)) == 1, 60)
     story.eventually("what was declared meanwhile is there, too", lambda: votes(story, away), 60)
-    ledger = json.loads(story.atoll("shop-eu-0", "conflicts", "list", "--server", shop.SERVER.format(away), "-o", "json"))
+    # Kubernetes may notice the outage only now, and briefly remove the pod from its Service.
+    conflicts = ("conflicts", "list", "--server", shop.SERVER.format(away), "-o", "json")
+    ledger = json.loads(story.eventually("the ledger can be read", lambda: story.atoll("shop-eu-0", *conflicts)))
     story.expect(f"the ledger has the conflict: {ledger}", "home" in json.dumps(ledger))
-    story.expect("all regions are equal", shop.different(story) == 0)
+    (differences,) = story.eventually("the regions can be compared", lambda: [shop.different(story)])
+    story.expect("all regions are equal", differences == 0)
 
 
 def unreachable(story: Story, region: str) -> str | None:

@@ -417,20 +417,22 @@ fn of_access() -> [(&'static str, Value); 14] {
     let issuer = json!({"url": "https://a", "audience": "b", "jwksUrl": "https://c", "jwks": {}, "ca": "d", "serviceAccounts": true});
     let known = json!({"name": "company", "issuer": issuer, "keys": 1, "managedBy": "operator", "problem": "e"});
     let used = json!({"collection": "pages", "verb": "Read", "count": 1});
+    // The released struct has no field for a supplied token.
+    let mut token_request = json!(read::<access::TokenRequest>(
+        &json!({"expiresIn": "1h", "note": "ci", "replaces": ["1"]})
+    ));
+    token_request["token"] = json!("a");
     [
         of::<access::AccessState>(
             "AccessState",
-            &json!({"closed": true, "users": 1, "issuers": 1, "withoutCredentials": [used], "refusals": [{"time": TIME, "who": "ann", "request": "GET /v1/status", "collection": "pages", "status": 403, "count": 1}]}),
+            &json!({"closed": true, "closedByConfig": true, "users": 1, "issuers": 1, "withoutCredentials": [used], "refusals": [{"time": TIME, "who": "ann", "request": "GET /v1/status", "collection": "pages", "status": 403, "count": 1}]}),
         ),
         of::<access::AccessChange>("AccessChange", &json!({"closed": true})),
         of::<access::Permission>("Permission", &permission),
         of::<access::UserSpec>("UserSpec", &spec),
         of::<access::User>("User", &user),
         of::<access::UserList>("UserList", &json!({"users": [user], "next": "bob"})),
-        of::<access::TokenRequest>(
-            "TokenRequest",
-            &json!({"expiresIn": "1h", "note": "ci", "replaces": ["1"]}),
-        ),
+        of::<Value>("TokenRequest", &token_request),
         of::<Value>(
             "NewToken",
             &json!(read::<access::NewToken>(
@@ -611,6 +613,9 @@ fn every_shape_is_on_the_wire_as_promised() {
     let mut whole = StatusWithChores::new(status(), vec![ChoreStatus::default()]);
     whole.access = Some(atoll_api::access::AccessStatus::default());
     whole.majority = Some(atoll_api::http::MajorityStatus::default());
+    whole.restore = Some(read(
+        &json!({"archive": "s3://b/shop", "pointInTime": TIME, "completedAt": TIME}),
+    ));
     check("Status", &whole);
     let key = KeyRef {
         collection: "pages".into(),
