@@ -281,7 +281,7 @@ mod tests {
                     delete(desired, user);
                     desired.untouched_users.insert("web".into(), "2".into());
                 },
-                "RevokeToken",
+                "SuspendUser RevokeToken",
                 "",
             ),
             (
@@ -320,6 +320,7 @@ mod tests {
             (delete, "SuspendUser RevokeToken", ""),
             (|desired, _| declare(desired, "1", &[]), "PutUser", ""),
             (|desired, _| declare(desired, "1", &["a", "b"]), "", ""),
+            (|desired, _| declare(desired, "1", &["b"]), "", ""),
         ];
         let variants = |changes: &[Change<'_>]| {
             let variant = |change| {
