@@ -78,6 +78,9 @@ class Story:
     def wait(self, condition, what, seconds=120):
         """`kubectl wait --for=condition=…`, and how long it took."""
         began = time.monotonic()
+        if what.startswith("pod/"):
+            # A deleted pod is missing until its StatefulSet has replaced it.
+            self.kubectl("wait", "--for=create", what, f"--timeout={seconds}s", timeout=seconds + 10)
         self.kubectl("wait", f"--for=condition={condition}", what, f"--timeout={seconds}s", timeout=seconds + 10)
         return time.monotonic() - began
 
