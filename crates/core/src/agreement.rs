@@ -124,6 +124,56 @@ pub enum Turn<'a> {
     Propose,
 }
 
+/// What a region knows besides the statements: the input of [`Agreement::next_step`].
+#[derive(Clone, Copy)]
+pub struct Situation<'a> {
+    /// The region itself.
+    pub me: ReplicaId,
+    /// The store's members.
+    pub members: &'a Regions,
+    /// Their declarations.
+    pub claims: &'a Claims,
+    /// Whether the region may originate writes.
+    pub accepts_writes: bool,
+    /// Whether to start an election.
+    pub failover: Failover,
+    /// Whether links connect the region with another one.
+    pub is_reachable: &'a dyn Fn(ReplicaId) -> bool,
+    /// Whether a voter has an entry; see [`Proposal::is_accepted`].
+    pub has_safely: &'a dyn Fn(ReplicaId, Dot) -> bool,
+}
+
+/// When a region starts an election. Safety does not depend on this choice.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Failover {
+    /// If no leader is reachable, and the region is the first reachable candidate.
+    IfUnreachable,
+    /// Not now.
+    Hold,
+    /// Now, for this candidate. A leader resigns in the same way.
+    To(ReplicaId),
+}
+
+/// What a region's driver does next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Step {
+    /// Nothing. Queued writes must go to another region.
+    Follow,
+    /// Vote for this term.
+    Vote(Term),
+    /// Begin the region's term with an empty proposal.
+    Open,
+    /// Wait for acknowledgements.
+    Wait,
+    /// Decide the region's proposal with this sequence number.
+    Decide(u64),
+    /// Propose the queued writes.
+    Propose {
+        /// Whether a round is needed even without writes.
+        changes_scope: bool,
+    },
+}
+
 impl Proposal {
     fn term(&self) -> Term {
         Term {
@@ -215,7 +265,9 @@ impl Agreement {
         self.tip().map(|tip| &tip.round.scope)
     }
 
-    fn tip(&self) -> Option<&Proposal> {
+    /// The greatest proposal, whether pending or decided.
+    #[must_use]
+    pub fn tip(&self) -> Option<&Proposal> {
         self.pending.last().or(self.decided.as_ref())
     }
 
@@ -274,6 +326,53 @@ impl Agreement {
         match self.needs_all(members) {
             true => electors.into_iter().all(is_in),
             false => is_most(&electors, is_in),
+        }
+    }
+
+    /// Whether a region has a part in consensus now. A draining member still votes.
+    #[must_use]
+    pub fn involves(&self, me: ReplicaId, members: &Regions, claims: &Claims) -> bool {
+        let state = members.state(me);
+        matches!(state, Some(MemberState::Active | MemberState::Draining))
+            && self.is_needed(members, claims)
+    }
+
+    /// Decides a region's next step.
+    #[must_use]
+    pub fn next_step(&self, situation: &Situation<'_>) -> Step {
+        let Situation {
+            me,
+            members,
+            claims,
+            accepts_writes,
+            failover,
+            is_reachable,
+            has_safely,
+        } = *situation;
+        if !self.involves(me, members, claims) {
+            return Step::Follow;
+        }
+        let due = self.vote_due(me, members, claims, is_reachable);
+        let vote = match failover {
+            Failover::IfUnreachable => due,
+            Failover::Hold => due.filter(|term| Some(*term) == self.term()),
+            Failover::To(candidate) => Some(self.term_of(candidate)),
+        };
+        if let Some(term) = vote {
+            return Step::Vote(term);
+        }
+        match self.turn(me, members) {
+            Turn::Await(own) if own.is_accepted(|voter| has_safely(voter, own.dot)) => {
+                Step::Decide(own.dot.seq)
+            }
+            Turn::Await(_) => Step::Wait,
+            Turn::Open if accepts_writes => Step::Open,
+            Turn::Propose if accepts_writes => Step::Propose {
+                changes_scope: self
+                    .scope()
+                    .is_some_and(|it| it.next(members, claims) != *it),
+            },
+            Turn::Follow | Turn::Open | Turn::Propose => Step::Follow,
         }
     }
 

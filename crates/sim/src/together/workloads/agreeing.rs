@@ -1,7 +1,7 @@
 //! What a region's leader does for the agreement, for the workloads that leave collections to the majority.
 
-use atoll_core::agreement::Turn;
-use atoll_core::{MemberState, ReplicaId};
+use atoll_core::agreement::{Failover, Situation, Step};
+use atoll_core::{Dot, ReplicaId};
 use atoll_store::region::Proposed;
 use atoll_store::{Command, Outcome, Request, Upkeep};
 
@@ -16,7 +16,7 @@ pub(super) fn agree(store: &mut Trio, place: usize) -> Result<bool, Violation> {
     let (before, now, is_read_only) = (store.applied(place).total(), store.now(), false);
     store.finish(place, &Upkeep::Declare { now, is_read_only })?;
     for _ in 0..STEPS_MAX {
-        let Some(step) = next_step(store, place) else {
+        let Some(step) = next_command(store, place) else {
             break;
         };
         store.finish(place, &step)?;
@@ -78,34 +78,32 @@ fn heard(store: &Trio, place: usize, replica: ReplicaId) -> Option<usize> {
     (0..REGIONS).find(|at| store.region(*at).replica() == replica && store.reaches(*at, place))
 }
 
-fn next_step(store: &Trio, place: usize) -> Option<Upkeep> {
+fn next_command(store: &Trio, place: usize) -> Option<Upkeep> {
     let (region, now) = (store.region(place), store.now());
-    let (catalog, me) = (region.catalog(), region.replica());
-    let (agreement, members, claims) = (&catalog.agreement, &catalog.regions, &catalog.claims);
-    if !agreement.is_needed(members, claims) || members.state(me) != Some(MemberState::Active) {
-        return None;
-    }
-    let is_heard = |replica| heard(store, place, replica).is_some();
-    if let Some(term) = agreement.vote_due(me, members, claims, is_heard) {
-        return Some(Upkeep::Vote { now, term });
-    }
+    let catalog = region.catalog();
+    let has_safely = |voter: ReplicaId, dot: Dot| {
+        let theirs = heard(store, place, voter).map(|at| store.applied(at));
+        theirs.is_some_and(|theirs| {
+            theirs.covers(dot) && theirs.get(voter) <= store.applied(place).get(voter)
+        })
+    };
+    let step = catalog.agreement.next_step(&Situation {
+        me: region.replica(),
+        members: &catalog.regions,
+        claims: &catalog.claims,
+        accepts_writes: true,
+        failover: Failover::IfUnreachable,
+        is_reachable: &|replica| heard(store, place, replica).is_some(),
+        has_safely: &has_safely,
+    });
     let requests = Vec::new();
-    match agreement.turn(me, members) {
-        Turn::Follow => None,
-        Turn::Open => Some(Upkeep::Propose { now, requests }),
-        Turn::Propose => (agreement.scope())
-            .filter(|scope| scope.next(members, claims) != **scope)
-            .map(|_| Upkeep::Propose { now, requests }),
-        Turn::Await(own) => {
-            let has_safely = |voter| {
-                let theirs = heard(store, place, voter).map(|at| store.applied(at));
-                theirs.is_some_and(|theirs| {
-                    theirs.covers(own.dot) && theirs.get(voter) <= store.applied(place).get(voter)
-                })
-            };
-            let proposal = own.dot.seq;
-            own.is_accepted(has_safely)
-                .then_some(Upkeep::Decide { now, proposal })
+    match step {
+        Step::Follow | Step::Wait => None,
+        Step::Vote(term) => Some(Upkeep::Vote { now, term }),
+        Step::Decide(proposal) => Some(Upkeep::Decide { now, proposal }),
+        Step::Open => Some(Upkeep::Propose { now, requests }),
+        Step::Propose { changes_scope } => {
+            changes_scope.then_some(Upkeep::Propose { now, requests })
         }
     }
 }
