@@ -260,6 +260,7 @@ fn is_not_ready(error: &DataError) -> bool {
                 Behind { .. }
                     | ClockSkew { .. }
                     | DiskFull(_)
+                    | WriteError::DiskStalled
                     | Draining
                     | NoLeader
                     | ReadOnly { .. }

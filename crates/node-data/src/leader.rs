@@ -75,6 +75,7 @@ impl Data {
             if let Some(leader) = group.followed() {
                 return Ok(Some(leader));
             }
+            group.check_disk()?;
             let changed = tokio::time::timeout_at(until, changes.next()).await;
             if changed != Ok(true) {
                 return Err(DataError::NoLeader);

@@ -373,7 +373,7 @@ fn encode_write_error(error: &WriteError) -> ErrorPb {
         ),
         WriteError::DiskFull(why) => coded("disk-full", &[why], &[]),
         WriteError::Draining => coded("draining", &[], &[]),
-        WriteError::NoLeader => coded("no-leader", &[], &[]),
+        WriteError::NoLeader | WriteError::DiskStalled => coded("no-leader", &[], &[]),
         WriteError::LeaderLost => coded("leader-lost", &[], &[]),
         WriteError::Undecided => coded("undecided", &[], &[]),
         WriteError::Overloaded => coded("overloaded", &[], &[]),

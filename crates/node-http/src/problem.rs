@@ -111,7 +111,9 @@ impl From<WriteError> for Refused {
         let reason = refusal.reason();
         match refusal {
             WriteError::Rejected(rejection) => rejection.into(),
-            WriteError::ReadOnly { .. } => Refused::new(reason, refusal.to_string()),
+            WriteError::ReadOnly { .. } | WriteError::DiskStalled => {
+                Refused::new(reason, refusal.to_string())
+            }
             WriteError::Behind { .. } => {
                 let mut refused = Refused::new(reason, refusal.to_string());
                 refused.0.retry_after = Some(1);
@@ -127,7 +129,7 @@ impl From<WriteError> for Refused {
             }
             WriteError::LeaderLost => Refused::new(
                 reason,
-                "the region's leader changed during the write, so the outcome is unknown; read the key to check, or \
+                "the region's leader changed or could not commit in time, so the outcome is unknown; read the key to check, or \
                  retry with the same Idempotency-Key",
             ),
             WriteError::Undecided => Refused::new(reason, WriteError::Undecided.to_string()),

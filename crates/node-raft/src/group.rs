@@ -1,7 +1,7 @@
 //! This node's part in its region's group: starting it, who leads, current reads, handing leadership over.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use atoll_store::Region;
+use atoll_store::raft_log::RaftLog;
 
 use super::member::{RegionNode, RegionNodes};
 use super::network::Network;
@@ -54,6 +55,7 @@ pub struct Group {
     /// Bytes of the commands appended since the start.
     pub(super) appended: Arc<AtomicU64>,
     pub(super) streams: Streams,
+    pub(super) log: Arc<RaftLog>,
     leadership: watch::Receiver<bool>,
     reads: Arc<Rounds<Result<u64, NotCurrent>>>,
 }
@@ -126,9 +128,12 @@ impl Group {
                 ..Config::default()
             };
             let config = config.validate().map_err(|e| e.to_string())?;
-            let log = log_store::LogStore::open(Arc::clone(region.engine()), work)
-                .map_err(|e| e.to_string())?;
+            let log =
+                log_store::LogStore::open(Arc::clone(region.engine()), network.own_disk.clone())
+                    .map_err(|e| e.to_string())?;
             let appended = Arc::clone(&log.appended);
+            let (raft_log, is_saving_vote) =
+                (Arc::clone(&log.log), Arc::clone(&log.is_saving_vote));
             let machine = StateMachine::open(region, log.clone(), Arc::clone(&published), work)?;
             let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine)
                 .await
@@ -160,10 +165,19 @@ impl Group {
             let (lead, leadership) = watch::channel(leads(&raft));
             let mut changes = raft.server_metrics();
             let watched = raft.clone();
+            let mut stall = network.own_disk.changes();
             // Ends with the group: its metrics end then.
             tokio::spawn(async move {
-                while changes.changed().await.is_ok() {
-                    let now = leads(&watched);
+                loop {
+                    tokio::select! {
+                        biased;
+                        changed = changes.changed() => if changed.is_err() { return },
+                        Ok(()) = stall.changed() => {}
+                    }
+                    // A replaced leader remains the leader in Raft's metrics until the new vote is on its disk.
+                    let is_deposed =
+                        stall.borrow().is_some() && is_saving_vote.load(Ordering::Relaxed);
+                    let now = leads(&watched) && !is_deposed;
                     lead.send_if_modified(|known| std::mem::replace(known, now) != now);
                     if lead.is_closed() {
                         return;
@@ -178,6 +192,7 @@ impl Group {
                 kept,
                 appended,
                 streams: Streams::default(),
+                log: raft_log,
                 leadership,
                 reads: Arc::default(),
             })
@@ -190,7 +205,23 @@ impl Group {
     }
 
     pub fn leads(&self) -> bool {
-        leads(&self.raft)
+        leads(&self.raft) && !self.is_deposed()
+    }
+
+    /// Whether this node is stalled and does not lead, whatever Raft's metrics say.
+    pub(super) fn is_deposed(&self) -> bool {
+        self.disk_stalled().is_some() && !*self.leadership.borrow()
+    }
+
+    /// Whether this node leads and reaches a quorum, or has recently heard from the leader.
+    pub fn has_leader(&self) -> bool {
+        if self.leads() {
+            return !self.is_cut_off();
+        }
+        let contact = self.raft.metrics().borrow_watched().last_leader_contact;
+        let is_recent = contact.is_some_and(|at| at.elapsed() <= CONFIRMED_WITHIN);
+        // A stalled node rejects heartbeats, so their absence proves nothing.
+        is_recent || (self.disk_stalled().is_some() && self.followed().is_some())
     }
 
     /// Whether the region has no other node with a vote, and this one leads.
@@ -270,15 +301,23 @@ impl Group {
         if alone(&self.raft, self.me) {
             return Ok(());
         }
-        let is_applied = self.applies(self.read_index().await?, RECOVER_WITHIN).await;
-        is_applied.then_some(()).ok_or(NotCurrent)
+        let index = self.read_index().await?;
+        tokio::select! {
+            biased;
+            is_applied = self.applies(index, RECOVER_WITHIN) => is_applied.then_some(()).ok_or(NotCurrent),
+            () = self.disk().stalled() => Err(NotCurrent),
+        }
     }
 
     /// How far a node must apply the log to have all that was acknowledged before the call. Only the leader can tell,
     /// once a majority has confirmed it.
     pub async fn read_index(&self) -> Result<u64, NotCurrent> {
         let round = async {
-            let confirmed = Box::pin(self.raft.get_read_linearizer(ReadPolicy::ReadIndex)).await;
+            let confirmed = tokio::select! {
+                biased;
+                () = self.disk().stalled() => return Err(NotCurrent),
+                confirmed = Box::pin(self.raft.get_read_linearizer(ReadPolicy::ReadIndex)) => confirmed,
+            };
             Ok(confirmed.map_err(|_| NotCurrent)?.read_log_id().index())
         };
         self.reads.share(round).await
@@ -300,7 +339,7 @@ impl Group {
     pub async fn hand_over(&self) -> bool {
         let best = |standings: Vec<Standing>| {
             let others = standings.into_iter().filter(|s| s.part == Part::Follower);
-            others.min_by_key(|s| s.behind.unwrap_or(u64::MAX))
+            others.min_by_key(|s| (!self.hears(s.id), s.behind.unwrap_or(u64::MAX)))
         };
         if !self.leads() {
             return true;
@@ -364,7 +403,7 @@ impl Group {
         confirmed.is_some_and(|at| at.elapsed() > CONFIRMED_WITHIN)
     }
 
-    /// Waits until nobody here is likely to learn what became of what was proposed: no majority answers this leader,
+    /// Waits until nobody here is likely to learn what became of what was proposed: the disk is stalled, no majority answers this leader,
     /// or it leads no more, and has not been told what the new one made of it for as long.
     pub(super) async fn cut_off(&self) {
         let mut led = Instant::now();
@@ -373,7 +412,10 @@ impl Group {
             if self.leads() {
                 led = Instant::now();
             }
-            if self.is_cut_off() || led.elapsed() > CONFIRMED_WITHIN {
+            if self.is_cut_off()
+                || self.disk_stalled().is_some()
+                || led.elapsed() > CONFIRMED_WITHIN
+            {
                 return;
             }
         }
@@ -381,6 +423,7 @@ impl Group {
 
     /// Proposes one command, and waits for what became of it.
     pub async fn propose(&self, proposal: Proposal) -> Result<atoll_store::Outcome, WriteError> {
+        self.check_disk()?;
         let answer = self.raft.client_write(proposal).await;
         answer.map(|done| done.data).map_err(|e| refusal(&e))
     }

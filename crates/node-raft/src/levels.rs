@@ -21,7 +21,9 @@ use atoll_store::raft_log::RaftLog;
 
 use super::group::{Group, Part};
 use crate::published::Published;
+use crate::write_error::WriteError;
 use atoll_node_host::clock::Clock;
+use atoll_node_host::disk_health::DiskHealth;
 
 /// A node that starts again later than this after it was formed may have run another version in between.
 const NEW_FOR_MS: u64 = 3_600_000;
@@ -102,6 +104,9 @@ pub struct NodeLevels {
     log: RaftLog,
     clock: Clock,
     published: Arc<Published>,
+    disk: DiskHealth,
+    /// Serializes changes. Status requests read `kept`, so that lock is never held during a sync.
+    saving: Mutex<()>,
     kept: Mutex<Kept>,
     answers: Mutex<BTreeMap<u64, Offer>>,
 }
@@ -129,6 +134,7 @@ impl NodeLevels {
         engine: &Arc<dyn Engine>,
         clock: Clock,
         published: Arc<Published>,
+        disk: DiskHealth,
     ) -> Result<Self, String> {
         let log = RaftLog::open(Arc::clone(engine)).map_err(|e| e.to_string())?;
         let bytes = log.upgrade().map_err(|e| e.to_string())?;
@@ -142,6 +148,8 @@ impl NodeLevels {
             log,
             clock,
             published,
+            disk,
+            saving: Mutex::default(),
             kept: Mutex::new(kept),
             answers: Mutex::default(),
         })
@@ -257,8 +265,8 @@ impl NodeLevels {
         let note = note.unwrap_or_default();
         let changed = self.change(|kept| {
             kept.new_since_ms.take_if(|_| !note.is_new);
-            kept.settings = kept.settings.take().max(note.settings);
-            kept.restore = kept.restore.take().max(note.restore);
+            kept.settings = kept.settings.take().max(note.settings.clone());
+            kept.restore = kept.restore.take().max(note.restore.clone());
         });
         if let Err(error) = changed {
             tracing::warn!(%error, "the node's upgrade record was not written");
@@ -281,16 +289,28 @@ impl NodeLevels {
             .is_some_and(|offer| offer.level < level)
     }
 
-    fn change(&self, change: impl FnOnce(&mut Kept)) -> Result<(), String> {
-        let mut kept = lock(&self.kept);
-        let mut changed = kept.clone();
-        change(&mut changed);
-        if changed != *kept {
-            let saved = self.log.save_upgrade(&changed.encode_to_vec());
-            saved.map_err(|e| e.to_string())?;
-            *kept = changed;
+    fn change(&self, change: impl Fn(&mut Kept)) -> Result<(), String> {
+        let changed = || {
+            let kept = lock(&self.kept);
+            let mut changed = kept.clone();
+            change(&mut changed);
+            (changed != *kept).then_some(changed)
+        };
+        if changed().is_none() {
+            return Ok(());
         }
-        Ok(())
+        if self.disk.stalled_for().is_some() {
+            return Err(WriteError::DiskStalled.to_string());
+        }
+        self.disk.sync_here(|| {
+            let _saving = lock(&self.saving);
+            if let Some(changed) = changed() {
+                let saved = self.log.save_upgrade(&changed.encode_to_vec());
+                saved.map_err(|e| e.to_string())?;
+                *lock(&self.kept) = changed;
+            }
+            Ok(())
+        })
     }
 }
 

@@ -10,6 +10,7 @@
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
 //! - `append_stream`, `write_stream`, `frames`, `piggyback`, `rounds`: how they say it with fewer messages
 //! - `succession`: who stands when the leader's process is gone
+//! - `stall`: what a node does while its disk is stalled; `staleness`: guards against a start from an old copy of the disk
 //! - `proposer` batches writes into commands, `write_error` says why not; `published`: what is known after each commit, with
 //!   its `waiters`, `rates`, `suspects` and `chunks`
 #![allow(
@@ -41,6 +42,8 @@ pub mod rounds;
 pub mod serve;
 mod snapshot;
 pub mod spool;
+mod staleness;
+pub mod stall;
 mod state_machine;
 pub mod succession;
 pub mod suspects;

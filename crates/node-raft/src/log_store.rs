@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::{Stream, TryStreamExt, stream};
@@ -24,7 +24,7 @@ use atoll_store::raft_log::{RaftLog, RaftLogError};
 
 use super::{TypeConfig, codec, syncing};
 use crate::chunks;
-use atoll_node_host::surroundings::Work;
+use atoll_node_host::disk_health::DiskHealth;
 
 type Entry = DefaultEntryOf<TypeConfig>;
 
@@ -46,7 +46,12 @@ struct Recent {
 #[derive(Clone)]
 pub(super) struct LogStore {
     engine: Arc<dyn Engine>,
-    log: Arc<RaftLog>,
+    pub(super) log: Arc<RaftLog>,
+    disk: DiskHealth,
+    /// The highest feature level for which the directory's format was raised since the start.
+    format: Level,
+    /// Raft publishes no metrics while this is set.
+    pub(super) is_saving_vote: Arc<AtomicBool>,
     recent: Arc<Mutex<Recent>>,
     syncs: mpsc::Sender<IOFlushed<TypeConfig>>,
     /// Bytes of the commands appended since the start.
@@ -54,12 +59,15 @@ pub(super) struct LogStore {
 }
 
 impl LogStore {
-    pub(super) fn open(engine: Arc<dyn Engine>, work: Work) -> Result<Self, RaftLogError> {
+    pub(super) fn open(engine: Arc<dyn Engine>, disk: DiskHealth) -> Result<Self, RaftLogError> {
         let log = Arc::new(RaftLog::open(Arc::clone(&engine))?);
-        let syncs = syncing::start(&log, work);
+        let syncs = syncing::start(&log, disk.clone());
         Ok(LogStore {
             engine,
             log,
+            disk,
+            format: Level::FIRST,
+            is_saving_vote: Arc::default(),
             recent: Arc::default(),
             syncs,
             appended: Arc::default(),
@@ -270,9 +278,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &VoteOf<TypeConfig>) -> Result<(), io::Error> {
-        self.log
-            .save_vote(&codec::vote(vote)?)
-            .map_err(|e| io_error(&e))
+        let (log, vote) = (Arc::clone(&self.log), codec::vote(vote)?);
+        self.is_saving_vote.store(true, Ordering::Relaxed);
+        let saved = self.disk.sync(move || log.save_vote(&vote)).await;
+        self.is_saving_vote.store(false, Ordering::Relaxed);
+        saved?.map_err(|e| io_error(&e))
     }
 
     async fn append<I>(
@@ -285,8 +295,12 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         I::IntoIter: Send,
     {
         let entries: Vec<Entry> = entries.into_iter().collect();
-        if let Some(level) = entries.iter().map(level).max() {
-            self.engine.raise_format(level).map_err(io::Error::other)?;
+        if let Some(level) = entries.iter().map(level).max()
+            && level > self.format
+        {
+            let raised = self.disk.sync_here(|| self.engine.raise_format(level));
+            raised.map_err(io::Error::other)?;
+            self.format = level;
         }
         let records = entries
             .iter()
@@ -306,8 +320,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<TypeConfig>>) -> Result<(), io::Error> {
         self.recent().clear();
-        self.log
-            .truncate_after(last.map(|id| id.index))
+        self.disk
+            .sync_here(|| self.log.truncate_after(last.map(|id| id.index)))
             .map_err(|e| io_error(&e))
     }
 
@@ -324,6 +338,7 @@ mod tests {
     use bytes::Bytes;
 
     use atoll_core::{ReplicaId, Timestamp};
+    use atoll_node_host::surroundings::Work;
     use atoll_store::Command;
     use atoll_store::engine::MemoryEngine;
 
@@ -342,7 +357,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_membership_entry_that_left_the_cache_is_queued_whole() {
-        let mut log = LogStore::open(Arc::new(MemoryEngine::new()), Work::Threads).unwrap();
+        let mut log = LogStore::open(
+            Arc::new(MemoryEngine::new()),
+            DiskHealth::new(Work::Threads),
+        )
+        .unwrap();
         let nodes = crate::member::RegionNodes::from([(1, crate::member::RegionNode::default())]);
         let membership = openraft::Membership::new(vec![[1].into()], nodes).unwrap();
         let change = Entry::new(entry(0, 1).log_id, EntryPayload::Membership(membership));
@@ -355,7 +374,11 @@ mod tests {
 
     #[tokio::test]
     async fn large_commands_stay_in_the_log_until_apply_loads_them() {
-        let mut log = LogStore::open(Arc::new(MemoryEngine::new()), Work::Threads).unwrap();
+        let mut log = LogStore::open(
+            Arc::new(MemoryEngine::new()),
+            DiskHealth::new(Work::Threads),
+        )
+        .unwrap();
         let entries = Vec::from_iter(
             (0..24).map(|index| entry(index, if index % 2 == 0 { 1 << 19 } else { 9 })),
         );

@@ -35,7 +35,9 @@ use super::message::Head;
 use super::progress::{Progress, STALLED_AFTER};
 use super::purging::CatchingUp;
 use super::snapshot::{self, SnapshotData};
+use super::staleness::Staleness;
 use super::{TypeConfig, message, piggyback};
+use atoll_node_host::disk_health::DiskHealth;
 use atoll_node_host::tls::{NodeTls, Side};
 
 /// Where the nodes of a region take each other's messages.
@@ -66,6 +68,8 @@ pub struct Network {
     members: Arc<OnceLock<Members>>,
     pub(super) catching_up: CatchingUp,
     pub(super) disks: Disks,
+    pub(super) own_disk: DiskHealth,
+    pub(super) staleness: Arc<Staleness>,
     pub(super) levels: Arc<NodeLevels>,
 }
 
@@ -79,6 +83,7 @@ impl Network {
         reach: BTreeMap<String, String>,
         tls: Option<NodeTls>,
         levels: NodeLevels,
+        own_disk: DiskHealth,
     ) -> Network {
         Network {
             peers,
@@ -88,6 +93,8 @@ impl Network {
             members: Arc::default(),
             catching_up: CatchingUp::default(),
             disks: Disks::default(),
+            own_disk,
+            staleness: Arc::new(Staleness::new()),
             levels: Arc::new(levels),
         }
     }
@@ -101,6 +108,24 @@ impl Network {
         let members = self.members.get()?.borrow_watched();
         let membership = members.membership_config.membership();
         membership.get_node(&id).cloned()
+    }
+
+    /// The region's voters, except for this node.
+    pub(super) fn other_voters(&self) -> Vec<(u64, RegionNode)> {
+        let Some(members) = self.members.get() else {
+            return Vec::new();
+        };
+        let members = members.borrow_watched();
+        let membership = members.membership_config.membership();
+        let others = membership.voter_ids().filter(|id| *id != members.id);
+        others
+            .filter_map(|id| Some((id, membership.get_node(&id)?.clone())))
+            .collect()
+    }
+
+    /// Extra time for a call that makes another node sync. That node's disk may be as slow as this one's, and busy with a sync.
+    fn sync_allowance(&self) -> Duration {
+        2 * self.own_disk.latency()
     }
 
     /// A call beside those that Raft makes.
@@ -277,7 +302,10 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
     ) -> Result<AppendResult<TypeConfig>, RPCError<TypeConfig>> {
         let body =
             message::append(&request, self.network.levels.note()).map_err(|e| unreadable(&e))?;
-        let within = option.hard_ttl() + time_for(body.len());
+        let mut within = option.hard_ttl() + time_for(body.len());
+        if !request.entries.is_empty() {
+            within += self.network.sync_allowance();
+        }
         let answer = self.append(body, within).await?;
         let (answer, full, level) =
             message::read_appended(answer, &request).map_err(|e| unreadable(&e))?;
@@ -304,7 +332,12 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let body = message::ask_vote(&request);
-        let answer = self.call("vote", body, option.hard_ttl()).await?;
+        self.network
+            .staleness
+            .check_vote(&request)
+            .map_err(|e| NetworkError::new(&e))?;
+        let within = option.hard_ttl() + self.network.sync_allowance();
+        let answer = self.call("vote", body, within).await?;
         message::read_voted(answer).map_err(|e| unreadable(&e))
     }
 
@@ -314,6 +347,8 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let body = message::ask_vote(&request);
+        let checked = self.network.check_pre_vote(&request).await;
+        checked.map_err(|e| NetworkError::new(&e))?;
         let answer = self.call("pre-vote", body, option.hard_ttl()).await?;
         message::read_voted(answer).map_err(|e| unreadable(&e))
     }

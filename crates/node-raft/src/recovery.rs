@@ -46,6 +46,9 @@ impl Group {
     /// Whether this node has all that it had when it started; one that came new, all that its region had then. Until then
     /// things seem absent here that are there.
     pub fn is_whole(&self) -> bool {
+        if self.has_caught_up() == Some(false) {
+            return false;
+        }
         if self.recovery.is_over.load(Ordering::Relaxed) {
             return true;
         }
@@ -66,7 +69,7 @@ impl Group {
     /// anyhow; what is looked up before it would be as old as what this node had applied.
     pub fn has_taken_over(&self) -> bool {
         let metrics = self.raft.metrics();
-        has_taken_over(&metrics.borrow_watched())
+        !self.is_deposed() && has_taken_over(&metrics.borrow_watched())
     }
 }
 

@@ -14,7 +14,7 @@ use atoll_store::engine::Engine;
 use super::message::{self, Head};
 use super::snapshot::{self, SnapshotData};
 use super::spool::{NotReceived, Spool};
-use super::{Group, succession};
+use super::{Group, stall, succession};
 use atoll_node_host::surroundings::Work;
 
 /// Why a message was not answered.
@@ -37,6 +37,12 @@ pub enum Unanswered {
     Stopped(String),
 }
 
+impl Unanswered {
+    pub(super) fn refused(error: impl std::fmt::Display) -> Self {
+        Unanswered::Refused(error.to_string())
+    }
+}
+
 fn stopped(error: impl std::fmt::Display) -> Unanswered {
     Unanswered::Stopped(error.to_string())
 }
@@ -48,16 +54,23 @@ pub async fn answer(
     what: &str,
     body: Bytes,
 ) -> Result<Bytes, Unanswered> {
+    group.admit_message().await?;
     let raft = &group.raft;
     let own_vote = raft.metrics().borrow_watched().vote;
     Ok(match what {
         "append" => append(group, full, body).await?,
         "vote" => {
-            let answer = raft.vote(message::read_ask_vote(body, own_vote)?).await;
+            let request = message::read_ask_vote(body, own_vote)?;
+            let checked = group.network.staleness.check_vote(&request);
+            checked.map_err(Unanswered::refused)?;
+            let answer = raft.vote(request).await;
             message::voted(&answer.map_err(stopped)?)
         }
         "pre-vote" => {
-            let answer = raft.pre_vote(message::read_ask_vote(body, own_vote)?).await;
+            let request = message::read_ask_vote(body, own_vote)?;
+            let checked = group.network.check_pre_vote(&request).await;
+            checked.map_err(Unanswered::refused)?;
+            let answer = raft.pre_vote(request).await;
             message::voted(&answer.map_err(stopped)?)
         }
         "transfer" => {
@@ -67,6 +80,10 @@ pub async fn answer(
                 .await
                 .map_err(stopped)?;
             answer.map_err(|error| Unanswered::Refused(error.to_string()))?;
+            Bytes::new()
+        }
+        stall::CALL => {
+            group.probe_disk().await.map_err(Unanswered::refused)?;
             Bytes::new()
         }
         succession::CALL => group.judge(&message::read_transfer(body)?).await,
@@ -79,7 +96,12 @@ pub(super) async fn append(
     full: Option<String>,
     body: Bytes,
 ) -> Result<Bytes, Unanswered> {
+    group.admit_message().await?;
     let (request, level) = message::read_append(body)?;
+    group
+        .network
+        .staleness
+        .observe(&request.vote, request.leader_commit);
     group.levels().learn(level);
     let sent = request.last_log_id();
     let answer = group.raft.append_entries(request).await.map_err(stopped)?;
@@ -109,6 +131,7 @@ pub async fn take_snapshot(
     data: &Path,
     body: Body,
 ) -> Result<Bytes, Unanswered> {
+    group.admit_message().await?;
     let spool = Spool::begin(engine, work, data).await?;
     let received = snapshot::receive(spool, body.into_data_stream()).await;
     let (Head { vote, meta, .. }, spooled) = received.map_err(not_received)?;

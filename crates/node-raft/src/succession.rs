@@ -54,7 +54,10 @@ pub async fn run(group: Group) {
         chores::rest(pause).await;
         pause = LAST_PAUSE.min(2 * pause);
         let candidacy = group.candidacy();
-        if group.is_leader_gone().await && group.most_agree(&candidacy).await {
+        if group.disk_stalled().is_none()
+            && group.is_leader_gone().await
+            && group.most_agree(&candidacy).await
+        {
             tracing::info!("the leader's process has exited; starting an election");
             // Raft passes it over if another leader is known by now.
             let _ = group.raft.handle_transfer_leader(candidacy).await;
@@ -131,7 +134,7 @@ fn yields(mine: &Candidacy, theirs: &Candidacy) -> bool {
 }
 
 /// While nodes are changed there are two sets of voters.
-fn is_majority(agreed: &BTreeSet<u64>, voters: &[BTreeSet<u64>]) -> bool {
+pub(super) fn is_majority(agreed: &BTreeSet<u64>, voters: &[BTreeSet<u64>]) -> bool {
     voters
         .iter()
         .all(|voters| 2 * voters.intersection(agreed).count() > voters.len())

@@ -1,8 +1,7 @@
 //! Group commit: one `fdatasync` for all that was appended since the last, and then Raft is told.
 //!
-//! Handing a sync to another thread and back takes about as long as a fast disk's sync. So the worker syncs such a disk
-//! itself, and the requests that arrive meanwhile form the next group. A slower disk is synced on another thread, so that
-//! reads and heartbeats do not wait for it.
+//! Syncs run on another thread, because any sync can hang. The worker waits briefly for a fast disk, and the requests that arrive
+//! meanwhile form the next group. The worker does not wait for a slower disk, which would delay reads and heartbeats.
 
 use std::io;
 use std::sync::{Arc, Weak};
@@ -14,7 +13,7 @@ use tokio::sync::mpsc;
 use atoll_store::raft_log::RaftLog;
 
 use super::TypeConfig;
-use atoll_node_host::surroundings::Work;
+use atoll_node_host::disk_health::DiskHealth;
 
 /// Appends waiting for a sync.
 const UNSYNCED_APPENDS: usize = 1024;
@@ -28,28 +27,25 @@ const STALLED: Duration = Duration::from_millis(40);
 type Appended = IOFlushed<TypeConfig>;
 
 /// Syncs `log` after every append that is sent here, for as long as it is open.
-pub(super) fn start(log: &Arc<RaftLog>, work: Work) -> mpsc::Sender<Appended> {
+pub(super) fn start(log: &Arc<RaftLog>, disk: DiskHealth) -> mpsc::Sender<Appended> {
     let (appends, waiting) = mpsc::channel(UNSYNCED_APPENDS);
-    tokio::spawn(run(Arc::downgrade(log), waiting, work));
+    tokio::spawn(run(Arc::downgrade(log), waiting, disk));
     appends
 }
 
-async fn run(log: Weak<RaftLog>, mut waiting: mpsc::Receiver<Appended>, work: Work) {
+async fn run(log: Weak<RaftLog>, mut waiting: mpsc::Receiver<Appended>, disk: DiskHealth) {
     let mut latency = Latency::UNKNOWN;
     let mut group = Vec::new();
     while let Some(first) = waiting.recv().await {
-        match work {
-            // What is ready runs first: followers get the entries, and more appends join the group.
-            Work::Threads => tokio::task::yield_now().await,
-            Work::InLine { sync_after } => tokio::time::sleep(sync_after()).await,
-        }
+        // What is ready runs first: followers get the entries, and more appends join the group.
+        tokio::task::yield_now().await;
         group.push(first);
         group.extend(std::iter::from_fn(|| waiting.try_recv().ok()));
         let Some(log) = log.upgrade() else { return };
         let synced = if latency.is_fast() {
-            sync(&log)
+            disk.sync_fast(move || sync(&log)).await.flatten()
         } else {
-            work.run(move || sync(&log)).await.flatten()
+            disk.sync(move || sync(&log)).await.flatten()
         };
         let synced = synced
             .map(|took| latency.record(took))
@@ -97,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_disk_that_was_fast_lately_is_synced_by_the_worker() {
+    fn only_a_disk_that_was_fast_lately_is_waited_for_by_the_worker() {
         assert!(!is_fast_after(&[]));
         assert!(!is_fast_after(&[&[800; 50], &[20]]));
         assert!(is_fast_after(&[&[100; 50], &[2_000]]));

@@ -33,15 +33,15 @@ impl Group {
 
     pub fn gauge(&self) -> RaftGauge {
         // One that lost its majority goes on calling itself the leader, and takes no writes.
-        let is_cut_off = self.is_cut_off();
-        let leads = self.leads() && !is_cut_off;
+        let has_leader = self.has_leader();
+        let leads = self.leads() && has_leader;
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         let index = |id: Option<u64>| id.unwrap_or_default();
         let applied = metrics.last_applied.as_ref().map(|id| id.index);
         RaftGauge {
             leads,
-            has_leader: metrics.current_leader.is_some() && !is_cut_off,
+            has_leader,
             nodes: metrics.membership_config.membership().nodes().count() as u64,
             term: metrics.current_term,
             unapplied: index(metrics.last_log_index).saturating_sub(index(applied)),

@@ -37,14 +37,21 @@ pub enum WriteError {
     /// The disk is full.
     #[error("{0}")]
     DiskFull(String),
+    /// The disk does not complete syncs. Clients get `NoLeader`, on which all released SDKs retry elsewhere.
+    #[error(
+        "this node's disk is stalled, so the request was not attempted; use another node or region"
+    )]
+    DiskStalled,
     /// The node is about to stop.
     #[error("this node is shutting down")]
     Draining,
     /// The region has no leader now.
     #[error("the region currently has no leader")]
     NoLeader,
-    /// The leader changed while the write was under way: it may have been applied.
-    #[error("the region's leader changed; the write may have been applied")]
+    /// The leader changed, lost its quorum or stalled while the write was under way: it may have been applied.
+    #[error(
+        "the region's leader changed or could not commit in time; the write may have been applied"
+    )]
     LeaderLost,
     /// The write was proposed to the majority, and may still be decided.
     #[error(
@@ -73,7 +80,7 @@ impl WriteError {
             WriteError::ClockSkew { .. } => Reason::ClockSkew,
             WriteError::DiskFull(_) => Reason::DiskFull,
             WriteError::Draining => Reason::Draining,
-            WriteError::NoLeader => Reason::NoLeader,
+            WriteError::NoLeader | WriteError::DiskStalled => Reason::NoLeader,
             WriteError::LeaderLost | WriteError::Undecided | WriteError::Stopped => {
                 Reason::OutcomeUnknown
             }

@@ -7,10 +7,10 @@ use atoll_api::http::ConnectivityState;
 use atoll_core::{Level, ReplicaId, VersionVector};
 use atoll_replication::healing::Role;
 use atoll_store::engine::{Family, Figures};
-use atoll_store::query;
 
 use crate::link::overview::Measured;
 use crate::node::LocalRegion;
+use crate::readings;
 use atoll_node_host::telemetry::{
     DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, MajorityGauge, ObjectivesGauge,
     OriginLag, TopologyGauge,
@@ -23,7 +23,7 @@ impl LocalRegion {
         let catalog = self.published.catalog();
         let shown = |replica: ReplicaId| catalog.regions.shown(replica);
         let now = self.clock.elapsed();
-        let (storage, disk) = (self.engine.figures(), self.engine.disk().ok());
+        let (storage, disk) = (readings::figures(self), readings::disk(self));
         let links = self.board.gauges(now).into_iter();
         // Measured is the peer's clock minus this one's; shown is how far this one is ahead.
         let offsets = self.peers.offsets(self.clock.now()).into_iter();
@@ -94,6 +94,7 @@ impl LocalRegion {
             open_conflicts: self.open_conflicts.load(Ordering::Relaxed),
             machine: MachineGauge {
                 raft: self.group.gauge(),
+                is_disk_stalled: self.group.disk_stalled().is_some(),
                 disk: disk.map(|disk| DiskGauge {
                     used: disk.used_bytes,
                     free: disk.free_bytes,
@@ -148,18 +149,13 @@ impl LocalRegion {
         let others = others.filter(|replica| !catalog.regions.is_retired(*replica));
         let most = others.map(|replica| (lacks(replica), replica)).max();
         // What `retention.maxSize` is compared with; before level 3 nobody counts that.
-        let counted = query::applied(&*self.engine)
-            .ok()
-            .filter(|_| catalog.level >= Level::THIRD);
+        let counted = readings::log_bytes(self).filter(|_| catalog.level >= Level::THIRD);
         LogGauge {
             entries: self
                 .published
                 .arrival()
                 .saturating_sub(self.published.retained().dropped),
-            bytes: counted.map_or(
-                storage.of(Family::Log) + storage.of(Family::Arrival),
-                |applied| applied.log_bytes,
-            ),
+            bytes: counted.unwrap_or(storage.of(Family::Log) + storage.of(Family::Arrival)),
             blocked_by: most
                 .filter(|(lacks, _)| *lacks > 0)
                 .map(|(_, replica)| catalog.regions.shown(replica)),

@@ -34,6 +34,7 @@ pub mod nodes;
 mod on_leading;
 pub mod overview;
 mod pacing;
+mod readings;
 pub mod recovery;
 mod retention;
 mod revisions;

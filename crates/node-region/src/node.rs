@@ -334,6 +334,7 @@ impl LocalRegion {
         }
         self.takes_writes()?;
         self.check_rollback()?;
+        self.group.check_disk()?;
         if let Some(why) = self.published.failed() {
             return Err(WriteError::Failed(why.to_string()));
         }

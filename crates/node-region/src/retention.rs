@@ -14,6 +14,7 @@ use atoll_store::records::arrival;
 use atoll_store::{Upkeep, query};
 
 use crate::node::LocalRegion;
+use crate::readings;
 use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
@@ -79,10 +80,7 @@ impl LocalRegion {
 
     /// `retention.maxSize`, or half of the disk.
     pub(crate) fn log_bytes_max(&self) -> u64 {
-        let half = self
-            .engine
-            .disk()
-            .map_or(u64::MAX, |disk| disk.total_bytes / 2);
+        let half = readings::disk(self).map_or(u64::MAX, |disk| disk.total_bytes / 2);
         self.config.log_retention.max_size.as_bytes().min(half)
     }
 

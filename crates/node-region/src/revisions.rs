@@ -7,6 +7,7 @@ use atoll_core::{CollectionSpec, DataType};
 use atoll_store::{StoreError, Upkeep, revisions};
 
 use crate::node::LocalRegion;
+use crate::readings;
 use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
@@ -61,7 +62,7 @@ impl LocalRegion {
 
     pub(crate) fn is_indexing(&self, spec: &CollectionSpec) -> bool {
         spec.data_type == DataType::Revisions
-            && revisions::is_indexing(&*self.engine, &spec.name).unwrap_or(false)
+            && readings::is_indexing(self, &spec.name).unwrap_or(false)
     }
 
     /// The documents that have several live leaves.

@@ -192,8 +192,15 @@ fn drain(inner: &LocalRegion, catalog: &Catalog) -> Option<DrainProgress> {
 
 /// The leader's address, while there is one.
 fn leader(inner: &LocalRegion) -> Option<String> {
+    if inner.has_lost_its_leader() {
+        return None;
+    }
     if inner.group.leads() {
-        return (!inner.has_lost_its_leader()).then(|| inner.me.address.clone());
+        return inner
+            .group
+            .disk_stalled()
+            .is_none()
+            .then(|| inner.me.address.clone());
     }
     inner.group.leader().map(|(_, member)| member.address)
 }
@@ -267,7 +274,7 @@ fn open_conflicts(inner: &LocalRegion) -> Result<u64, StoreError> {
 /// Whether requests are welcome now.
 pub fn readiness(inner: &LocalRegion) -> Readiness {
     let join = inner.join_progress();
-    let progress = if inner.published.failed().is_some() {
+    let progress = if inner.published.failed().is_some() || inner.group.disk_stalled().is_some() {
         Progress::Failed
     } else if inner.is_leaving() {
         Progress::Draining
@@ -275,7 +282,7 @@ pub fn readiness(inner: &LocalRegion) -> Readiness {
         Progress::Starting
     } else if !inner.group.leads() && inner.group.leader().is_none() {
         Progress::Electing
-    } else if !inner.group.is_whole() {
+    } else if !inner.group.is_whole() || inner.group.has_caught_up() != Some(true) {
         Progress::Starting
     } else if join.is_some() {
         Progress::Joining

@@ -15,7 +15,7 @@ use crate::{
 };
 use atoll_node_host::chores;
 use atoll_node_raft::proposer;
-use atoll_node_raft::{purging, succession};
+use atoll_node_raft::{purging, stall, succession};
 
 const DISK_LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 
@@ -51,6 +51,7 @@ impl LocalRegion {
         }
         self.chore("end-node-changes", nodes::change::end_what_was_begun(me()));
         self.chore("watch-disk", watch_disk(me()));
+        self.chore("watch-syncs", stall::run(self.group.clone()));
         self.chore("membership", members::drive(me()));
         self.chore("watch-rollback", rollback::watch(me()));
         self.chore("watch-health", wellbeing::watch(me()));

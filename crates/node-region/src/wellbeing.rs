@@ -5,10 +5,13 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use atoll_api::diagnosis::Kind;
 use atoll_api::http::{DiskStatus, LogStatus, Reason, Recent, WritesStopped};
 
 use crate::node::LocalRegion;
+use crate::readings::{self, Readings};
 use atoll_node_host::chores;
+use atoll_node_host::disk_health::STALLED_AFTER;
 use atoll_node_raft::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
@@ -17,7 +20,10 @@ const LATELY: Duration = Duration::from_secs(60);
 
 /// What was seen when this node last looked at itself.
 #[derive(Debug, Default)]
-pub struct Wellbeing(Mutex<Seen>);
+pub struct Wellbeing {
+    seen: Mutex<Seen>,
+    pub(crate) readings: Readings,
+}
 
 #[derive(Debug, Default)]
 struct Seen {
@@ -84,7 +90,7 @@ fn is_fault(why: &Reason) -> bool {
 
 impl Wellbeing {
     fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -128,10 +134,7 @@ impl LocalRegion {
 
     /// Whether some node leads the region, as far as this one knows: one that lost its majority does not.
     pub(crate) fn has_leader(&self) -> bool {
-        if self.group.leads() {
-            return !self.group.is_cut_off();
-        }
-        self.group.leader().is_some()
+        self.group.has_leader()
     }
 
     /// Whether the region has been without a leader for longer than a change of its nodes takes.
@@ -156,7 +159,23 @@ impl LocalRegion {
 
     /// Why the region takes no writes at this moment.
     pub(crate) fn writes_stopped(&self) -> Option<WritesStopped> {
-        let refusal = self.may_originate().err()?;
+        if let Some(stalled) = self.group.disk_stalled() {
+            return Some(WritesStopped {
+                reason: Kind::DiskStalled.to_string(),
+                detail: format!(
+                    "a disk sync did not complete within {} s",
+                    STALLED_AFTER.as_secs()
+                ),
+                seconds: Some(stalled.as_secs_f64()),
+            });
+        }
+        let Err(refusal) = self.may_originate() else {
+            return self.has_lost_its_leader().then(|| WritesStopped {
+                reason: Reason::NoLeader.to_string(),
+                detail: "this node reaches no leader with a Raft quorum".into(),
+                seconds: self.leaderless_seconds(),
+            });
+        };
         let (why, now) = (refusal.reason(), self.clock.elapsed());
         let since = self.wellbeing.seen().stopped;
         let since = since.filter(|stopped| stopped.why == why);
@@ -175,7 +194,7 @@ impl LocalRegion {
     }
 
     pub(crate) fn disk_status(&self) -> Option<DiskStatus> {
-        let disk = self.engine.disk().ok()?;
+        let disk = readings::disk(self)?;
         Some(DiskStatus {
             used_bytes: disk.used_bytes,
             free_bytes: disk.free_bytes,
@@ -184,7 +203,7 @@ impl LocalRegion {
     }
 
     pub(crate) fn log_status(&self) -> LogStatus {
-        let log = self.log_gauge(&self.engine.figures(), &self.peers.proved().due);
+        let log = self.log_gauge(&readings::figures(self), &self.peers.proved().due);
         LogStatus {
             bytes: log.bytes,
             entries: log.entries,

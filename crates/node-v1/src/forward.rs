@@ -275,6 +275,9 @@ impl Handling<'_> {
                 return Ok(Place::Here);
             }
             if group.leads() {
+                if matches!(self.need, Need::Write | Need::CurrentState) {
+                    group.check_disk()?;
+                }
                 match self.need {
                     Need::CurrentState if group.current().await.is_err() => return Err(no_leader()),
                     Need::CurrentState | Need::Group => return Ok(Place::Here),
@@ -285,6 +288,10 @@ impl Handling<'_> {
                 return Err(no_leader());
             } else if let Some(leader) = group.followed() {
                 return Box::pin(self.place_at_follower(leader)).await;
+            }
+            if self.need != Need::LocalState {
+                // A stalled node does not learn of a new leader.
+                group.check_disk()?;
             }
             let changed = tokio::time::timeout_at(self.waits_until(), changes.next()).await;
             if changed != Ok(true) {

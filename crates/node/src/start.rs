@@ -25,6 +25,8 @@ use atoll_node_access::Door;
 use atoll_node_data::{functions, restore};
 use atoll_node_host::clock::Clock;
 use atoll_node_host::config::NodeConfig;
+use atoll_node_host::disk_health::DiskHealth;
+use atoll_node_host::guarded_engine::guarded;
 use atoll_node_host::sizing;
 use atoll_node_host::surroundings::{Listener, Surroundings};
 use atoll_node_host::tasks::Tasks;
@@ -53,6 +55,8 @@ use atoll_node_region::wellbeing::Wellbeing;
 const SETTLED_WITHIN: Duration = Duration::from_secs(3);
 /// How long an orderly stop waits for requests under way.
 const STOP_WITHIN: Duration = Duration::from_secs(10);
+/// How long a stop waits for Raft, which may be waiting for a stalled disk.
+const STALLED_STOP_WITHIN: Duration = Duration::from_millis(100);
 /// Nodes of a region are near each other.
 const NODE_CONNECTS_WITHIN: Duration = Duration::from_secs(1);
 /// How long a stop waits for a collector to take the last telemetry.
@@ -161,15 +165,15 @@ impl Running {
         inner.archive_at_stop().await;
         inner.tasks.token.cancel();
         inner.tasks.tracker.close();
-        let _ = tokio::time::timeout(STOP_WITHIN, inner.tasks.tracker.wait()).await;
-        inner.group.stop().await;
-        let engine = Arc::clone(&inner.engine);
-        match inner.surroundings.work.run(move || engine.flush()).await {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => {
-                tracing::warn!(%error, "the final flush failed; the log will be replayed at the next start");
+        // Stall detection has ended with the other background tasks, but the final flush can hang too.
+        tokio::select! {
+            biased;
+            () = Box::pin(close_storage(inner)) => {}
+            () = inner.group.disk().stalled() => {
+                tracing::warn!("the disk is stalled; the log will be replayed at the next start");
+                let _ = tokio::time::timeout(STALLED_STOP_WITHIN, inner.group.stop()).await;
             }
-            Err(error) => tracing::warn!(%error, "the final flush did not finish"),
+            () = Box::pin(raft::stall::run(inner.group.clone())) => {}
         }
         let metrics = Arc::clone(&inner.metrics);
         let ended = inner.surroundings.work.run(move || metrics.shutdown());
@@ -282,7 +286,8 @@ impl Node {
         let formed = formation::form(&config, &engine, to_region.clone(), &met_at)
             .await
             .map_err(unusable)?;
-        let region = open_region(&config, engine)?;
+        let disk = DiskHealth::new(surroundings.work);
+        let region = open_region(&config, guarded(engine, &disk))?;
         let identity = region.identity().clone();
         let engine = Arc::clone(region.engine());
         let published = Arc::new(Published::new(&region, Arc::clone(&metrics)));
@@ -290,8 +295,8 @@ impl Node {
         let region_nodes = NodeClient::new(to_region.clone(), NODE_CONNECTS_WITHIN);
         // Of its own connections: what clients ask, and do not read, holds up none of Raft's messages.
         let raft_client = NodeClient::new(to_region, NODE_CONNECTS_WITHIN);
-        let levels =
-            NodeLevels::open(&engine, clock.clone(), Arc::clone(&published)).map_err(unusable)?;
+        let levels = NodeLevels::open(&engine, clock.clone(), Arc::clone(&published), disk.clone())
+            .map_err(unusable)?;
         let group = Group::start(
             region,
             Arc::clone(&published),
@@ -303,6 +308,7 @@ impl Node {
                 config.reach(),
                 tls.clone(),
                 levels,
+                disk,
             ),
             config
                 .testing
@@ -391,6 +397,20 @@ impl Node {
                 gauges.is_closed = inner.published.users.status.borrow().closed;
             }
         }));
+    }
+}
+
+/// Waits for the background tasks, stops Raft and flushes the state.
+async fn close_storage(inner: &LocalRegion) {
+    let _ = tokio::time::timeout(STOP_WITHIN, inner.tasks.tracker.wait()).await;
+    inner.group.stop().await;
+    let engine = Arc::clone(&inner.engine);
+    match inner.surroundings.work.run(move || engine.flush()).await {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) => {
+            tracing::warn!(%error, "the final flush failed; the log will be replayed at the next start");
+        }
+        Err(error) => tracing::warn!(%error, "the final flush did not finish"),
     }
 }
 

@@ -122,6 +122,19 @@ impl RaftLog {
         Ok(self.engine.append(&Batch::new(), true)?)
     }
 
+    /// Makes the disk perform a write and a sync, without changing any record.
+    ///
+    /// # Errors
+    /// [`RaftLogError::Engine`] when the disk fails.
+    pub fn probe(&self) -> Result<(), RaftLogError> {
+        let mut batch = Batch::new();
+        // Syncing a clean file may not reach the device. A full disk is only synced, to preserve its reserve.
+        if self.engine.writable().is_ok() {
+            batch.delete(Family::Raft, b"z");
+        }
+        Ok(self.engine.append(&batch, true)?)
+    }
+
     /// Takes away all entries behind `index`, or all there are; returns when that is on the disk.
     ///
     /// # Errors

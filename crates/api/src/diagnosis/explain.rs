@@ -72,6 +72,11 @@ impl Found {
                 ];
                 follows.contains(&other.kind) && is_near()
             }
+            Kind::DiskStalled => {
+                let follows = [LeaderMissing, WritesStopped, LinkDown, LagAboveObjective];
+                (follows.contains(&other.kind) && is_near())
+                    || (other.kind == NodeDown && other.subject == self.subject)
+            }
             TwoStores | RegionLetGo => {
                 let follows = [
                     TwoStores,

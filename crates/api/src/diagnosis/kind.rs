@@ -40,6 +40,8 @@ kinds! {
     MajorityLost,
     /// A volume that a node waits for is not there.
     VolumePending,
+    /// A node's disk does not complete syncs.
+    DiskStalled,
     /// A region has no leader: it takes no writes.
     LeaderMissing,
     /// No node of a region answers, and no other region hears it.

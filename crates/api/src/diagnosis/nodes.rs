@@ -21,6 +21,7 @@ pub(super) fn look(world: &World<'_>) -> Vec<Found> {
         found.extend(differences(status));
         found.extend(backup(status));
         found.extend(disk(status));
+        found.extend(stalled_disk(status));
         found.extend(certificate(status));
         found.extend(unused_certificate(status));
     }
@@ -140,6 +141,19 @@ fn disk(status: &Status) -> Option<Found> {
         megabytes(disk.used_bytes)
     )]);
     Some(found.remedy("expand the disk, or delete files that do not belong to Atoll; writes are rejected before the disk is full"))
+}
+
+fn stalled_disk(status: &Status) -> Option<Found> {
+    let stopped = status
+        .writes_stopped
+        .as_ref()
+        .filter(|stopped| stopped.reason == Kind::DiskStalled.as_str())?;
+    let Status { node, region, .. } = status;
+    let summary = format!("the disk of node {node} in region {region} is stalled");
+    let found = Found::new(Kind::DiskStalled, of(status), summary)
+        .lasting(stopped.seconds)
+        .seen([stopped.detail.clone()]);
+    Some(found.remedy("check the volume and the machine's kernel log; the node recovers automatically when the disk does"))
 }
 
 fn certificate(status: &Status) -> Option<Found> {

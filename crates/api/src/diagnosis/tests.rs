@@ -327,6 +327,23 @@ fn a_disk_that_others_have_filled_is_named_once_little_is_left() {
 }
 
 #[test]
+fn a_stalled_disk_is_reported_for_leaders_and_followers() {
+    let why = json!({"reason": "DiskStalled", "detail": "…", "seconds": 6.0});
+    let mut leader = store();
+    let stalled = status_of(&mut leader, "eu");
+    stalled.writes_stopped = serde_json::from_value(why).unwrap();
+    let mut follower = store();
+    let eu = follower.regions.iter_mut().find(|one| one.region == "eu");
+    eu.unwrap().others.push(crate::http::Status {
+        node: "eu-1".into(),
+        ..stalled.clone()
+    });
+    stalled.leaderless_seconds = Some(6.0);
+    check(&leader, &["DiskStalled eu-0"]);
+    check(&follower, &["DiskStalled eu-1"]);
+}
+
+#[test]
 fn a_region_that_takes_no_writes_says_why() {
     for (reason, kind) in [
         ("RolledBack", "RolledBack ap"),

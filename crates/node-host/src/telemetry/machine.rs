@@ -15,6 +15,8 @@ pub struct MachineGauge {
     pub raft: RaftGauge,
     /// The disk under its data; `None` when it cannot be asked.
     pub disk: Option<DiskGauge>,
+    /// Whether the disk has stopped completing syncs.
+    pub is_disk_stalled: bool,
     /// What the storage tells of itself.
     pub storage: Figures,
 }
@@ -94,6 +96,12 @@ pub(super) fn register(meter: &Meter, sampled: &Sampled) {
         "By",
         "Total size of the node's disk.",
         |gauges, tell| each_disk(gauges, |disk| tell(disk.size, &[])),
+    );
+    gauges.counts(
+        "atoll.disk.stalled",
+        "{state}",
+        "1 while the node's disk does not complete syncs within 5 seconds.",
+        |gauges, tell| tell(gauges.machine.is_disk_stalled.into(), &[]),
     );
     register_storage(&gauges);
 }

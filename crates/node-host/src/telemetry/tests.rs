@@ -33,6 +33,7 @@ fn machine() -> MachineGauge {
             free: 60,
             size: 100,
         }),
+        is_disk_stalled: true,
         storage: Figures {
             buffered_bytes: 1,
             cache_bytes: 2,

@@ -17,6 +17,7 @@ use atoll_store::damage::{self, SetAside, Spare};
 use super::message::{Peer, ReportPb, Request, Wants};
 use crate::introduction;
 use crate::node::LocalRegion;
+use crate::readings;
 use atoll_node_host::chores;
 use atoll_node_host::config::NodeConfig;
 
@@ -95,7 +96,7 @@ impl LocalRegion {
         self.surroundings
             .engine
             .is_none()
-            .then(|| damage::noted(&self.config.data))?
+            .then(|| readings::damaged_file(self))?
     }
 }
 

@@ -8,9 +8,10 @@ use atoll_api::manifest::DeclaredCollection;
 use atoll_core::constraint::Constraint;
 use atoll_core::field::Field;
 use atoll_core::{CollectionName, CollectionSpec, MemberState, Path, RegionName};
-use atoll_store::{Catalog, StoreError, query, violations};
+use atoll_store::{Catalog, StoreError, violations};
 
 use crate::node::LocalRegion;
+use crate::readings;
 
 /// The rows of each constraint, as counted a moment ago.
 pub(crate) type Broken = Mutex<BTreeMap<(CollectionName, Path, Constraint), u64>>;
@@ -88,7 +89,7 @@ impl LocalRegion {
         let target = (field.references.as_ref()).and_then(|name| catalog.collections.get(name));
         target.is_some_and(|target| {
             target.rules.expires_after_ms.is_some()
-                || query::has_expiry(&*self.engine, &target.name).unwrap_or(true)
+                || readings::has_expiry(self, &target.name).unwrap_or(true)
         })
     }
 
@@ -131,7 +132,7 @@ impl LocalRegion {
             ));
         }
         let (seq, _) = catalog.claims.latest(me)?;
-        if query::applied(&*self.engine).ok()?.stable.get(me) >= *seq {
+        if readings::stable(self).is_some_and(|stable| stable.get(me) >= *seq) {
             return None;
         }
         let lacks = |replica| {

@@ -9,6 +9,7 @@
 //! | `r` | the state is being replaced: nothing; [`crate::transfer`]'s, the log leaves it alone |
 //! | `u` | upgrade: the caller's bytes, what this node keeps about upgrades |
 //! | `v` | vote: the caller's bytes |
+//! | `z` | never stored: [`super::RaftLog::probe`] deletes this key |
 //!
 //! Frame: version (1 byte), CRC32C (u32, little-endian) over key, version and payload, payload. The key is
 //! summed too, so that a value in the wrong place is noticed. The bytes are pinned in `tests`.

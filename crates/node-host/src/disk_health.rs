@@ -1,0 +1,285 @@
+//! Runs the node's disk syncs, and detects a disk that has stopped completing them.
+//!
+//! - A sync never holds a worker thread for longer than [`WORKER_WAIT`].
+//! - Age is counted in timer ticks that the process has executed, so a frozen or starved process does not blame its disk.
+//! - A stall ends only when a sync completes in time, so a disk that is always too slow does not flap.
+
+use std::convert::Infallible;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::surroundings::Work;
+
+/// A disk is stalled once a sync has been outstanding for this long.
+pub const STALLED_AFTER: Duration = Duration::from_secs(5);
+const TICK: Duration = Duration::from_millis(250);
+/// Two ticks, because a sync can begin just before the first.
+const SLOW_AFTER: Duration = Duration::from_millis(500);
+const PROBE_AFTER: Duration = Duration::from_secs(3);
+const WORKER_WAIT: Duration = Duration::from_millis(2);
+
+/// The health of the node's disk. Clones share their state, and no query performs I/O.
+#[derive(Clone)]
+pub struct DiskHealth(Arc<Shared>);
+
+struct Shared {
+    work: Work,
+    syncs: Mutex<Syncs>,
+    is_slow: AtomicBool,
+    stall: watch::Sender<Option<Duration>>,
+}
+
+/// Points in time are sums of ticks.
+#[derive(Default)]
+struct Syncs {
+    now: Duration,
+    /// When each outstanding sync began, oldest first.
+    outstanding: Vec<Duration>,
+    last_completed: Duration,
+    last_latency: Duration,
+    stalled_since: Option<Duration>,
+}
+
+/// Keeps a sync listed as outstanding until dropped.
+struct Outstanding<'a> {
+    disk: &'a DiskHealth,
+    began: Duration,
+    timer: Instant,
+    is_complete: bool,
+}
+
+impl DiskHealth {
+    pub fn new(work: Work) -> Self {
+        DiskHealth(Arc::new(Shared {
+            work,
+            syncs: Mutex::default(),
+            is_slow: AtomicBool::new(false),
+            stall: watch::Sender::new(None),
+        }))
+    }
+
+    /// Runs `sync` on another thread. In a simulation, the sync first takes its simulated time.
+    pub async fn sync<T: Send + 'static>(
+        &self,
+        sync: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<T> {
+        let outstanding = self.begin();
+        if let Work::InLine { sync_after } = self.0.work {
+            tokio::time::sleep(sync_after()).await;
+        }
+        outstanding.complete(self.0.work.run(sync).await)
+    }
+
+    /// Like [`DiskHealth::sync`], but blocks the worker briefly, so that requests accumulate into a larger batch.
+    pub async fn sync_fast<T: Send + 'static>(
+        &self,
+        sync: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<T> {
+        if let Work::InLine { .. } = self.0.work {
+            return self.sync(sync).await;
+        }
+        let outstanding = self.begin();
+        let (done, result) = mpsc::sync_channel(1);
+        let task = tokio::task::spawn_blocking(move || done.send(sync()).is_ok());
+        if let Ok(value) = result.recv_timeout(WORKER_WAIT) {
+            return outstanding.complete(Ok(value));
+        }
+        task.await.map_err(io::Error::other)?;
+        outstanding.complete(result.try_recv().map_err(io::Error::other))
+    }
+
+    /// For rare syncs in synchronous code: blocks the calling task, while another thread takes over the worker's other tasks.
+    pub fn sync_here<T>(&self, sync: impl FnOnce() -> T) -> T {
+        // Proves no recovery, because the callee may have had nothing to write.
+        let _outstanding = self.begin();
+        self.0.work.run_here(sync)
+    }
+
+    /// Runs a call that may touch the disk. While the disk is slow, another thread takes over the worker's other tasks.
+    pub fn guard<T>(&self, call: impl FnOnce() -> T) -> T {
+        if self.is_slow() {
+            self.0.work.run_here(call)
+        } else {
+            call()
+        }
+    }
+
+    /// Whether the disk is stalled or a sync is overdue, so that other I/O may block too.
+    pub fn is_slow(&self) -> bool {
+        self.0.is_slow.load(Ordering::Relaxed)
+    }
+
+    /// While the disk is stalled, the time since the first stalled sync began.
+    pub fn stalled_for(&self) -> Option<Duration> {
+        self.is_slow().then(|| *self.0.stall.borrow())?
+    }
+
+    /// Follows [`DiskHealth::stalled_for`], which changes at every tick of a stall.
+    pub fn changes(&self) -> watch::Receiver<Option<Duration>> {
+        self.0.stall.subscribe()
+    }
+
+    /// Waits until the disk is stalled.
+    pub async fn stalled(&self) {
+        // Cannot fail, because `self` owns the sender.
+        let _ = self.changes().wait_for(Option::is_some).await;
+    }
+
+    /// How long the last sync took, up to [`STALLED_AFTER`].
+    pub fn latency(&self) -> Duration {
+        self.syncs().last_latency.min(STALLED_AFTER)
+    }
+
+    /// Waits until only an extra sync can reveal a stall, or the end of one.
+    pub async fn probe_due(&self) {
+        while !self.syncs().needs_probe() {
+            tokio::time::sleep(TICK).await;
+        }
+    }
+
+    /// Ages the outstanding syncs. Only one caller may run this at a time.
+    pub async fn keep_time(&self) -> Infallible {
+        loop {
+            tokio::time::sleep(TICK).await;
+            self.update(|syncs| syncs.now += TICK);
+        }
+    }
+
+    fn begin(&self) -> Outstanding<'_> {
+        let mut syncs = self.syncs();
+        let began = syncs.now;
+        syncs.outstanding.push(began);
+        Outstanding {
+            disk: self,
+            began,
+            timer: Instant::now(),
+            is_complete: false,
+        }
+    }
+
+    fn update(&self, change: impl FnOnce(&mut Syncs)) {
+        let mut syncs = self.syncs();
+        change(&mut syncs);
+        syncs.stalled_since = syncs.stalled_since.or(syncs.older_than(STALLED_AFTER));
+        let stall = syncs.stalled_since.map(|since| syncs.now - since);
+        let is_slow = stall.is_some() || syncs.older_than(SLOW_AFTER).is_some();
+        self.0.is_slow.store(is_slow, Ordering::Relaxed);
+        self.0
+            .stall
+            .send_if_modified(|known| std::mem::replace(known, stall) != stall);
+    }
+
+    fn syncs(&self) -> MutexGuard<'_, Syncs> {
+        self.0.syncs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Syncs {
+    /// When the oldest outstanding sync began, if that is at least `age` ago.
+    fn older_than(&self, age: Duration) -> Option<Duration> {
+        let oldest = self.outstanding.first().copied();
+        oldest.filter(|began| self.now - *began >= age)
+    }
+
+    fn needs_probe(&self) -> bool {
+        self.outstanding.is_empty()
+            && (self.stalled_since.is_some() || self.now - self.last_completed >= PROBE_AFTER)
+    }
+}
+
+impl Outstanding<'_> {
+    fn complete<T>(mut self, result: T) -> T {
+        self.is_complete = true;
+        drop(self);
+        result
+    }
+}
+
+impl Drop for Outstanding<'_> {
+    fn drop(&mut self) {
+        self.disk.update(|syncs| {
+            if let Ok(at) = syncs.outstanding.binary_search(&self.began) {
+                syncs.outstanding.remove(at);
+            }
+            if self.is_complete {
+                (syncs.last_completed, syncs.last_latency) = (syncs.now, self.timer.elapsed());
+                if syncs.now - self.began < STALLED_AFTER {
+                    syncs.stalled_since = None;
+                }
+            }
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{advance, sleep, timeout};
+
+    use super::*;
+
+    const MINUTE: Duration = Duration::from_secs(60);
+
+    fn disk(work: Work) -> DiskHealth {
+        let disk = DiskHealth::new(work);
+        let timed = disk.clone();
+        tokio::spawn(async move { timed.keep_time().await });
+        disk
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stall_begins_with_a_late_sync_and_ends_with_a_timely_one() {
+        let disk = disk(Work::Threads);
+        for (seconds, is_stalled) in [(4, false), (4, false), (6, true), (6, true), (4, false)] {
+            let sync = disk.begin();
+            sleep(Duration::from_secs(seconds)).await;
+            assert!(disk.is_slow());
+            sync.complete(());
+            assert_eq!(disk.stalled_for().is_some(), is_stalled);
+            assert_eq!(disk.is_slow(), is_stalled);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_frozen_process_does_not_blame_its_disk() {
+        let disk = disk(Work::Threads);
+        let _sync = disk.begin();
+        sleep(TICK).await;
+        advance(MINUTE).await;
+        sleep(TICK).await;
+        assert_eq!(disk.stalled_for(), None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_simulated_hang_is_a_stall_that_an_abandoned_sync_does_not_end() {
+        let disk = disk(Work::InLine {
+            sync_after: || MINUTE,
+        });
+        for patience in [2 * STALLED_AFTER, TICK] {
+            assert!(timeout(patience, disk.sync_fast(|| ())).await.is_err());
+            assert!(disk.stalled_for().is_some());
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_an_idle_disk_is_probed() {
+        let disk = disk(Work::Threads);
+        assert!(timeout(PROBE_AFTER / 2, disk.probe_due()).await.is_err());
+        assert!(timeout(PROBE_AFTER, disk.probe_due()).await.is_ok());
+        let _sync = disk.begin();
+        assert!(timeout(MINUTE, disk.probe_due()).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_fast_sync_that_hangs_releases_the_only_thread() {
+        let disk = DiskHealth::new(Work::Threads);
+        let (release, released) = mpsc::sync_channel(1);
+        let hanging = disk.sync_fast(move || released.recv_timeout(MINUTE));
+        let (synced, _) = tokio::join!(hanging, async { release.send(()) });
+        assert_eq!(synced.unwrap(), Ok(()));
+    }
+}
