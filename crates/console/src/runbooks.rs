@@ -24,6 +24,7 @@ const PAGES: &[(&str, &str)] = pages![
     "EntryQuarantined",
     "FeatureLevelBlocked",
     "FileDamaged",
+    "HealthUnknown",
     "HomeAway",
     "JoinWaits",
     "LagAboveObjective",

@@ -3,6 +3,7 @@
 //! | file | does |
 //! |---|---|
 //! | [`writing`] | keeps the archive up to date, when it is this region's [`turn`]; [`tending`] checks and prunes it |
+//! | [`writer_state`] | explains why the region in `backup.region` cannot write the archive |
 //! | [`hearing`] | knows up to when the writes of each region have arrived |
 //! | [`creating`] | makes and verifies backups |
 //! | [`seeding`] | has a region without data begin with an archive, as [`beginning`] decides |
@@ -15,6 +16,7 @@ pub mod jobs;
 mod seeding;
 mod tending;
 mod turn;
+mod writer_state;
 pub(crate) mod writing;
 
 use std::sync::atomic::AtomicBool;
@@ -30,6 +32,7 @@ use atoll_core::VersionVector;
 
 use self::hearing::Beats;
 use self::jobs::{Failure, Jobs};
+use self::writer_state::WriterState;
 use crate::node::LocalRegion;
 
 /// What a node keeps of backups and restores.
@@ -82,6 +85,10 @@ impl LocalRegion {
         let Some(settings) = self.backup_settings() else {
             return self.dropped_backup_status().filter(|_| leads);
         };
+        let no_writer = (leads && !writes && !self.backup_policy().any_region)
+            .then(|| WriterState::of(self, &settings))
+            .filter(|state| *state == WriterState::Removed)
+            .map(|state| state.advice(&settings, &self.identity.region));
         let written = self.backups.written();
         let written = (written.as_ref()).filter(|written| leads && written.url == settings.to);
         let own = written.filter(|_| writes);
@@ -94,7 +101,11 @@ impl LocalRegion {
             until: progress.map(|progress| progress.until),
             last: own.and_then(|written| Some(written.last.clone()?.0)),
             age_seconds: age.map(|age| age.as_secs_f64()),
-            problem: problems.into_iter().flatten().find_map(Clone::clone),
+            problem: problems
+                .into_iter()
+                .flatten()
+                .find_map(Clone::clone)
+                .or(no_writer),
         })
     }
 

@@ -1,5 +1,7 @@
-//! The whole store, asked from here: all regions at once, within two seconds, at most once a second for all who want to
+//! The whole store, asked from here: all regions at once, within four seconds, at most once a second for all who want to
 //! know. What is wrong with it is decided by [`atoll_api::diagnosis`].
+
+mod probe;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,6 +18,7 @@ use atoll_api::http::{
 use atoll_client::{ClientError, NodeClient};
 use atoll_core::RegionName;
 
+use self::probe::{is_up_from, probe};
 use crate::node::LocalRegion;
 
 /// What was found counts for so long.
@@ -72,7 +75,9 @@ impl LocalRegion {
             self.addresses_of(region)
         };
         let client = self.client_to(region);
-        let mut answers = statuses(&client, &addresses).await;
+        let is_link_up = || self.links().iter().any(|link| is_up_from(link, region));
+        let ask = |within| statuses(&client, &addresses, within);
+        let (mut answers, is_unresponsive) = probe(ask, is_link_up).await;
         if is_own {
             answers.insert(0, (self.me.address.clone(), Ok(self.status_with_chores())));
         }
@@ -87,6 +92,9 @@ impl LocalRegion {
             })
             .collect();
         let mut asked = Asked::sorted(region, answers);
+        if is_unresponsive && asked.0.fault.is_none() {
+            asked.0.fault = Some(fault::UNRESPONSIVE.to_owned());
+        }
         let Some(server) = asked.answering() else {
             return (asked.0, failing);
         };
@@ -123,7 +131,12 @@ pub(crate) async fn regions_statuses(inner: &LocalRegion) -> Vec<(RegionName, St
         .iter()
         .filter(|region| **region != inner.identity.region);
     let asked = others.map(async |region| {
-        let answers = statuses(&inner.client_to(region), &inner.addresses_of(region)).await;
+        let answers = statuses(
+            &inner.client_to(region),
+            &inner.addresses_of(region),
+            STATUS_WITHIN,
+        )
+        .await;
         let speaks = Asked::sorted(region, answers).0.status?;
         Some((region.clone(), speaks))
     });
@@ -253,9 +266,10 @@ impl Asked {
 async fn statuses(
     client: &NodeClient,
     addresses: &[String],
+    within: Duration,
 ) -> Vec<(String, Result<StatusWithChores, ClientError>)> {
     let answers = addresses.iter().map(async |address| {
-        let answer = fetch(client, address, "/v1/status", STATUS_WITHIN).await;
+        let answer = fetch(client, address, "/v1/status", within).await;
         (address.clone(), answer)
     });
     future::join_all(answers).await

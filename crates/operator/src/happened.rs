@@ -22,11 +22,12 @@ const FOUND_AFTER: SignedDuration = SignedDuration::from_secs(30);
 const START_GRACE: SignedDuration = SignedDuration::from_mins(3);
 
 /// Findings that a starting region causes.
-const START_SYMPTOMS: [Kind; 12] = [
+const START_SYMPTOMS: [Kind; 13] = [
     Kind::JoinWaits,
     Kind::VolumePending,
     Kind::LeaderMissing,
     Kind::RegionSilent,
+    Kind::HealthUnknown,
     Kind::HomeAway,
     Kind::NoMajority,
     Kind::RegionsCutOff,

@@ -64,6 +64,7 @@ impl Found {
                 let follows = [
                     LeaderMissing,
                     RegionSilent,
+                    Kind::HealthUnknown,
                     RegionsCutOff,
                     WritesStopped,
                     NodeDown,
@@ -77,6 +78,7 @@ impl Found {
                 (follows.contains(&other.kind) && is_near())
                     || (other.kind == NodeDown && other.subject == self.subject)
             }
+            Kind::HealthUnknown => other.kind == LagAboveObjective && is_near(),
             TwoStores | RegionLetGo => {
                 let follows = [
                     TwoStores,

@@ -46,9 +46,11 @@ kinds! {
     LeaderMissing,
     /// No node of a region answers, and no other region hears it.
     RegionSilent,
+    /// No region reports its status, or one region does not although its links are up.
+    HealthUnknown,
     /// A region was removed in its absence, and is still declared.
     RegionLetGo,
-    /// No home of a collection is a member: its keys take no writes.
+    /// A home region of a collection has failed, or none is a member: its keys reject writes.
     HomeAway,
     /// No region hears a majority: what the majority writes takes no writes.
     NoMajority,
@@ -80,7 +82,7 @@ kinds! {
     LinkPaused,
     /// A link lags more than the store is to.
     LagAboveObjective,
-    /// The archive cannot be written, has not caught up, or has lost objects.
+    /// The archive has no writer, cannot be written, has not caught up, or has lost objects.
     BackupBehind,
     /// A certificate is nearly over.
     CertificateExpiring,

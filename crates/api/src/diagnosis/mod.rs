@@ -11,8 +11,10 @@ mod links;
 mod members;
 mod nodes;
 mod regions;
+mod roles;
 #[cfg(test)]
 mod tests;
+mod unknown;
 mod views;
 mod world;
 
@@ -20,6 +22,7 @@ use crate::http::{Finding, Overview, StatusWithChores};
 
 pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
+pub use self::unknown::{is_unidentified, unreported};
 pub use self::views::{has_new_node, is_cut_off_from_more, may_be_of_a_start, together};
 use self::world::World;
 
@@ -89,6 +92,8 @@ pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     found.extend(nodes::look(&world));
     found.extend(links::look(&world));
     found.extend(collections::look(&world));
+    found.extend(unknown::look(overview, &world));
+    roles::add_consequences(&world, &mut found);
     // Findings of one kind stay in the order of regions.
     found.sort_by_key(|found| found.kind);
     // Only servers detect these kinds, and a newer server may report kinds that this version lacks.

@@ -442,3 +442,120 @@ fn a_collection_whose_homes_are_gone_is_named() {
     }
     check(&overview, &["HomeAway pages"]);
 }
+
+fn dead_address(server: &str) -> RegionOverview {
+    RegionOverview {
+        region: server.to_owned(),
+        server: server.to_owned(),
+        error: Some("connection refused".to_owned()),
+        ..RegionOverview::default()
+    }
+}
+
+#[test]
+fn a_store_that_does_not_respond_has_unknown_health() {
+    let mut overview = Overview::default();
+    overview.regions.push(dead_address("http://eu-0"));
+    let found = check(&overview, &["HealthUnknown http://eu-0"]);
+    assert_eq!(found[0].evidence, ["connection refused"]);
+}
+
+#[test]
+fn a_dead_address_is_unreported_but_is_not_a_failed_region() {
+    let mut overview = store();
+    overview.regions.push(dead_address("http://eu-1"));
+    check(&overview, &[]);
+    assert_eq!(unreported(&overview), ["http://eu-1"]);
+}
+
+#[test]
+fn an_unresponsive_region_is_named_unless_another_view_has_its_status() {
+    let mut no_route = store();
+    region(&mut no_route, "ap").status = None;
+    check(&no_route, &[]);
+    assert_eq!(unreported(&no_route), ["ap"]);
+    let mut hung = no_route.clone();
+    region(&mut hung, "ap").fault = Some(fault::UNRESPONSIVE.to_owned());
+    hung.findings = check(&hung, &["HealthUnknown ap"]);
+    assert_eq!(
+        together(vec![no_route, hung.clone()], &[], &[]).findings,
+        hung.findings
+    );
+    assert_eq!(together(vec![hung, store()], &[], &[]).findings, []);
+}
+
+fn archived_by(writer: &str, age_seconds: f64) -> Overview {
+    let mut overview = store();
+    let backup = json!({"settings": {"to": "s3://backups/shop", "region": writer}, "ageSeconds": age_seconds});
+    for name in REGIONS {
+        status_of(&mut overview, name).backup = serde_json::from_value(backup.clone()).unwrap();
+    }
+    overview
+}
+
+#[test]
+fn a_failed_archiving_region_is_one_finding_with_the_age_and_the_remedy() {
+    for (seconds, age) in [(20.0, "20 seconds old"), (1800.0, "30 minutes old")] {
+        let mut overview = archived_by("ap", seconds);
+        kill(&mut overview, "ap", 20.0);
+        let found = check(&overview, &["RegionSilent ap", "BackupBehind ap"]);
+        assert!(found[1].summary.contains(age), "{found:?}");
+        assert!(
+            found[1].remedies[0].contains("backup.region=eu --server http://eu-0,http://us-0`")
+        );
+        remove(&mut overview, &["ap:eu", "ap:us"], fault::LET_GO);
+        let found = check(
+            &overview,
+            &["RegionSilent ap", "RegionLetGo ap", "BackupBehind ap"],
+        );
+        assert!(found[2].summary.contains("ap was evicted"), "{found:?}");
+    }
+}
+
+#[test]
+fn backups_also_stop_without_a_quorum_a_membership_or_the_settings() {
+    let mut leaderless = archived_by("ap", 1.0);
+    status_of(&mut leaderless, "ap").leaderless_seconds = Some(40.0);
+    check(&leaderless, &["LeaderMissing ap", "BackupBehind ap"]);
+    check(&archived_by("sa", 40.0), &["BackupBehind sa"]);
+    let mut unaware = archived_by("ap", 1.0);
+    status_of(&mut unaware, "ap").backup = None;
+    let found = check(&unaware, &["BackupBehind ap"]);
+    assert!(found[0].summary.ends_with("is unknown"), "{found:?}");
+}
+
+#[test]
+fn a_restart_or_a_takeover_does_not_stop_backups() {
+    let mut overview = archived_by("ap", 30.0);
+    check(&overview, &[]);
+    kill(&mut overview, "ap", 2.0);
+    check(&overview, &[]);
+    kill(&mut overview, "ap", 300.0);
+    let backup = status_of(&mut overview, "us").backup.as_mut().unwrap();
+    backup.from = Some(crate::manifest::Moment::from_millis(1));
+    check(&overview, &["RegionSilent ap"]);
+}
+
+#[test]
+fn the_other_roles_of_a_failed_region_are_reported() {
+    for (when_away, expected) in [
+        ("Refuse", &["RegionSilent ap", "HomeAway pages"][..]),
+        ("WriteHere", &["RegionSilent ap"][..]),
+    ] {
+        let mut overview = store();
+        let writes = json!({"at": "Home", "whenAway": when_away});
+        let rules = json!({"definition": {"name": "pages", "type": "Counter", "min": 0, "writes": writes}, "homes": ["eu", "ap"]});
+        let level = json!({"now": 8, "next": 9, "waitingFor": ["ap"], "rollbackWindow": "1h"});
+        for name in REGIONS {
+            let status = status_of(&mut overview, name);
+            status.collections[0].rules = serde_json::from_value(rules.clone()).unwrap();
+            status.level = serde_json::from_value(level.clone()).unwrap();
+        }
+        check(&overview, &[]);
+        kill(&mut overview, "ap", 60.0);
+        let evidence = check(&overview, expected)[0].evidence.join("; ");
+        for role in ["garbage collection", "escrow share", "feature level 9"] {
+            assert!(evidence.contains(role), "{evidence}");
+        }
+    }
+}

@@ -6,7 +6,7 @@ use crate::http::{Finding, Overview, PendingPod, RegionOverview};
 /// After a start, names are known late and links are dialled again: on Kubernetes for up to half a minute.
 const START_SECONDS: f64 = 45.0;
 
-/// Of two views of a region, the one counts that got an answer from it. Regions come in the `order` given, then the others.
+/// Of two views of a region, the more informative one is used. Regions come in the `order` given, then the others.
 #[must_use]
 pub fn together(views: Vec<Overview>, order: &[String], pending: &[PendingPod]) -> Overview {
     let mut whole = Overview {
@@ -17,7 +17,7 @@ pub fn together(views: Vec<Overview>, order: &[String], pending: &[PendingPod]) 
         for region in view.regions {
             let mut known = whole.regions.iter_mut();
             match known.find(|known| known.region == region.region) {
-                Some(known) if known.status.is_none() && region.status.is_some() => *known = region,
+                Some(known) if information(&region) > information(known) => *known = region,
                 Some(_) => {}
                 None => whole.regions.push(region),
             }
@@ -32,6 +32,15 @@ pub fn together(views: Vec<Overview>, order: &[String], pending: &[PendingPod]) 
         .sort_by_key(|region| place(region).unwrap_or(usize::MAX));
     whole.findings = diagnose(&whole);
     whole
+}
+
+/// Ranks the views of a region: a complete response, a partial one, a known cause of failure, and nothing.
+fn information(region: &RegionOverview) -> u8 {
+    match &region.status {
+        Some(_) if region.error.is_none() => 3,
+        Some(_) => 2,
+        None => u8::from(region.fault.is_some()),
+    }
 }
 
 /// Whether a node has started so recently that others may not have found it yet.
@@ -60,6 +69,9 @@ pub fn may_be_of_a_start(finding: &Finding) -> bool {
         LinkDown,
         LagAboveObjective,
         CollectionsDiffer,
+        Kind::HealthUnknown,
+        Kind::HomeAway,
+        Kind::BackupBehind,
     ];
     passing.iter().any(|kind| kind.as_str() == finding.name)
         && finding

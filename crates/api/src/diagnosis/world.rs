@@ -23,7 +23,7 @@ impl<'a> World<'a> {
             status.is_some_and(|status| status.state == Some(MemberState::Retired))
         };
         let regions = self.overview.regions.iter();
-        regions.filter(move |region| !is_retired(region))
+        regions.filter(move |region| !is_retired(region) && !super::is_unidentified(region))
     }
 
     pub(super) fn pending(&self) -> impl Iterator<Item = &'a PendingPod> {

@@ -106,6 +106,8 @@ pub mod fault {
     pub const LET_GO: &str = "let-go";
     /// And it has removed the link's target in turn.
     pub const TWO_STORES: &str = "two-stores";
+    /// The region keeps failing status requests, although the link from the region is up.
+    pub const UNRESPONSIVE: &str = "unresponsive";
     /// An entry that cannot be read.
     pub const QUARANTINED: &str = "quarantined";
 }

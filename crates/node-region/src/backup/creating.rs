@@ -8,6 +8,7 @@ use atoll_api::manifest::ArchiveUrl;
 use atoll_archive::{BackedUp, Traffic};
 
 use super::jobs::{Failure, Kind};
+use super::writer_state::WriterState;
 use super::writing::{HEARD_WITHIN, Named};
 use crate::node::LocalRegion;
 
@@ -34,9 +35,8 @@ pub fn create(
     inner.job(Kind::Backup, request.name.clone(), asked, |job| {
         let settings = inner.backup_settings();
         if let Some(settings) = settings.filter(|s| s.to == url && inner.own_archive().is_none()) {
-            let region = settings.region;
             let detail =
-                format!("region {region} writes the archive; send the request to that region");
+                WriterState::of(inner, &settings).advice(&settings, &inner.identity.region);
             return Err(Failure::new(Reason::WrongState, detail));
         }
         let (inner, traffic) = (Arc::clone(inner), Arc::clone(&job.traffic));

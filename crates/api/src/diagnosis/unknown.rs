@@ -1,0 +1,61 @@
+//! Finds regions whose health cannot be determined.
+//!
+//! A missing status alone is no finding, because the region may be restarting. It is no sign of health either: callers must
+//! check [`unreported`] before they call a store healthy.
+
+use crate::http::{Overview, RegionOverview, fault};
+
+use super::world::World;
+use super::{Found, Kind, Subject};
+
+pub(super) fn look(overview: &Overview, world: &World<'_>) -> Vec<Found> {
+    let regions = &overview.regions;
+    if !regions.is_empty() && regions.iter().all(|region| region.status.is_none()) {
+        return vec![no_response(regions)];
+    }
+    world.regions().filter_map(unresponsive).collect()
+}
+
+/// The regions and addresses whose response is missing or incomplete.
+#[must_use]
+pub fn unreported(overview: &Overview) -> Vec<String> {
+    let regions = overview.regions.iter();
+    regions
+        .filter(|region| region.status.is_none() || region.error.is_some())
+        .map(|region| region.region.clone())
+        .collect()
+}
+
+/// Whether an entry stands for an address that did not respond, so that its region is unknown.
+#[must_use]
+pub fn is_unidentified(region: &RegionOverview) -> bool {
+    region.status.is_none() && region.region == region.server
+}
+
+fn no_response(regions: &[RegionOverview]) -> Found {
+    let names = regions.iter().map(|region| region.region.clone()).collect();
+    let summary = "the health of the store is unknown: no region reported its status";
+    Found::new(Kind::HealthUnknown, Subject::Regions(names), summary)
+        .seen(regions.iter().filter_map(|region| region.error.clone()))
+        .remedy("check the address, your credentials, and that the nodes are running")
+        .remedy("other regions may still be available: pass their addresses with --server")
+}
+
+fn unresponsive(region: &RegionOverview) -> Option<Found> {
+    if region.fault.as_deref() != Some(fault::UNRESPONSIVE) {
+        return None;
+    }
+    let name = &region.region;
+    let summary = format!(
+        "the health of {name} is unknown: its replication link is up, but its nodes do not report their status"
+    );
+    let found = Found::new(
+        Kind::HealthUnknown,
+        Subject::Regions(vec![name.clone()]),
+        summary,
+    );
+    Some(found.seen(region.error.clone()).remedy(format!(
+        "check the nodes of {name} for a hung disk, overloaded CPUs or a saturated network, and restart any node that is stuck: {}",
+        region.server
+    )))
+}
