@@ -68,7 +68,8 @@ pub enum MembersRefused {
     )]
     Leaderless { region: String, seconds: u64 },
     #[error(
-        "{lost} entries of {region} would be lost: the region announced {announced}, and other regions have {held}; to \
+        "the total loss is unknown, because {region} may have acknowledged writes that it never reported. In addition to any such \
+         writes, {lost} entries of {region} would be lost: the region announced {announced}, and other regions have {held}; to \
          accept the loss, repeat with lost={lost}"
     )]
     LostNotConfirmed {

@@ -4,7 +4,7 @@ use axum::extract::Request;
 use http::StatusCode;
 
 use atoll_api::compat::Document;
-use atoll_api::http::{Reason, RemoveQuery, TopologyDeclaration};
+use atoll_api::http::{Reason, RemovalReport, RemoveQuery, TopologyDeclaration};
 use atoll_core::member::ChangeRefused;
 use atoll_store::region::NotChanged;
 
@@ -44,7 +44,7 @@ pub(crate) async fn remove_region(http: V1, request: Request) -> Answer {
         .remove(&name, force, lost)
         .await
         .map_err(refusal)?;
-    reply::json(StatusCode::OK, &removed)
+    reply::json(StatusCode::OK, &RemovalReport::from(removed))
 }
 
 pub(crate) async fn get_topology(http: V1, request: Request) -> Answer {

@@ -276,7 +276,7 @@ fn away_or_back(observed: &Observed, region: &RegionName) -> Option<Happening> {
         && said.map_or(has_volumes, |said| said.state == Some(MemberState::Active))
     {
         let note = format!(
-            "region {region} was evicted and the store continues without it; keep its volumes, so that the region can rejoin automatically with its unreplicated writes"
+            "region {region} was evicted and the store continues without it; the number of its unreplicated writes is unknown, so keep its volumes: the region can then rejoin automatically with those writes"
         );
         return Some(warning("RegionLetGo", note, about));
     }

@@ -36,7 +36,7 @@ fn let_go(link: &LinkStatus) -> Found {
             );
     }
     let summary = format!(
-        "{from} was evicted: the store continues without the region and is missing its latest writes"
+        "{from} was evicted: the store continues without the region and may be missing an unknown number of its latest writes"
     );
     Found::new(
         Kind::RegionLetGo,

@@ -145,7 +145,7 @@ fn lost(world: &World<'_>, region: &RegionOverview) -> Option<Found> {
     };
     Some(found.remedy(format!(
         "if the disks are lost, `atoll region remove {name} --force --region {}` reports how many entries exist only on {} and \
-         discards them; the region then rejoins with the other regions' data",
+         discards them, but cannot count entries that were only on the lost disks; the region then rejoins with the other regions' data",
         other.region, status.node
     )))
 }

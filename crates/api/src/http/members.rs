@@ -138,7 +138,7 @@ pub struct RemoveQuery {
     pub lost: Option<u64>,
 }
 
-/// Answer of `DELETE /v1/regions/{name}`.
+/// The result of a forced removal. [`RemovalReport`] is the whole response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Removed {
@@ -148,10 +148,54 @@ pub struct Removed {
     pub replica: String,
     /// Its last sequence that counts.
     pub last: u64,
-    /// How many of its entries are known to be lost.
+    /// How many of its entries are known to be lost. Writes that the region never reported are not counted.
     pub lost: u64,
     /// Members that did not answer: what they hold of it was taken from what was last heard of them.
     pub unheard: Vec<String>,
+}
+
+/// Response of `DELETE /v1/regions/{name}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RemovalReport {
+    /// What the reachable regions know.
+    #[serde(flatten)]
+    pub removed: Removed,
+    /// Whether `lost` is the total loss. Always false, because only a Raft quorum of the removed region could confirm that.
+    #[serde(default)]
+    pub lost_is_exact: bool,
+    /// What is known and what is not, in words.
+    #[serde(default)]
+    pub detail: String,
+}
+
+impl From<Removed> for RemovalReport {
+    fn from(removed: Removed) -> Self {
+        let Removed {
+            region,
+            replica: _,
+            last,
+            lost,
+            unheard,
+        } = &removed;
+        let mut detail = format!(
+            "The total loss is unknown: {region} may have acknowledged writes that it never reported, so keep its disks. \
+             The store has {last} of the {} log entries that {region} is known to have written.",
+            last.saturating_add(*lost)
+        );
+        if !unheard.is_empty() {
+            detail.push_str(&format!(
+                " These numbers use the last known state of {}, which did not respond.",
+                unheard.join(", ")
+            ));
+        }
+        RemovalReport {
+            removed,
+            lost_is_exact: false,
+            detail,
+        }
+    }
 }
 
 /// Body of `PUT /v1/topology`.

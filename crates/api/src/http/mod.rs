@@ -57,8 +57,8 @@ pub use keys::{KeyItem, KeyRef, ReadAnswer, ReadItem, ReadQuery, ReadRequest, Si
 pub use level::LevelStatus;
 pub use listing::{DeletedKeys, ListPage, ListQuery};
 pub use members::{
-    DrainProgress, DrainWait, JoinProgress, MemberList, MemberState, MemberStatus, RemoveQuery,
-    Removed, TopologyDeclaration, TopologyPlan, TopologyRegion, TopologyStatus,
+    DrainProgress, DrainWait, JoinProgress, MemberList, MemberState, MemberStatus, RemovalReport,
+    RemoveQuery, Removed, TopologyDeclaration, TopologyPlan, TopologyRegion, TopologyStatus,
 };
 pub use nodes::{NodeAddress, NodeList, NodeRole, NodeStatus, NodesChanging};
 pub use operations::{Add, Increment, Operations, Remove};

@@ -128,7 +128,8 @@ fn removed() -> Shape {
         ("lost", integer()),
         ("unheard", list(&text())),
     ];
-    ("Removed", required, vec![])
+    let optional = vec![("lostIsExact", flag()), ("detail", text())];
+    ("Removed", required, optional)
 }
 
 /// As in a GeoStore.

@@ -189,7 +189,7 @@ pub(crate) fn all() -> Value {
             "lost",
             "lost",
             json!({ "type": "integer", "minimum": 0 }),
-            "The number of log entries that will be lost, as reported by the rejected request.",
+            "The number of log entries that are known to be lost, as reported by the rejected request.",
         ),
         (
             "state",

@@ -681,7 +681,7 @@ fn every_shape_is_on_the_wire_as_promised() {
         "JoinProgress": check("JoinProgress", &joining()),
         "DrainProgress": check("DrainProgress", &draining()),
         "DrainWait": check("DrainWait", &draining().waiting_for[0]),
-        "Removed": check("Removed", &Removed { region: "eu".into(), replica: "000000000000002a".into(), last: 7, lost: 2, unheard: vec!["us".into()] }),
+        "Removed": check("Removed", &RemovalReport::from(Removed { region: "eu".into(), replica: "000000000000002a".into(), last: 7, lost: 2, unheard: vec!["us".into()] })),
         "TopologyDeclaration": check("TopologyDeclaration", &topology()),
         "TopologyRegion": check("TopologyRegion", &topology().regions[0]),
         "TopologyPlan": check("TopologyPlan", &TopologyPlan { revision: 2, steps: vec!["drop eu:us".into()] }),

@@ -1,6 +1,8 @@
 //! `atoll region`: who the members of the store are; letting one leave; removing one that is dead.
 
-use atoll_api::http::{MemberList, MemberState, MemberStatus, Overview, RecoveryPhase};
+use atoll_api::http::{
+    MemberList, MemberState, MemberStatus, Overview, RecoveryPhase, RemovalReport,
+};
 use clap::{Args, Subcommand};
 
 use crate::drain::{progress, retired};
@@ -38,7 +40,7 @@ enum Order {
         /// Confirm that the region has failed permanently and cannot be drained
         #[arg(long, required = true)]
         force: bool,
-        /// Confirm the number of log entries that will be lost. Run the command without this option to see the number
+        /// Confirm the number of log entries that are known to be lost; the real loss can be higher. Run the command without this option to see the number
         #[arg(long, value_name = "NUMBER")]
         lost: Option<u64>,
         /// Proceed even from the minority side of a network partition, which causes a split brain
@@ -91,13 +93,9 @@ impl RegionCommand {
                 if !from_minority {
                     check_side(target, &client.status().await?.region, &name).await?;
                 }
-                let removed = client.remove_region(&name, lost).await?;
-                output::show(target.format(), &removed, |removed| {
-                    format!(
-                        "{} is removed. Lost from its log: {}.",
-                        removed.region,
-                        wording::counted(removed.lost, "entry", "entries")
-                    )
+                let report = RemovalReport::from(client.remove_region(&name, lost).await?);
+                output::show(target.format(), &report, |report| {
+                    format!("{} is removed. {}", report.removed.region, report.detail)
                 })
             }
         }

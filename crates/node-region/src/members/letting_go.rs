@@ -75,7 +75,12 @@ async fn remove(
     match inner.remove_unasked(&member, may_answer).await {
         Some(entries_only_there) => {
             let member = inner.published.catalog().regions.shown(member.replica);
-            tracing::warn!(member, why, entries_only_there, "region evicted");
+            tracing::warn!(
+                member,
+                why,
+                entries_only_there,
+                "region evicted; the total number of its unreplicated writes is unknown"
+            );
         }
         None => tokio::time::sleep(TRIED_AGAIN_AFTER).await,
     }

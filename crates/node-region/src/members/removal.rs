@@ -121,6 +121,12 @@ impl LocalRegion {
         found.check(&region, lost)?;
         self.change_member(replica, MemberState::Retired, found.remains.held)
             .await?;
+        tracing::warn!(
+            member = region,
+            known_lost = found.remains.lost(),
+            unreachable = ?found.unheard,
+            "region force-removed; the total number of its unreplicated writes is unknown"
+        );
         Ok(Removed {
             region,
             replica: replica.to_string(),

@@ -53,7 +53,7 @@ fn of_region(world: &World<'_>, by: Option<&RegionName>, region: &RegionName) ->
                 ConditionReason::RegionHoldsData,
                 format!(
                     "region {region} cannot be drained: it is unreachable and may have unreplicated writes. Bring it back online, or run `atoll \
-                     region remove {region} --force`, which reports the data that would be lost"
+                     region remove {region} --force`, which reports the known loss (writes that the region never reported cannot be counted)"
                 ),
             )
         }

@@ -30,7 +30,7 @@ fn told(world: &World<'_>, region: &RegionName, said: &NodeReport) -> String {
     match other {
         Some((other, _)) => format!(
             "{what}. Reattach the old volumes if they still exist (`kubectl get pv`). Otherwise run `kubectl atoll region remove {region} \
-             --force --region {other}`, which first reports the data that would be lost; the region then rejoins with the other regions' \
+             --force --region {other}`, which first reports the known loss (writes that the region never reported cannot be counted); the region then rejoins with the other regions' \
              data"
         ),
         None => format!(

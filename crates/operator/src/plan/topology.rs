@@ -89,7 +89,7 @@ fn joining(world: &World<'_>) -> Option<Next> {
                 ConditionReason::RegionHoldsData,
                 format!(
                     "region {name} restarted without its volumes and cannot join until its old incarnation is removed: run `atoll region remove \
-                     {former} --force`, which reports the data that would be lost"
+                     {former} --force`, which reports the known loss (writes that the region never reported cannot be counted)"
                 ),
             ));
         }
