@@ -54,7 +54,9 @@ pub(crate) async fn completed(
                         failure.more_help(format!("progress before the error: {done}"))
                     }));
             }
-            Err(error) if losses == LOSSES_MAX => break Err(ClientError::into(error)),
+            Err(error) if losses == LOSSES_MAX || !may_follow_election(&error) => {
+                break Err(ClientError::into(error));
+            }
             Ok(_) | Err(_) => losses += 1,
         }
         tokio::time::sleep(ASKED_EVERY * (1 + losses)).await;
@@ -62,4 +64,9 @@ pub(crate) async fn completed(
     };
     bar.finish_and_clear();
     end
+}
+
+/// A new leader can reject a job until it has taken over. The client has already retried other errors until the timeout.
+fn may_follow_election(error: &ClientError) -> bool {
+    error.reason() == Some(Reason::WrongState)
 }

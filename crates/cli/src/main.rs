@@ -8,7 +8,7 @@
 //! - `overview`: all regions as one answer; `findings` and `runbooks`: what is wrong with them, in words
 //! - `input`: all that people hand in, as text; `transfer`: files in and out
 //! - `output`, `listing`, `wording`, `failure`: all that people see; `json`, `yaml`: values as they were written
-//! - `job`: waits for a backup or a restore
+//! - `job`: waits for a backup or a restore; `retry`: waits for temporary errors to clear
 //! - `logging`: what nodes and the operator log
 
 mod arguments;
@@ -35,6 +35,7 @@ mod output;
 mod overview;
 mod progress;
 mod report;
+mod retry;
 mod target;
 mod transfer;
 mod verify;

@@ -11,38 +11,53 @@ use futures_util::future;
 use crate::failure::Failure;
 use crate::target::Place;
 
-/// A node asks the others for two seconds; the rest is for the way there.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// A node asks the others for up to four seconds; the rest is for the way there.
+const ANSWER_WITHIN: Duration = Duration::from_secs(7);
 
-/// Asks every server at hand for the whole store, and puts the answers together.
+/// Asks every server at hand for the whole store, and puts the answers together. Waits for temporary errors to clear only if
+/// no server has anything to report.
 pub(crate) async fn ask(places: &[Place], pending: &[PendingPod]) -> Overview {
-    let answers = future::join_all(places.iter().map(ask_one)).await;
+    let mut answers = future::join_all(places.iter().map(ask_one)).await;
+    let waits: Vec<_> = places
+        .iter()
+        .zip(&answers)
+        .filter(|(_, answer)| {
+            answer
+                .as_ref()
+                .is_err_and(ClientError::is_retryable_rejection)
+        })
+        .map(|(place, _)| Box::pin(place.client.overview()))
+        .collect();
+    let should_wait = !waits.is_empty() && pending.is_empty() && answers.iter().all(Result::is_err);
+    if should_wait && future::select_ok(waits).await.is_ok() {
+        answers = future::join_all(places.iter().map(ask_one)).await;
+    }
+    let views = places.iter().zip(answers).map(|(place, answer)| {
+        answer.unwrap_or_else(|error| {
+            of_one(RegionOverview {
+                region: place.name(),
+                server: place.client.server().to_owned(),
+                error: Some(error.to_string()),
+                ..RegionOverview::default()
+            })
+        })
+    });
     diagnosis::together(
-        answers,
+        views.collect(),
         &Vec::from_iter(places.iter().map(Place::name)),
         pending,
     )
 }
 
-async fn ask_one(place: &Place) -> Overview {
-    let client = &place.client;
-    let silent = |error: String| {
-        of_one(RegionOverview {
-            region: place.name(),
+async fn ask_one(place: &Place) -> Result<Overview, ClientError> {
+    let client = place.client.without_waiting();
+    let answer = tokio::time::timeout(ANSWER_WITHIN, asked(&client)).await;
+    answer.unwrap_or_else(|_| {
+        Err(ClientError::Timeout {
             server: client.server().to_owned(),
-            error: Some(error),
-            ..RegionOverview::default()
+            timeout: ANSWER_WITHIN,
         })
-    };
-    match tokio::time::timeout(ANSWER_WITHIN, asked(client)).await {
-        Ok(Ok(overview)) => overview,
-        Ok(Err(error)) => silent(error.to_string()),
-        Err(_) => silent(format!(
-            "{} did not respond within {} s",
-            client.server(),
-            ANSWER_WITHIN.as_secs()
-        )),
-    }
+    })
 }
 
 fn of_one(region: RegionOverview) -> Overview {
@@ -85,27 +100,24 @@ pub(crate) fn check(overview: &Overview) -> Result<(), Failure> {
             0 => String::new(),
             more => format!(", and {more} more"),
         };
-        return Err(Failure::new(format!(
-            "the store is unhealthy: {} {}{more}",
-            first.name, first.subject
-        ))
-        .help(format!(
-            "run `atoll doctor explain {}` to read the runbook",
-            first.name
-        )));
+        let state = if first.name == diagnosis::Kind::HealthUnknown.as_str() {
+            "the health of the store is unknown"
+        } else {
+            "the store is unhealthy"
+        };
+        return Err(
+            Failure::new(format!("{state}: {} {}{more}", first.name, first.subject)).help(format!(
+                "run `atoll doctor explain {}` to read the runbook",
+                first.name
+            )),
+        );
     }
     check_answers(overview)
 }
 
 /// Fails when a region did not say all that it was asked, after the others were shown.
 pub(crate) fn check_answers(overview: &Overview) -> Result<(), Failure> {
-    let silent: Vec<_> = overview
-        .regions
-        .iter()
-        .filter(|region| region.error.is_some())
-        .map(|region| region.region.as_str())
-        .collect();
-    match silent.as_slice() {
+    match diagnosis::unreported(overview).as_slice() {
         [] => Ok(()),
         silent => Err(Failure::new(format!(
             "missing or incomplete response from {}",

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use atoll_api::access::SignIn;
 use atoll_api::http::{PendingPod, RegionOverview};
+use atoll_api::manifest::TimeSpan;
 use atoll_client::{Client, Dialer, Settings};
 use clap::Args;
 use futures_util::future;
@@ -14,6 +15,7 @@ use crate::dev::control::{self, DevStore};
 use crate::failure::Failure;
 use crate::output::Format;
 use crate::overview;
+use crate::retry::{self, Candidates};
 
 /// Where `--help` lists the flags that most commands have: after a command's own.
 pub(crate) const GENERAL: &str = "General options";
@@ -84,6 +86,10 @@ pub(crate) struct Shown {
         global = true
     )]
     pub(crate) output: Format,
+    /// How long to retry a request after a temporary error. Default: 30s
+    // Some commands declare their own `timeout` of the same type, whose value clap also stores here.
+    #[arg(long, value_name = "TIME", global = true)]
+    timeout: Option<TimeSpan>,
 }
 
 /// One server, and the region's name as far as it is known without asking.
@@ -166,11 +172,13 @@ impl TargetArguments {
     pub(crate) async fn client_of(&self, wanted: &str) -> Result<Client, Failure> {
         let mut known = Vec::new();
         let places = self.places()?;
-        for place in places.clone() {
-            let region = match place.region {
+        let mut candidates = Candidates::of(&places);
+        while let Some((place, client)) = candidates.pop() {
+            let region = match place.region.clone() {
                 Some(region) => region,
-                None => match place.client.status().await {
+                None => match client.status().await {
                     Ok(status) => status.region,
+                    Err(error) if candidates.defer(&place, &error) => continue,
                     Err(error) => {
                         known.push(error.to_string());
                         continue;
@@ -222,7 +230,10 @@ impl TargetArguments {
         let dialer = self.dialer()?;
         let place = |region: RegionOverview| {
             Ok(Place {
-                client: self.connect(&region.server, dialer.clone())?,
+                client: retry::until(
+                    self.shown.timeout,
+                    self.connect(&region.server, dialer.clone())?,
+                ),
                 region: Some(region.region),
             })
         };
@@ -231,6 +242,18 @@ impl TargetArguments {
 
     /// All servers at hand, without asking any of them.
     pub(crate) fn places(&self) -> Result<Vec<Place>, Failure> {
+        let retrying = |place: Place| Place {
+            region: place.region,
+            client: retry::until(self.shown.timeout, place.client),
+        };
+        Ok(self
+            .configured_places()?
+            .into_iter()
+            .map(retrying)
+            .collect())
+    }
+
+    fn configured_places(&self) -> Result<Vec<Place>, Failure> {
         if let Some(found) = &self.found {
             return Ok(found.clone());
         }
@@ -321,4 +344,27 @@ impl TargetArguments {
 fn nowhere() -> Failure {
     Failure::usage("no server specified, and no dev store is running on this machine")
         .help("start a store with `atoll dev`, or specify a server with --server or ATOLL_SERVER")
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser as _;
+
+    use super::*;
+    use crate::arguments::Arguments;
+
+    #[test]
+    fn the_timeout_of_any_command_limits_its_retries() {
+        for line in [
+            "atoll list pages --timeout 7s",
+            "atoll get pages a --timeout 7s",
+            "atoll put pages a 1 --timeout 7s",
+            "atoll verify --timeout 7s",
+            "atoll --timeout 7s verify",
+            "atoll backup create --timeout 7s",
+        ] {
+            let target = Arguments::try_parse_from(line.split(' ')).unwrap().target;
+            assert_eq!(target.shown.timeout, Some(TimeSpan::from_secs(7)), "{line}");
+        }
+    }
 }

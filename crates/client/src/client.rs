@@ -32,6 +32,7 @@ use crate::resend::Resends;
 use crate::session::Session;
 use crate::stranded::stranded;
 use crate::tls::Protocols;
+use crate::waiting::Waiting;
 
 /// Connections kept open while nobody uses them.
 const IDLE_CONNECTIONS_MAX: usize = 256;
@@ -100,6 +101,7 @@ pub struct Client {
     pub(crate) sessions: Arc<[Session]>,
     pub(crate) unknown: Arc<Mutex<Unknown>>,
     pub(crate) rejects_unknown_values: bool,
+    pub(crate) waiting: Option<Arc<Waiting>>,
 }
 
 impl Client {
@@ -198,6 +200,7 @@ impl Client {
             sessions,
             unknown: Arc::default(),
             rejects_unknown_values: false,
+            waiting: None,
         })
     }
 
@@ -347,7 +350,13 @@ impl Client {
             told,
         };
         let next = attempts.next(&error, trial.is_repeatable, made, rand::random());
-        let Some(pause) = next else {
+        let waiting = self.waiting.as_ref();
+        let extended = waiting.and_then(|waiting| waiting.next(&error, trial.is_repeatable, made));
+        let Some(pause) = next.or(extended) else {
+            // A rejection says that nothing was written, which an earlier attempt may have made untrue.
+            if waiting.is_some() && error.is_retryable_rejection() {
+                return Err(trial.open.take().unwrap_or(error));
+            }
             return Err(trial.end_with(error));
         };
         if error.leaves_open() {
@@ -389,6 +398,9 @@ impl Client {
             return Err(too_slow(server, head_timeout).into());
         };
         let response = sent?;
+        if let Some(waiting) = &self.waiting {
+            waiting.note_response();
+        }
         if response.headers().contains_key(header::FOLLOWER) {
             self.servers.look_for_leader(place);
         }

@@ -48,6 +48,7 @@ mod session;
 mod stranded;
 mod texts;
 pub mod tls;
+mod waiting;
 #[cfg(feature = "web")]
 mod web;
 

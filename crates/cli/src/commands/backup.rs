@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use atoll_api::http::{ArchiveContents, BackupRequest, Job, JobOptions, JobState};
+use atoll_api::diagnosis::PATIENCE_SECONDS;
+use atoll_api::http::{ArchiveContents, BackupRequest, Job, JobOptions, JobState, Status};
 use atoll_api::manifest::{ArchiveUrl, BackupName, BackupSettings};
 use atoll_archive::{Archive, ArchiveError, Traffic, Variables};
 use atoll_client::Client;
@@ -101,7 +102,18 @@ async fn writer(target: &TargetArguments) -> Result<Client, Failure> {
         return Ok(client);
     };
     let regions = client.overview().await?.regions;
-    let answering = || regions.iter().filter_map(|region| region.status.as_ref());
+    // A region without a leader could only reject the request, while this one explains how to move the backups.
+    let can_write = |status: &&Status| {
+        status
+            .leaderless_seconds
+            .is_none_or(|seconds| seconds < PATIENCE_SECONDS)
+    };
+    let answering = || {
+        regions
+            .iter()
+            .filter_map(|region| region.status.as_ref())
+            .filter(can_write)
+    };
     let writing =
         answering().find(|status| status.backup.as_ref().is_some_and(|b| b.from.is_some()));
     match writing.or(answering().find(|status| status.region == backup.settings.region.as_str())) {

@@ -30,7 +30,7 @@ pub(crate) struct WriteArguments {
     /// Idempotency key: a write that is retried with the same key is applied only once
     #[arg(long, value_name = "KEY")]
     idempotency_key: Option<String>,
-    /// How long the server waits for a session, a context or a write concern
+    /// How long the server waits for a session, a context or a write concern, and how long to retry temporary errors
     #[arg(long, value_name = "TIME")]
     timeout: Option<TimeSpan>,
 }

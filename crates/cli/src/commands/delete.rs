@@ -32,7 +32,11 @@ impl DeleteCommand {
             let receipt = client.delete(&self.collection, &key, &options).await?;
             return conditions::show_receipt(target, &receipt);
         };
-        if options != WriteOptions::default() {
+        let allowed = WriteOptions {
+            timeout: options.timeout,
+            ..WriteOptions::default()
+        };
+        if options != allowed {
             return Err(Failure::usage(
                 "--prefix cannot be combined with write options, such as conditions, a context or a write concern",
             ));

@@ -33,7 +33,10 @@ impl DoctorCommand {
         let errors = Vec::from_iter(super::status::errors(&overview));
         output::show(target.format(), &overview.findings, |found| {
             match found.len() {
-                0 if !errors.is_empty() => errors.join("\n"),
+                0 if overview::check_answers(&overview).is_err() => format!(
+                    "? The health of the store is unknown.\n{}",
+                    errors.join("\n")
+                ),
                 0 => {
                     let answering = overview.regions.iter().filter(|r| r.status.is_some());
                     format!(

@@ -9,6 +9,7 @@ use atoll_client::{Client, ClientError, WriteOptions};
 
 use crate::failure::Failure;
 use crate::output;
+use crate::retry::Candidates;
 use crate::target::TargetArguments;
 
 const WAITS: Duration = Duration::from_secs(5);
@@ -40,21 +41,22 @@ pub(super) async fn change(
         ..WriteOptions::default()
     };
     let mut first_failure = None;
-    for place in target.regions().await? {
+    let mut candidates = Candidates::of(&target.regions().await?);
+    while let Some((place, client)) = candidates.pop() {
         // Before: the caller may be taking their own rights.
-        let members = place
-            .client
+        let members = client
             .members()
             .await
             .map(|list| list.members)
             .unwrap_or_default();
-        let mut seen_by = match make(&place.client, &options).await {
+        let mut seen_by = match make(&client, &options).await {
             Ok(receipt) => receipt.seen_by.unwrap_or_default(),
             Err(ClientError::Refused(problem))
                 if problem.reason() == Some(Reason::WriteConcernTimeout) =>
             {
                 problem.seen_by.unwrap_or_default()
             }
+            Err(error) if candidates.defer(&place, &error) => continue,
             Err(error) if is_of_the_region(&error) => {
                 first_failure.get_or_insert(error);
                 continue;
@@ -91,12 +93,10 @@ pub(super) async fn change(
 
 /// Whether nothing was written, and another region may do better.
 fn is_of_the_region(error: &ClientError) -> bool {
-    use Reason::{ClockSkew, DiskFull, Draining, Joining, NoLeader, RolledBack, WrongState};
+    use Reason::{DiskFull, RolledBack, WrongState};
     error.is_unsent()
-        || matches!(
-            error.reason(),
-            Some(ClockSkew | DiskFull | Draining | Joining | NoLeader | RolledBack | WrongState)
-        )
+        || error.is_retryable_rejection()
+        || matches!(error.reason(), Some(DiskFull | RolledBack | WrongState))
 }
 
 fn told(Words { holds, until_then }: &Words<'_>, reach: &Reach) -> String {

@@ -31,7 +31,7 @@ pub(crate) struct GetCommand {
     /// Wait until the region has caught up with this session token (read-your-writes)
     #[arg(long, value_name = "TOKEN")]
     session: Option<String>,
-    /// How long the server waits for the session
+    /// How long the server waits for the session, and how long to retry temporary errors
     #[arg(long, value_name = "TIME")]
     timeout: Option<TimeSpan>,
 }

@@ -54,9 +54,12 @@ fn table(list: &NodeList) -> String {
                 NodeRole::Follower => "follower",
                 NodeRole::Learner => "learner: non-voting until caught up",
             };
-            let behind = node
-                .commands_behind
-                .map_or_else(String::new, |n| n.to_string());
+            let behind = match node.silent_seconds {
+                Some(_) => "unknown (unreachable)".to_owned(),
+                None => node
+                    .commands_behind
+                    .map_or_else(String::new, |n| n.to_string()),
+            };
             [
                 node.name.clone(),
                 role.to_owned(),

@@ -125,6 +125,10 @@ fn heading(overview: &Overview) -> String {
     let known = known(overview);
     let lacking = statuses(overview).map(|status| lacks(&known, status));
     let state = match lacking.max() {
+        // `--region` hides the other regions.
+        Some(0) if all == 1 && !first.peers.is_empty() => {
+            "not compared with other regions".to_owned()
+        }
         Some(0) if answering == all => "all regions are in sync".to_owned(),
         Some(0) | None => "the reachable regions are in sync".to_owned(),
         Some(most) => format!(
@@ -404,6 +408,9 @@ fn node_row(region: &RegionOverview, node: &NodeStatus) -> [String; 4] {
             format!("{role}, unreachable for {}", wording::seconds(seconds)),
             "unknown".to_owned(),
         ),
+        None if node.commands_behind.is_none() && node.role != NodeRole::Leader => {
+            (role.to_owned(), "unknown".to_owned())
+        }
         None => {
             let behind = node.commands_behind.unwrap_or_default();
             (

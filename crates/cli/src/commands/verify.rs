@@ -1,18 +1,20 @@
 //! `atoll verify`: proves that regions are equal, or names what differs.
 
+use atoll_api::diagnosis::is_unidentified;
+use atoll_api::http::{MemberState, Overview, RegionOverview, fault};
 use atoll_api::manifest::TimeSpan;
 use clap::Args;
 
 use crate::failure::Failure;
-use crate::output;
 use crate::target::TargetArguments;
 use crate::verify::{Verdict, verify};
+use crate::{output, overview};
 
 #[derive(Args, Debug)]
 pub(crate) struct VerifyCommand {
     /// Collection to verify. Default: all collections
     collection: Option<String>,
-    /// How long to wait for replication to catch up in all regions
+    /// How long to wait for replication to catch up in all regions, and to retry temporary errors
     #[arg(long, value_name = "TIME", default_value = "30s")]
     timeout: TimeSpan,
 }
@@ -27,14 +29,39 @@ impl VerifyCommand {
             );
         }
         let patience = self.timeout.as_duration();
-        let verdict = verify(&places, self.collection.as_deref(), patience).await?;
+        let mut verdict = verify(&places, self.collection.as_deref(), patience).await?;
+        let overview = overview::ask(&places, &[]).await;
+        let omitted = omitted_members(&overview, &verdict.regions);
+        verdict.not_compared = omitted.iter().map(|region| region.region.clone()).collect();
         output::show(target.format(), &verdict, Verdict::table)?;
         match verdict.different {
-            0 => Ok(()),
+            // `kubectl atoll` never compares the regions of other clusters, which is no failure while they are up.
+            0 if omitted.iter().all(|region| region.status.is_some()) => Ok(()),
+            0 => Err(Failure::new(format!(
+                "verification is incomplete: could not compare {}",
+                verdict.not_compared.join(", ")
+            ))
+            .help("run `atoll doctor`, or pass the address of every region with --server")),
             _ => Err(
                 Failure::new("verification failed: the regions are not equal")
                     .help("keep the nodes' data directories for investigation"),
             ),
         }
     }
+}
+
+fn omitted_members<'a>(overview: &'a Overview, compared: &[String]) -> Vec<&'a RegionOverview> {
+    let has_left = |region: &RegionOverview| {
+        let mut links = overview.regions.iter().flat_map(|other| &other.links);
+        region.status.as_ref().and_then(|status| status.state) == Some(MemberState::Retired)
+            || links.any(|link| {
+                link.from == region.region && link.fault.as_deref() == Some(fault::LET_GO)
+            })
+    };
+    let regions = overview.regions.iter();
+    regions
+        .filter(|region| {
+            !compared.contains(&region.region) && !is_unidentified(region) && !has_left(region)
+        })
+        .collect()
 }

@@ -29,6 +29,9 @@ const NAMED_MAX: usize = 100;
 pub(crate) struct Verdict {
     /// The regions.
     pub(crate) regions: Vec<String>,
+    /// Members of the store that were left out.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) not_compared: Vec<String>,
     /// What all of them had when the comparison began.
     pub(crate) vector: Vector,
     /// By collection.
@@ -92,6 +95,7 @@ pub(crate) async fn verify(
             .iter()
             .map(|status| status.region.clone())
             .collect(),
+        not_compared: Vec::new(),
         vector: first.vector.clone(),
         collections: Vec::new(),
         ledger_rows: 0,
@@ -180,6 +184,12 @@ impl Verdict {
             for (region, seen) in seen {
                 text.push_str(&format!("    {region}: {}\n", wording::short(seen, 100)));
             }
+        }
+        if !self.not_compared.is_empty() {
+            text.push_str(&format!(
+                "? Not compared: {}\n",
+                self.not_compared.join(", ")
+            ));
         }
         match self.different {
             0 => text.push_str(&format!(

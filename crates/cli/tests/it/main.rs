@@ -14,6 +14,7 @@ mod membership;
 mod quickstart;
 mod region_of_three;
 mod released;
+mod retries;
 mod rules;
 mod slow_link;
 mod support;

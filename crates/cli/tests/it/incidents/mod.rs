@@ -13,6 +13,7 @@ mod members;
 mod nodes;
 mod quiet;
 mod regions;
+mod roles;
 mod store;
 
 use serde_json::{Value, json};
