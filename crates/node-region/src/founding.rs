@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use atoll_api::http::Status;
+use atoll_api::http::{Reason, Status};
 use atoll_core::{Level, RegionName};
 
 use crate::node::LocalRegion;
@@ -49,8 +49,11 @@ impl LocalRegion {
                     return serde_json::from_slice(&status)
                         .is_ok_and(|status| is_new_or_newest(&status));
                 }
-                if fetch(&starting_path()).await.is_ok() {
-                    return true;
+                match fetch(&starting_path()).await {
+                    Ok(_) => return true,
+                    // A starting node of another version responds like this on every path that it does not know.
+                    Err(error) if error.reason() == Some(Reason::NoLeader) => return false,
+                    Err(_) => {}
                 }
             }
             tokio::time::sleep(ASKED_AGAIN_AFTER).await;
