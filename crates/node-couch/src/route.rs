@@ -141,7 +141,9 @@ fn collection(http: &Http, name: &str) -> Result<CollectionName> {
         Error::not_found("expected /couch/COLLECTION/DATABASE, with a collection of type Revisions")
     })?;
     http.data().check_concerned(Verb::Read, &name)?;
-    match lens(&http.data().catalog(), &name)?.spec.data_type {
+    let catalog = http.data().catalog();
+    let lens = lens(&catalog, &name).map_err(|error| http.data().qualify(error))?;
+    match lens.spec.data_type {
         DataType::Revisions => Ok(name),
         other => Err(Error::not_found(format!(
             "collection {name} is a {}; use /v1/collections/{name}, or declare a collection of type Revisions",

@@ -20,6 +20,10 @@ use super::commit::{Receipt, Write};
 use super::leader::{CallError, pause_before_retry};
 use super::{Data, DataError, lens};
 use atoll_node_raft::write_error::WriteError;
+use atoll_node_region::relay::Relay;
+
+/// How often a write that waits for a route checks whether another region leads consensus.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How a write that was sent to another region has ended.
 pub(super) struct Sent {
@@ -41,6 +45,10 @@ impl Data {
                 .flatten()
                 .filter(|home| *home != self.node().identity().region);
             let by_majority = self.node().catalog().is_held(&write.request);
+            let home = match other.as_ref().filter(|_| by_majority) {
+                Some(leader) => self.await_route(leader, until).await.and(home),
+                None => home,
+            };
             if by_majority {
                 write.within = until.saturating_duration_since(Instant::now());
             }
@@ -65,7 +73,11 @@ impl Data {
                     Some(Refusal::NotInForce | Refusal::HomeAway)
                 )
             {
-                return Err(if may_stand && other.is_none() {
+                // A retry that no home has evaluated says nothing about the first attempt.
+                let is_unevaluated = other.is_none()
+                    || is_not_ready(&error)
+                    || matches!(error, DataError::Write(WriteError::Overloaded));
+                return Err(if may_stand && is_unevaluated {
                     DataError::Unanswered
                 } else {
                     error
@@ -89,6 +101,20 @@ impl Data {
             }
             write.request.is_away = true;
         }
+    }
+
+    /// Precedes sending, because a write that times out without a route has certainly had no effect.
+    async fn await_route(&self, leader: &RegionName, until: Instant) -> Result<(), DataError> {
+        if self.node().is_away(leader) {
+            return Ok(());
+        }
+        let next_check = until.min(Instant::now() + LEADER_CHECK_INTERVAL);
+        match tokio::time::timeout_at(next_check, Relay(self.node()).has_route(leader)).await {
+            Ok(true) => return Ok(()),
+            Err(_) if next_check + LEADER_CHECK_INTERVAL < until => {}
+            Ok(false) | Err(_) => self.node().metrics.write_sent(leader.as_str(), "away"),
+        }
+        Err(away(leader))
     }
 
     /// Waits until this node has all that the homes of these keys, or of whole collections, have acknowledged.

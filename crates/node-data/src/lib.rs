@@ -17,6 +17,7 @@
 //! | [`changes`] | what changes, in order of arrival; [`feed`] reads it from a [`cursor`] on; [`watchers`] wakes followers |
 //! | [`mod@write`] | one atomic write, at any node; [`commit`] is the leader's part |
 //! | [`current`] | waits until this node has all that the region acknowledged |
+//! | [`completeness`] | reports nothing as absent while the state is incomplete |
 //! | [`leader`] | finds and calls the leader; [`message`] has the bytes |
 //! | [`session`] | waits until the region has what a caller has seen |
 //!
@@ -31,6 +32,7 @@ mod access;
 mod batch;
 mod changes;
 mod commit;
+mod completeness;
 mod conflicts;
 mod creating;
 mod current;
@@ -114,7 +116,6 @@ struct Shared {
     /// The last leader that lacked the calls of followers.
     outdated: Mutex<Option<Leader>>,
     write_streams: WriteStreams,
-    home_clients: home_call::Clients,
     functions: functions::Functions,
     folds: Semaphore,
     watchers: watchers::Watchers,
@@ -133,7 +134,6 @@ impl Data {
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
             read_index: Rounds::default(),
             outdated: Mutex::default(),
-            home_clients: Mutex::default(),
             functions: functions::Functions::default(),
             creating: creating::Creating::default(),
             asking: rights::Asking::default(),
@@ -205,7 +205,7 @@ impl Data {
         if self.node().published.is_replacing() {
             return Err(DataError::Lagging);
         }
-        if self.node().published.lacks_data() {
+        if self.region_lacks_data() {
             return Err(DataError::Recovering);
         }
         Ok(())

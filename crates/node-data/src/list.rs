@@ -110,7 +110,14 @@ impl Data {
             lens(&declared, &name).map_or_else(|error| Ok(Err(error)), |lens| read(state, &lens))
         };
         let declared = Arc::clone(&catalog);
-        let show = move |(keys, next)| Ok(show(&lens(&declared, &collection)?, keys, next));
+        let is_replaying = self.is_replaying();
+        let show = move |(keys, next): (Keys, N)| {
+            // The keys that are here stay readable, so that they can be saved after the loss of a Raft quorum.
+            if is_replaying && keys.is_empty() {
+                return Err(DataError::Lagging);
+            }
+            Ok(show(&lens(&declared, &collection)?, keys, next))
+        };
         if !with_values || view.spec.rules.merge.is_none() {
             return self.read_items(limit, read, |page| show(page?)).await;
         }

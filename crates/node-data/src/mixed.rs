@@ -104,7 +104,8 @@ impl Data {
         let needed = batch.level();
         if self.catalog().level < needed {
             Box::pin(self.catch_up()).await?;
-            self.node().check_level(needed, "Redis commands")?;
+            let supported = self.node().check_level(needed, "Redis commands");
+            supported.map_err(|error| self.qualify(error.into()))?;
         }
         let mut write = Write::of(batch.intents());
         let intents = &write.request.intents;
@@ -117,7 +118,8 @@ impl Data {
             Box::pin(self.catch_up()).await?;
             write.seen.push((*self.applied()).clone());
         }
-        Ok(self.write(write).await.result?.written)
+        let result = self.write(write).await.result;
+        Ok(result.map_err(|error| self.qualify(error))?.written)
     }
 
     /// Whether a call names a key that a home or the majority may decide.

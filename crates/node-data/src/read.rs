@@ -198,6 +198,7 @@ impl Data {
         show: impl Fn(&Lens<'_>, &Key, &Slots) -> (T, usize) + Send + 'static,
     ) -> Result<(Vec<T>, VersionVector), DataError> {
         let (count, data) = (keys.len(), self.clone());
+        let is_replaying = self.is_replaying();
         let read_all = move |read: &dyn Read| {
             let (mut items, mut bytes) = (Vec::with_capacity(keys.len()), 0);
             for (collection, key) in &keys {
@@ -205,19 +206,20 @@ impl Data {
                     continue;
                 };
                 let mut slots = slots_of(read, &lens, key)?;
+                if is_replaying && slots.is_empty() {
+                    return Ok(Err(DataError::Lagging));
+                }
                 data.hide_expired(&mut slots);
                 let (item, size) = show(&lens, key, &slots);
                 bytes += size;
                 if bytes > bytes_max {
-                    return Ok(None);
+                    return Ok(Err(DataError::AnswerTooLarge { limit: bytes_max }));
                 }
                 items.push(item);
             }
-            Ok(Some(items))
+            Ok(Ok(items))
         };
-        let too_large = DataError::AnswerTooLarge { limit: bytes_max };
-        self.read_items(count, read_all, |items| items.ok_or(too_large))
-            .await
+        self.read_items(count, read_all, |items| items).await
     }
 }
 

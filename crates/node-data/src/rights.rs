@@ -181,7 +181,15 @@ impl Data {
     }
 
     async fn ask_region(&self, region: &RegionName, question: &Write) -> bool {
-        let sent = Box::pin(self.send_there(region, question));
+        let sent = async {
+            let first = Box::pin(self.send_there(region, question)).await;
+            let refusal = first.result.as_ref().err().and_then(DataError::refusal);
+            if refusal != Some(Refusal::HomeAway) {
+                return first;
+            }
+            // The request had no effect, and the next attempt searches for another route.
+            Box::pin(self.send_there(region, question)).await
+        };
         let answer = tokio::time::timeout(ANSWERS_WITHIN, sent).await;
         let (outcome, is_given) = match answer.map(|sent| sent.result) {
             Ok(Ok(receipt)) if receipt.written.entry.is_some() => ("given", true),

@@ -24,7 +24,7 @@ impl Data {
             .await?;
         if !self.node().catalog().has_texts(collection) {
             self.catch_up().await?;
-            self.check_whole()?;
+            self.check_complete()?;
         }
         match lens(&self.node().catalog(), collection)?.spec.data_type {
             DataType::Text => Ok(()),

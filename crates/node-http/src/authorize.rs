@@ -278,6 +278,8 @@ impl Visit {
             .or_else(|| access.own_standing(self.data.actor()).ok());
         let outcome = match status {
             StatusCode::UNAUTHORIZED => "unauthorized",
+            // A node with incomplete state could not verify the credentials.
+            StatusCode::SERVICE_UNAVAILABLE if self.tried.is_some() => "unauthorized",
             StatusCode::FORBIDDEN => "forbidden",
             StatusCode::TOO_MANY_REQUESTS => "limited",
             _ => "allowed",

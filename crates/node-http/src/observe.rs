@@ -9,7 +9,7 @@ use axum::extract::{MatchedPath, Request};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::{BoxFuture, Either, Ready, ready};
 use http::header::{CONNECTION, HeaderValue};
-use http::{Method, Version};
+use http::{Method, StatusCode, Version};
 use tokio::time::Instant;
 use tower::{Layer, Service};
 use tracing::Instrument;
@@ -105,6 +105,9 @@ where
                 .admit(http, &mut request)
                 .map_err(IntoResponse::into_response),
         };
+        // Checked before and after the handler, because a join can start or end in between.
+        let is_data = admitted.is_ok() && visit.matter() == Some(Matter::Data);
+        let lacked_data = is_data && http.data().region_lacks_data();
         let answer = match admitted {
             Ok(Admitted::Yes) => Either::Left(self.answer(request, None)),
             Err(known) => Either::Left(self.answer(request, Some(known))),
@@ -122,6 +125,10 @@ where
                 Either::Left(answer) => answer.await?,
                 Either::Right(waiting) => Box::pin(signed_in(http, &mut visit, *waiting)).await?,
             };
+            if is_data && is_negative(&response) && (lacked_data || http.data().region_lacks_data())
+            {
+                response = Refused::from(DataError::Recovering).into_response();
+            }
             let share = sending::share(http, &response).unwrap_or_else(|refused| {
                 response = refused.into_response();
                 None
@@ -195,6 +202,15 @@ async fn among_nodes(
         write_problem(&mut response, refused, INTERNAL);
     }
     Ok(sending::send(response, under_way, ()))
+}
+
+/// Whether the response says that a collection, key, permission or feature level is missing.
+fn is_negative(response: &Response) -> bool {
+    let refused = response.extensions().get::<Refused>();
+    matches!(
+        response.status(),
+        StatusCode::NOT_FOUND | StatusCode::FORBIDDEN
+    ) || refused.is_some_and(|refused| refused.0.reason() == Some(Reason::RegionTooOld))
 }
 
 fn too_many() -> Refused {

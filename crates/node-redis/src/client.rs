@@ -97,7 +97,7 @@ impl Client {
             databases
                 .chain(self.scope().prefixes.values())
                 .find_map(|name| check(name).ok())
-                .ok_or(refusal)
+                .ok_or_else(|| self.data.qualify(refusal))
         })
     }
 
@@ -172,6 +172,9 @@ impl Client {
 
     pub(crate) async fn authenticate(&mut self, words: &[Bytes]) -> Answer<Reply> {
         let words = Vec::from_iter(words.iter().map(|word| String::from_utf8_lossy(word)));
+        if !self.data.access().is_used() {
+            self.data.check_complete()?;
+        }
         let (user, password) = match (&words[..], self.data.access().is_used()) {
             ([_], false) => return Err("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?".into()),
             ([user, _], false) if user == "default" => return Ok(Reply::OK),

@@ -79,7 +79,8 @@ impl Client {
     pub(crate) async fn run(&mut self, batch: &Batch) -> Result<Vec<Bytes>, DataError> {
         if !batch.calls.iter().any(Call::writes) {
             self.catch_up().await?;
-            return self.data.read_batch(batch).await;
+            let replies = self.data.read_batch(batch).await;
+            return replies.map_err(|error| self.data.qualify(error));
         }
         let fed = self.redis.pops.fed_by(batch);
         let written = Box::pin(self.data.write_batch(batch)).await?;
@@ -105,7 +106,7 @@ impl Client {
     }
 
     pub(crate) async fn catch_up(&self) -> Result<(), DataError> {
-        match self.reads_any || self.data.is_alone() {
+        match (self.reads_any && !self.data.is_replaying()) || self.data.is_alone() {
             true => Ok(()),
             false => Box::pin(self.data.catch_up()).await,
         }

@@ -2,6 +2,7 @@
 //! others before it takes a collection that it does not have.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use atoll_api::http::MemberState;
 use atoll_core::collection::Rules;
@@ -12,6 +13,10 @@ use crate::dropping::has_the_drops;
 use crate::node::LocalRegion;
 use crate::overview::regions_statuses;
 use atoll_node_raft::write_error::WriteError;
+
+/// Bounded, because a configured collection may have been dropped or removed through the API.
+const DECLARED_WITHIN: Duration = Duration::from_secs(3);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Collections of other regions: name → its type, and who has it.
 type Elsewhere = BTreeMap<String, (DataType, RegionName)>;
@@ -106,6 +111,25 @@ impl LocalRegion {
             new.any(|spec| spec.name.as_str() == name)
         });
         Some(known)
+    }
+}
+
+/// Completes a joining region's collections before the region starts to serve. Collections with rules can be declared only after
+/// the feature level has replicated, which may be the last step of the join.
+pub(crate) async fn await_declarations(node: &LocalRegion) {
+    let Ok(Some(configured)) = node.config.declared_collections() else {
+        if let Err(error) = node.declare_as_others(|_| true).await {
+            tracing::warn!(%error, "cannot declare the collections of the other regions");
+        }
+        return;
+    };
+    let specs: Vec<CollectionSpec> = configured.into_iter().map(Into::into).collect();
+    let is_pending = |spec: &CollectionSpec| {
+        !node.catalog().collections.contains_key(&spec.name) && node.check_knows(spec).is_ok()
+    };
+    let until = tokio::time::Instant::now() + DECLARED_WITHIN;
+    while specs.iter().any(is_pending) && tokio::time::Instant::now() < until {
+        tokio::time::sleep(CHECK_INTERVAL).await;
     }
 }
 

@@ -131,7 +131,7 @@ impl LocalRegion {
 
     /// Declares collections as a region has them that knows of all their drops: one that hears of a drop late may have missed
     /// the declaration that followed it.
-    async fn declare_as_others(
+    pub(crate) async fn declare_as_others(
         &self,
         is_wanted: impl Fn(&CollectionName) -> bool,
     ) -> Result<(), WriteError> {

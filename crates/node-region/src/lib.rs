@@ -1,6 +1,7 @@
 //! A node's part of its region. [`node`] has its state, and [`upkeep`] lists its chores.
 //!
 //! - `link`: pulling from and serving other regions; `ephemeral`: messages that are never stored
+//! - `relay`: requests to another region, directly or through others
 //! - `nodes`, `introduction`: nodes that come and go; `on_leading`, `founding`: what a new leader does first
 //! - `members`: regions that join and leave, and the topology; `collections`: their types; `concern`: which of them count
 //! - `retention`: truncates the log; `recovery`: copies the state, and returns what only one region had; `rollback`: old copies
@@ -36,6 +37,7 @@ pub mod overview;
 mod pacing;
 mod readings;
 pub mod recovery;
+pub mod relay;
 mod retention;
 mod revisions;
 pub mod rollback;

@@ -126,6 +126,12 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         else {
             continue;
         };
+        if next == MemberState::Active {
+            Box::pin(crate::collections::await_declarations(&inner)).await;
+            if inner.replica() != me || inner.published.is_recovering() {
+                continue;
+            }
+        }
         match inner.change_member(me, next, 0).await {
             Ok(_) => tracing::info!(region = %inner.identity.region, state = next.name(), "member"),
             Err(refused) => chores::failed(refused),

@@ -84,6 +84,7 @@ pub struct LocalRegion {
     pub wellbeing: Wellbeing,
     /// How the store is asked as a whole.
     pub asking: Asking,
+    pub routes: crate::relay::Routes,
     /// Ledger rows that nobody has resolved, as counted a moment ago.
     pub open_conflicts: AtomicU64,
     pub broken: Broken,

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -20,12 +21,14 @@ use atoll_core::RegionName;
 
 use self::probe::{is_up_from, probe};
 use crate::node::LocalRegion;
+use crate::relay::{Link, Relay};
 
 /// What was found counts for so long.
 const FRESH_FOR: Duration = Duration::from_secs(1);
 /// For how the nodes are; then for links and nodes, which their leader knows.
 const STATUS_WITHIN: Duration = Duration::from_millis(1_200);
 const REST_WITHIN: Duration = Duration::from_millis(700);
+const RELAYED_WITHIN: Duration = Duration::from_millis(1_400);
 
 /// The last overview, and the connections that it is asked over.
 #[derive(Default)]
@@ -44,7 +47,7 @@ impl LocalRegion {
             return Arc::clone(overview);
         }
         let regions = self.regions_to_ask();
-        let asked = regions.iter().map(|region| self.ask(region));
+        let asked = regions.iter().map(|region| ask_by_any_route(self, region));
         let (regions, failing): (_, Vec<_>) = future::join_all(asked).await.into_iter().unzip();
         let mut overview = Overview {
             regions,
@@ -117,6 +120,28 @@ impl LocalRegion {
         asked.take(nodes, put_nodes);
         (asked.0, failing)
     }
+}
+
+/// Asks through a relay if only the direct connection may have failed. A certificate or endpoint fault stays visible.
+async fn ask_by_any_route(
+    node: &LocalRegion,
+    region: &RegionName,
+) -> (RegionOverview, Vec<Finding>) {
+    let direct = Box::pin(node.ask(region)).await;
+    let is_unreachable = direct.0.status.is_none() && direct.0.fault.is_none();
+    if !is_unreachable || node.is_away(region) || node.board.link_from(region) == Link::Up {
+        return direct;
+    }
+    let relayed = Relay(node).overview(region, RELAYED_WITHIN).await;
+    relayed
+        .and_then(|body| serde_json::from_slice(&body).ok())
+        .unwrap_or(direct)
+}
+
+/// This region's part of the overview, for a region that asks through a relay.
+pub async fn encode_own(node: &LocalRegion) -> Option<Bytes> {
+    let own = node.ask(&node.identity.region).await;
+    serde_json::to_vec(&own).ok().map(Bytes::from)
 }
 
 fn put_nodes(region: &mut RegionOverview, list: NodeList) {

@@ -25,6 +25,7 @@ use atoll_node_http::media::Media;
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json, path};
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
+use atoll_node_region::relay::Relay;
 
 pub(crate) async fn put_key(http: V1, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
@@ -52,9 +53,17 @@ pub(super) async fn at_home(http: V1, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
     let call = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
     // One that cannot be read is for no store.
-    let call = prost::Message::decode(call.clone()).unwrap_or_default();
-    let admitted = http.data().admit_home_call(&call, shown);
-    admitted.map_err(|why| Refused::new(super::state::reason_of(why), why.to_string()))?;
+    let mut call = prost::Message::decode(call.clone()).unwrap_or_default();
+    let admitted = Relay(http.node()).admit(&mut call, shown);
+    admitted.map_err(|why| {
+        let leader = http
+            .node()
+            .group
+            .followed()
+            .map(|leader| leader.node.address);
+        Refused::new(super::state::reason_of(why), why.to_string())
+            .leader(leader.filter(|_| call.needs_relay()))
+    })?;
     let answer = http.data().serve_home(call).await;
     let foreign = || {
         Refused::new(

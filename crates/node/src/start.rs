@@ -351,6 +351,7 @@ impl Node {
             comparing: Comparing::default(),
             wellbeing: Wellbeing::default(),
             asking: Asking::default(),
+            routes: atoll_node_region::relay::Routes::default(),
             open_conflicts: AtomicU64::new(0),
             broken: Mutex::default(),
             majority: atoll_node_region::majority::Queue::default(),

@@ -29,7 +29,7 @@ pub use self::signing_in::SESSION_LASTS;
 pub use self::users::Change as UserChange;
 use super::{Data, DataError};
 
-/// A follower that may lack a user or a grant waits so long for its leader, and then goes by what it has.
+/// A follower that may lack a user or a grant waits so long for its leader.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(1);
 
 /// What a node keeps about users.
@@ -171,11 +171,13 @@ impl Data {
         }
     }
 
-    /// For a follower that is about to refuse somebody.
-    async fn catch_up_on_users(&self) {
+    /// For a follower that is about to refuse somebody. An error means that this node may lack users or grants.
+    async fn catch_up_on_users(&self) -> Result<(), DataError> {
         if !self.node().group.has_taken_over() {
-            let _ = tokio::time::timeout(CATCHES_UP_WITHIN, Box::pin(self.catch_up())).await;
+            let current = tokio::time::timeout(CATCHES_UP_WITHIN, Box::pin(self.catch_up())).await;
+            current.unwrap_or(Err(DataError::Lagging))?;
         }
+        self.check_complete()
     }
 
     /// What `check` says, by all that the region has acknowledged.
@@ -186,8 +188,8 @@ impl Data {
         if check(self).is_ok() {
             return Ok(());
         }
-        Box::pin(self.catch_up_on_users()).await;
-        check(self)
+        let current = Box::pin(self.catch_up_on_users()).await;
+        check(self).map_err(|error| self.qualify_by(current, error))
     }
 }
 

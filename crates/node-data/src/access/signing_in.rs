@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use atoll_api::access::TokenRequest;
+use atoll_api::http::Reason;
 use atoll_api::manifest::TimeSpan;
 use atoll_node_access::{Minting, NoAccess, NotSignedIn, Proof, Shown};
 
@@ -43,9 +44,11 @@ impl Data {
         if let Some(actor) = self.access().recognise(shown, from) {
             return Ok(self.acting_for(actor));
         }
-        if self.access().is_closed() || shown.is_token() {
-            self.catch_up_on_users().await;
-        }
+        let current = if self.access().is_closed() || shown.is_token() {
+            self.catch_up_on_users().await
+        } else {
+            self.check_complete()
+        };
         let verified = match self.access().verify(shown, from).await {
             Err(NotSignedIn {
                 lacks_key_of: Some(issuer),
@@ -56,7 +59,13 @@ impl Data {
             }
             verified => verified,
         };
-        Ok(self.acting_for(verified.map_err(|failed| failed.refusal)?))
+        match (verified, current) {
+            (Ok(actor), _) => Ok(self.acting_for(actor)),
+            (Err(failed), Err(incomplete)) if failed.refusal.reason == Reason::Unauthorized => {
+                Err(incomplete)
+            }
+            (Err(failed), _) => Err(failed.refusal.into()),
+        }
     }
 
     /// What a cookie is to hold for the caller, who has `shown` this. A JWT is its own, and a session is not made longer.

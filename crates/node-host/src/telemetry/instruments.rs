@@ -23,6 +23,7 @@ const MINUTES: [f64; 14] = [
 pub(super) struct Instruments {
     pub(super) conflicts: Counter<u64>,
     pub(super) writes_sent: Counter<u64>,
+    pub(super) requests_relayed: Counter<u64>,
     pub(super) rights_asked: Counter<u64>,
     pub(super) round: Histogram<f64>,
     pub(super) merge_failures: Counter<u64>,
@@ -85,6 +86,12 @@ impl Instruments {
                 "atoll.writes.sent",
                 "{write}",
                 "Attempts to forward a write to its home region.",
+            ),
+            requests_relayed: counter(
+                meter,
+                "atoll.requests.relayed",
+                "{request}",
+                "Requests sent to another region through a relay region.",
             ),
             rights_asked: counter(
                 meter,

@@ -234,6 +234,17 @@ impl Metrics {
         }
     }
 
+    /// A request was sent to `to` along a route whose first relay is `via`.
+    pub fn request_relayed(&self, to: &str, via: &str) {
+        if let Some((instruments, names)) = self.shown() {
+            let attributes = [
+                KeyValue::new("to", names.shared(to)),
+                KeyValue::new("via", names.shared(via)),
+            ];
+            instruments.requests_relayed.add(1, &attributes);
+        }
+    }
+
     /// Another region was asked for rights: `given`, `none` or `away`.
     pub fn rights_asked(&self, to: &str, outcome: &'static str) {
         if let Some((instruments, names)) = self.shown() {

@@ -127,6 +127,7 @@ fn used() -> Metrics {
         }
     }));
     metrics.write_sent("us", "written");
+    metrics.request_relayed("us", "ap");
     metrics.rights_asked("us", "given");
     metrics.round_decided(Duration::from_millis(80));
     metrics.merge_failed("notes");

@@ -10,6 +10,7 @@ use atoll_api::http::{Connectivity, LinkRole, LinkState, LinkStatus, fault};
 use atoll_core::RegionName;
 use atoll_replication::healing::{Pull, Role};
 
+use crate::relay::Link;
 use atoll_node_host::telemetry::OriginLag;
 
 /// What a link is doing.
@@ -195,6 +196,17 @@ impl LinkBoard {
 
     pub fn is_paused(&self, from: &RegionName) -> bool {
         self.inner().paused.contains(from)
+    }
+
+    pub(crate) fn link_from(&self, from: &RegionName) -> Link {
+        self.inner().cards.get(from).map_or(Link::Absent, |card| {
+            let is_open = matches!(card.phase, Phase::CatchingUp | Phase::Streaming);
+            if is_open && card.pull.silent_since.is_none() {
+                Link::Up
+            } else {
+                Link::Down
+            }
+        })
     }
 
     pub(crate) fn is_stopped(&self, from: &RegionName) -> bool {

@@ -1,0 +1,54 @@
+//! Keeps a node with incomplete state from reporting that a collection, key, user or permission does not exist.
+//!
+//! Clients treat those responses as final, so such a node returns a retryable error instead. That error grants nothing.
+
+use atoll_api::http::Reason;
+use atoll_node_access::Proof;
+use atoll_node_region::status;
+
+use super::{Data, DataError};
+
+impl Data {
+    /// Whether the region is joining, rejoining or waiting for a restore.
+    pub fn region_lacks_data(&self) -> bool {
+        self.node().published.lacks_data() || self.node().awaits_restore()
+    }
+
+    /// Whether this node has yet to apply what its Raft log, or its region, had at startup.
+    pub fn is_replaying(&self) -> bool {
+        !self.node().group.is_whole()
+    }
+
+    /// Returns a retryable error unless this node can tell that something does not exist.
+    pub fn check_complete(&self) -> Result<(), DataError> {
+        self.check_whole()?;
+        status::has_its_state(self.node())
+            .then_some(())
+            .ok_or(DataError::Lagging)
+    }
+
+    /// Replaces an error that incomplete state may have caused. A caller without credentials is still asked to authenticate.
+    pub fn qualify(&self, error: DataError) -> DataError {
+        self.qualify_by(self.check_complete(), error)
+    }
+
+    /// The same, given the result of an earlier check of the state.
+    pub(crate) fn qualify_by(
+        &self,
+        complete: Result<(), DataError>,
+        error: DataError,
+    ) -> DataError {
+        let depends_on_state = match error.reason() {
+            Reason::UnknownCollection | Reason::NotFound => true,
+            Reason::RegionTooOld => self.region_lacks_data(),
+            Reason::Unauthorized | Reason::Forbidden => {
+                !matches!(self.actor().proof(), Proof::Anonymous | Proof::Nobody)
+            }
+            _ => false,
+        };
+        match complete {
+            Err(incomplete) if depends_on_state => incomplete,
+            _ => error,
+        }
+    }
+}

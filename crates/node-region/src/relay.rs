@@ -1,0 +1,303 @@
+//! Requests from this region to another, sent directly or through relay regions.
+//!
+//! - The caller chooses the whole route (source routing), so a request cannot loop.
+//! - Only probes, which have no effect, explore routes. A write is sent along one route, once.
+//! - A failure is [`Failure::NotDelivered`] only if every hop is certain of that.
+
+mod hop;
+mod message;
+mod search;
+mod state;
+
+use std::collections::BTreeMap;
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::{oneshot, watch};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use atoll_client::NodeClient;
+use atoll_core::RegionName;
+
+use self::hop::Hop;
+pub use self::message::{CallPb, Payload};
+pub(crate) use self::state::Link;
+use self::state::RouteState;
+use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
+use crate::node::LocalRegion;
+
+pub const PATH: &str = "/internal/v1/writes";
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Longer than the connection's pings take to detect a frozen node.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(6);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(20);
+/// A read without a response starts a search for a better route after this time.
+const SLOW_READ: Duration = Duration::from_secs(1);
+const READ_ATTEMPTS: usize = 3;
+
+/// The relay regions on the way to a target, in order. Empty for a direct connection.
+type Route = Vec<RegionName>;
+
+/// Why a request has no response.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Failure {
+    /// The request had no effect.
+    NotDelivered,
+    /// The request may have had an effect.
+    OutcomeUnknown,
+}
+
+/// Sends and forwards a node's requests to other regions.
+#[derive(Clone, Copy)]
+pub struct Relay<'a>(pub &'a LocalRegion);
+
+/// A node's connections and routes, by region.
+#[derive(Default)]
+pub struct Routes(Mutex<BTreeMap<RegionName, Arc<Remote>>>);
+
+struct Remote {
+    client: NodeClient,
+    /// The index of the address to try first.
+    preferred: AtomicUsize,
+    state: watch::Sender<RouteState>,
+}
+
+impl Relay<'_> {
+    /// Waits for a route to `target`, or until a new search has found none.
+    pub async fn has_route(self, target: &RegionName) -> bool {
+        self.route(target).await.is_some()
+    }
+
+    /// Sends an encoded write once. Waits `route_within` for a route, and then `within` for the response.
+    pub async fn write(
+        self,
+        target: &RegionName,
+        write: Bytes,
+        route_within: Duration,
+        within: Duration,
+    ) -> Result<Bytes, Failure> {
+        let route = timeout(route_within.max(CONNECT_TIMEOUT), self.route(target)).await;
+        let route = route.ok().flatten().ok_or(Failure::NotDelivered)?;
+        self.send(target, &route, Payload::Write(write), within)
+            .await
+    }
+
+    /// The encoded version vector of all writes that `target` has acknowledged.
+    pub async fn vector(self, target: &RegionName, within: Duration) -> Option<Bytes> {
+        let read = self.read(target, Payload::Vector, within);
+        timeout(within, read).await.ok()?
+    }
+
+    /// The encoded overview of a region that has not responded to a direct status request.
+    pub(crate) async fn overview(self, target: &RegionName, within: Duration) -> Option<Bytes> {
+        let is_direct = self.remote(target).state.borrow().route().is_empty();
+        if is_direct {
+            self.start_search(target);
+        }
+        let read = self.read(target, Payload::Overview, within);
+        timeout(within, read).await.ok()?
+    }
+
+    /// Checks that a call has passed only through members. `certified` is the region in the sender's certificate, and overrides the
+    /// name in the call.
+    pub fn admit(self, call: &mut CallPb, certified: Option<RegionName>) -> Result<(), TurnedAway> {
+        if let Some(region) = certified {
+            call.from = region.to_string();
+        }
+        let check = |name: &str, is_paused| {
+            let visitor = Visitor {
+                region: name.parse().map_err(|_| TurnedAway::NoMember)?,
+                replica: None,
+                is_paused,
+            };
+            self.0.check_visitor(&visitor, OpenTo::Members)
+        };
+        // Older versions do not name their region, and never ask for a relay.
+        if !call.from.is_empty() || call.needs_relay() {
+            check(&call.from, call.is_paused)?;
+        }
+        call.passed.iter().try_for_each(|name| check(name, false))?;
+        // Only the leader knows whether the next link is paused.
+        if call.needs_relay() && !self.0.group.leads() {
+            return Err(TurnedAway::NotLeading);
+        }
+        Ok(())
+    }
+
+    /// Sends an admitted call to the next region on its route, and waits at most `within_max`.
+    pub async fn forward(self, mut call: CallPb, within_max: Duration) -> Result<Bytes, Failure> {
+        let identity = &self.0.identity;
+        let next = call
+            .advance(&identity.region)
+            .filter(|next| call.store == identity.store.0 && self.members().contains(next))
+            .ok_or(Failure::NotDelivered)?;
+        let within = Duration::from_millis(call.within_ms).min(within_max);
+        self.hop(&next).send(call, within).await
+    }
+
+    /// Sends a request without effects, and repeats it if the route fails or is replaced.
+    async fn read(self, target: &RegionName, payload: Payload, within: Duration) -> Option<Bytes> {
+        let mut changes = self.remote(target).state.subscribe();
+        for _ in 0..READ_ATTEMPTS {
+            let route = self.route(target).await?;
+            let search_if_slow = async {
+                sleep(SLOW_READ).await;
+                self.start_search(target);
+                std::future::pending::<()>().await;
+            };
+            let rerouted = async { drop(changes.wait_for(|state| *state.route() != route).await) };
+            tokio::select! {
+                biased;
+                response = self.send(target, &route, payload.clone(), within) => {
+                    if response.is_ok() {
+                        return response.ok();
+                    }
+                }
+                () = rerouted => {}
+                () = search_if_slow => {}
+            }
+        }
+        None
+    }
+
+    async fn send(
+        self,
+        target: &RegionName,
+        route: &Route,
+        payload: Payload,
+        within: Duration,
+    ) -> Result<Bytes, Failure> {
+        let is_for_client = !matches!(payload, Payload::Overview);
+        let mut attempt = Attempt {
+            remote: self.remote(target),
+            route,
+            sent_at: Instant::now(),
+            has_response: None,
+        };
+        let hop = self.hop(route.first().unwrap_or(target));
+        let response = Box::pin(hop.send(CallPb::new(target, route, payload), within)).await;
+        attempt.has_response = Some(response.is_ok());
+        if let Some(via) = route.first().filter(|_| is_for_client) {
+            self.0
+                .metrics
+                .request_relayed(target.as_str(), via.as_str());
+        }
+        response
+    }
+
+    async fn route(self, target: &RegionName) -> Option<Route> {
+        let mut changes = self.remote(target).state.subscribe();
+        let earlier_searches = changes.borrow().searches_started();
+        // Ends with the first search that starts from now on, so within about `SEARCH_TIMEOUT`.
+        while !self.0.tasks.token.is_cancelled() {
+            let (link, now) = (self.0.board.link_from(target), Instant::now());
+            let state = changes.borrow_and_update().clone();
+            if state.is_usable(link, now) {
+                if state.needs_refresh(link, now) {
+                    self.start_search(target);
+                }
+                return Some(state.route().clone());
+            }
+            if state.last_search_ended() > earlier_searches {
+                break;
+            }
+            self.start_search(target);
+            let next_search = changes.borrow().next_search(now);
+            let _ = timeout_at(next_search, changes.changed()).await;
+        }
+        None
+    }
+
+    /// Starts a search unless one has just started. The search outlives its caller, whose timeout may be too short to find a route.
+    fn start_search(self, target: &RegionName) {
+        let (remote, mut number) = (self.remote(target), None);
+        remote.state.send_if_modified(|state| {
+            number = state.start_search(Instant::now());
+            false
+        });
+        let Some(number) = number else {
+            return;
+        };
+        let mut relays = self.members();
+        relays.retain(|region| region != target);
+        let regions = relays.iter().chain([target]);
+        let hops = BTreeMap::from_iter(regions.map(|region| (region.clone(), self.hop(region))));
+        let (target, tasks) = (target.clone(), self.0.tasks.clone());
+        let probe = move |region: &RegionName, route: &Route| {
+            let call = CallPb::new(region, route, Payload::Vector);
+            let (result, received) = oneshot::channel();
+            if let Some(hop) = hops.get(route.first().unwrap_or(region)).cloned() {
+                // A probe that loses the race still runs to its end, so that the next probe skips a frozen node.
+                tasks.spawn_until_stopped(async move {
+                    let _ = result.send(hop.send(call, PROBE_TIMEOUT).await.is_ok());
+                });
+            }
+            async move { received.await.unwrap_or(false) }
+        };
+        self.0.tasks.spawn_until_stopped(async move {
+            let previous = remote.state.borrow().route().clone();
+            let search = search::find(&target, &relays, &previous, probe);
+            let found = timeout(SEARCH_TIMEOUT, search).await.ok().flatten();
+            if let Some(relays) = found.as_ref().filter(|route| **route != previous) {
+                tracing::info!(to = %target, ?relays, "requests to a region use a new route");
+            }
+            remote
+                .state
+                .send_modify(|state| state.end_search(number, found, Instant::now()));
+        });
+    }
+
+    /// The other regions that have not retired.
+    fn members(self) -> Vec<RegionName> {
+        let catalog = self.0.catalog();
+        let regions = catalog.regions.present().map(|member| &member.region);
+        regions
+            .filter(|region| **region != self.0.identity.region)
+            .cloned()
+            .collect()
+    }
+
+    fn hop(self, region: &RegionName) -> Hop {
+        Hop::new(self.0, region, self.remote(region))
+    }
+
+    fn remote(self, region: &RegionName) -> Arc<Remote> {
+        let mut remotes = self
+            .0
+            .routes
+            .0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(remotes.entry(region.clone()).or_insert_with(|| {
+            Arc::new(Remote {
+                client: NodeClient::new(self.0.dialer_to(region), CONNECT_TIMEOUT),
+                preferred: AtomicUsize::new(0),
+                state: watch::Sender::default(),
+            })
+        }))
+    }
+}
+
+/// Records the result of a request when dropped, because callers abandon requests that vanish in a black hole.
+struct Attempt<'a> {
+    remote: Arc<Remote>,
+    route: &'a Route,
+    sent_at: Instant,
+    /// `None` until the request has ended.
+    has_response: Option<bool>,
+}
+
+impl Drop for Attempt<'_> {
+    fn drop(&mut self) {
+        self.remote.state.send_if_modified(|state| {
+            match self.has_response {
+                Some(true) => state.responded(Instant::now()),
+                Some(false) => state.failed(self.route),
+                None => state.abandoned(self.route, self.sent_at),
+            }
+            false
+        });
+    }
+}

@@ -1,0 +1,83 @@
+//! What a region does before it knows the rest of its store.
+#![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
+
+use atoll_api::http::{Problem, Reason};
+use axum::http::StatusCode;
+use axum::{Json, Router, routing};
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+
+use crate::support::alone;
+
+/// Serves what a starting node of 0.3.0 serves, until the test ends. Returns the configuration that makes it a peer.
+async fn starting_peer() -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    let starting = async || {
+        (
+            StatusCode::SERVICE_UNAVAILABLE,
+            Json(Problem::new(Reason::NoLeader, "starting")),
+        )
+    };
+    let routes = Router::new()
+        .route("/internal/v1/starting/9", routing::get(async || ()))
+        .fallback(starting);
+    tokio::spawn(async move { axum::serve(listener, routes).await });
+    format!(
+        "peers: [{{region: us, endpoint: \"http://{address}\"}}]\nlinks: [{{from: us, carries: OwnEntries}}]\n"
+    )
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_store_does_not_start_above_the_level_of_an_older_region_that_is_also_starting() {
+    let eu = Box::pin(alone(&starting_peer().await)).await;
+    assert_eq!(eu.node().catalog().level, atoll_core::Level::FIRST);
+    eu.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_joining_region_reports_nothing_as_absent() {
+    let more = starting_peer().await
+        + "join: true\nredis: {listen: \"127.0.0.1:0\", databases: [cache]}\n";
+    let eu = Box::pin(alone(&more)).await;
+    let client = reqwest::Client::new();
+    let url = |path: &str| format!("http://{}{path}", eu.address());
+    for request in [
+        client.get(url("/v1/collections/pages/keys/a")),
+        client.put(url("/v1/collections/pages/keys/a")).json(&1),
+        client.get(url("/v1/collections/pages/keys")),
+        client.get(url("/v1/changes?collection=pages")),
+        client.get(url("/couch/notes/ann/a")),
+    ] {
+        let response = request.send().await.unwrap();
+        assert_eq!(response.status(), 503, "{}", response.url());
+    }
+    let mut redis = BufReader::new(
+        TcpStream::connect(eu.redis_address().unwrap())
+            .await
+            .unwrap(),
+    );
+    for command in [
+        "GET a\r\n",
+        "SET a 1\r\n",
+        "AUTH secret\r\n",
+        "AUTH ann secret\r\n",
+    ] {
+        let mut reply = String::new();
+        redis.write_all(command.as_bytes()).await.unwrap();
+        redis.read_line(&mut reply).await.unwrap();
+        assert!(reply.starts_with("-LOADING"), "{command}{reply}");
+    }
+    eu.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_joining_region_requires_credentials_but_calls_no_user_unknown() {
+    let more = starting_peer().await + "join: true\naccess: {closed: true}\n";
+    let eu = Box::pin(alone(&more)).await;
+    let status = || reqwest::Client::new().get(format!("http://{}/v1/status", eu.address()));
+    assert_eq!(status().send().await.unwrap().status(), 401);
+    let as_ann = status().basic_auth("ann", Some("long enough"));
+    assert_eq!(as_ann.send().await.unwrap().status(), 503);
+    eu.stop().await;
+}
