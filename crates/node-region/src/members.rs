@@ -128,7 +128,8 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         };
         if next == MemberState::Active {
             Box::pin(crate::collections::await_declarations(&inner)).await;
-            if inner.replica() != me || inner.published.is_recovering() {
+            let is_joining = inner.catalog().regions.state(me) == Some(MemberState::Joining);
+            if !is_joining || inner.published.is_recovering() {
                 continue;
             }
         }
