@@ -16,6 +16,7 @@ VARIABLES = {
 # Not made here, and why.
 EXEMPT = {
     "atoll_tls_refused_total": "has a zero beside it in panels",
+    "atoll_requests_relayed_total": "no collection here has a home region; crates/node/tests/it/relay.rs reads it from a node",
     "atoll_index_pending": "no collection here is of type Revisions",
     **dict.fromkeys(
         ["atoll_live_update_duration_seconds", "atoll_ephemeral_messages_total"],

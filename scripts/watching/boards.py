@@ -134,7 +134,7 @@ CONFLICTS = Board("atoll-conflicts", "Atoll: Conflicts", "Conflicts by collectio
     ]),
     Row("Constraints, home regions and merge functions", [
         Panel("Constraint violations", "Values that violate a unique or foreign key constraint.", "timeseries", "short", [(f"max by (collection) (atoll_constraints_broken{{{R}}}) or on () vector(0)", "{{collection}}")], 8),
-        Panel("Forwarded writes", "Writes forwarded to their home region per second, by outcome.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_writes_sent_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} {{outcome}}")], 8),
+        Panel("Forwarded writes", "Writes forwarded to their home region per second, by outcome, and requests that needed a relay.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_writes_sent_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} {{outcome}}"), (f"sum by (to, via) (rate(atoll_requests_relayed_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} via {{via}}")], 8),
         Panel("Merge failures", "Reads per second on which a merge function failed.", "timeseries", "cps", [(f"sum by (collection) (rate(atoll_merge_failures_total{{{C}}}[{WINDOW}])) or on () vector(0)", "{{collection}}")], 8),
     ]),
     Row("Cross-region consensus and escrow", [
