@@ -96,7 +96,7 @@ NODE = [
            "Requests sent to another region through a relay region. `via` is the first [relay](topology.md#relayed-requests).",
            "constant", "the direct connection to that region is down, which adds latency"),
     Metric("atoll_agreement_available", "gauge", "0 or 1", [],
-           "1 if this region can reach a quorum for cross-region consensus. Reported only with `writes.at: Majority`.", "1",
+           "1 if this region can commit through cross-region consensus. Reported only with `writes.at: Majority`.", "1",
            "[AtollNoMajority](runbooks/AtollNoMajority.md)"),
     Metric("atoll_agreement_term", "gauge", "term", [], "Highest term of cross-region consensus; increases with each election.", "constant",
            "links are flapping; raise `failoverAfter`"),

@@ -17,6 +17,7 @@ const PAGES: &[(&str, &str)] = pages![
     "ClockSkew",
     "CollectionsDiffer",
     "ConflictRateJump",
+    "ConsensusStalled",
     "ConstraintBroken",
     "DifferenceRepaired",
     "DiskFilling",

@@ -117,7 +117,7 @@ impl Data {
         }
         if !write.is_at_home {
             self.check_write(&write.request)?;
-            return Box::pin(self.commit_at_home(write)).await;
+            return Box::pin(self.commit_tracked(write)).await;
         }
         if let (Err(_), Some(vector)) = (self.check_write(&write.request), &write.by.decided_with) {
             let _ = self.reach(vector, write.within).await;

@@ -212,6 +212,9 @@ impl Data {
         } else {
             self.write_at(home, &sent).await
         };
+        if let Ok(Err(error)) = &answer {
+            self.note_rejection(write, error);
+        }
         let (outcome, mut result) = match answer {
             Ok(Ok(receipt)) => ("written", Ok(receipt)),
             Err(CallError::Unanswered) | Ok(Err(DataError::Unanswered)) => {

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use atoll_core::intent::{Action, Intent, Parsed, Refusal};
+use atoll_api::http::WriteConcern;
+use atoll_core::intent::{Action, Intent, Parsed, Refusal, Rejection};
 use atoll_core::{CollectionName, RegionName};
 
 use super::{Data, DataError, Receipt, Write, WriteError};
@@ -10,6 +11,50 @@ use super::{Data, DataError, Receipt, Write, WriteError};
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(50);
 
 impl Data {
+    /// Commits a write at its home or by consensus, and reports the progress of consensus to the failure detector.
+    pub(super) async fn commit_tracked(&self, write: Write) -> Result<Receipt, DataError> {
+        let node = self.node();
+        let tracked = node.catalog().needs_majority(&write.request).then(|| {
+            // A timeout says nothing about consensus if the client also waits for something else.
+            let contexts = write.request.intents.iter().flat_map(|one| &one.context);
+            let applied = node.vector();
+            let is_conclusive = write.concern == WriteConcern::Region
+                && write
+                    .seen
+                    .iter()
+                    .chain(contexts)
+                    .all(|seen| applied.covers_all(seen));
+            (node.majority.monitor.track(), is_conclusive)
+        });
+        let result = Box::pin(self.commit_at_home(write)).await;
+        if let Some((request, is_conclusive)) = tracked {
+            match &result {
+                Err(error) if is_timeout(error) && is_conclusive => request.failed(),
+                Err(error) if is_timeout(error) || error.refusal() == Some(Refusal::NotInForce) => {
+                }
+                Ok(_) | Err(_) => request.served(),
+            }
+        }
+        result
+    }
+
+    /// Reports an error that the leader itself returned, if the error means that the leader cannot commit.
+    pub(super) fn note_rejection(&self, write: &Write, error: &DataError) {
+        use WriteError::{Behind, ClockSkew, DiskFull, Failed, Rejected};
+        let cannot_commit = matches!(
+            error.refusal(),
+            Some(Refusal::NotInForce | Refusal::HomeAway)
+        ) || matches!(
+            error,
+            DataError::Recovering
+                | DataError::Write(Behind { .. } | ClockSkew { .. } | DiskFull(_) | Failed(_))
+                | DataError::Write(Rejected(Rejection::RolledBack(_)))
+        );
+        if cannot_commit && self.node().catalog().is_held(&write.request) {
+            self.node().majority.monitor.leader_rejected();
+        }
+    }
+
     /// One attempt. A write that can be repeated does not wait for a leader that was replaced.
     pub(super) async fn commit_at_leader(
         &self,
@@ -62,4 +107,13 @@ impl Data {
             }
         }
     }
+}
+
+fn is_timeout(error: &DataError) -> bool {
+    use WriteError::{LeaderLost, Undecided};
+    error.refusal() == Some(Refusal::HomeAway)
+        || matches!(
+            error,
+            DataError::Unanswered | DataError::Write(Undecided | LeaderLost)
+        )
 }

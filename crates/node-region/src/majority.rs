@@ -1,5 +1,6 @@
 //! A region's part in the [agreement]: it votes, and has rounds of writes decided while it leads.
 
+mod monitor;
 mod queue;
 mod status;
 
@@ -8,14 +9,15 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use atoll_core::agreement::{self, Term, Turn};
+use atoll_core::agreement::{Failover, Situation, Step};
 use atoll_core::intent::{Refusal, Rejection};
-use atoll_core::{MemberState, ReplicaId};
+use atoll_core::{Dot, ReplicaId};
+use atoll_replication::election::{Action, Detector, Health, Observation};
 use atoll_store::region::{Fate, Proposed};
 use atoll_store::{Catalog, Command, Outcome, Request, Upkeep, Written};
 
-use self::queue::Answer;
-pub use self::queue::Queue;
+pub use self::monitor::{Monitor, Tracked};
+use self::queue::{Answer, Queue};
 use crate::node::LocalRegion;
 use atoll_node_host::chores;
 use atoll_node_raft::Proposal;
@@ -23,8 +25,17 @@ use atoll_node_raft::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(50);
 const UNUSED_LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
-/// A leader that is heard and takes no writes hands over after this.
-const RESIGNS_AFTER: Duration = Duration::from_secs(2);
+/// Keeps failure detection out of most rounds of a busy leader.
+const OBSERVE_EVERY: Duration = Duration::from_millis(25);
+
+/// The state that requests share with the driver.
+#[derive(Default)]
+pub struct Requests {
+    /// What this region decides as the leader.
+    queue: Queue,
+    /// What this region's clients wait for, wherever it is decided.
+    pub monitor: Monitor,
+}
 
 /// When there is more to do.
 enum Next {
@@ -38,8 +49,9 @@ enum Next {
 #[derive(Default)]
 struct Driver {
     under_way: Option<UnderWay>,
-    /// Since when this region has led without taking writes.
-    unable_since: Option<Instant>,
+    /// `None` while this node has no part in consensus.
+    detector: Option<Detector>,
+    observe_at: Duration,
 }
 
 /// A round whose clients wait.
@@ -57,7 +69,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         revision.mark_unchanged();
         let next = driver.advance(&inner).await.unwrap_or_else(|error| {
             chores::failed(&error);
-            inner.majority.refuse_all(&not_now());
+            inner.majority.queue.refuse_all(&not_now());
             Next::OnWrites(LOOKED_AT_EVERY)
         });
         match next {
@@ -71,7 +83,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
             Next::OnWrites(pause) => tokio::select! {
                 biased;
                 () = chores::rest(pause) => {}
-                () = inner.majority.added() => {}
+                () = inner.majority.queue.added() => {}
             },
         }
     }
@@ -82,42 +94,86 @@ impl Driver {
         // Before the round under way is looked at: whatever has ended by this catalog is answered then.
         let (catalog, me) = (inner.catalog(), inner.replica());
         self.answer(inner);
-        let (agreement, members) = (&catalog.agreement, &catalog.regions);
-        if !agreement.is_needed(members, &catalog.claims) || !inner.may_agree(&catalog).await {
-            inner.majority.refuse_all(&not_now());
+        if !inner.may_agree(&catalog).await {
+            self.detector = None;
+            inner.majority.monitor.publish(Health::default());
+            inner.majority.queue.refuse_all(&not_now());
             return Ok(Next::OnWrites(UNUSED_LOOKED_AT_EVERY));
         }
-        let is_heard = |replica| inner.hears(&catalog, replica);
-        let vote = agreement.vote_due(me, members, &catalog.claims, is_heard);
-        if let Some(term) = vote.or_else(|| self.successor(inner, &catalog)) {
-            let now = inner.trusted_time();
-            return inner.say(Upkeep::Vote { now, term }).await;
+        let (now, accepts_writes) = (inner.trusted_time(), inner.may_originate().is_ok());
+        let failover = match self.observe(inner, &catalog, accepts_writes) {
+            Action::Continue(failover) => failover,
+            Action::Probe(term) => return self.probe(inner, Upkeep::Vote { now, term }).await,
+        };
+        if let Failover::To(successor) = failover {
+            let successor = catalog.regions.shown(successor);
+            tracing::warn!(%successor, "replacing the leader of cross-region consensus");
         }
-        match agreement.turn(me, members) {
-            Turn::Await(own) => {
-                if !own.is_accepted(|voter| inner.peers.knowledge().has_safely(voter, own.dot)) {
-                    return Ok(Next::OnNews);
-                }
-                let (now, proposal) = (inner.trusted_time(), own.dot.seq);
-                return inner.say(Upkeep::Decide { now, proposal }).await;
+        let step = catalog.agreement.next_step(&Situation {
+            me,
+            members: &catalog.regions,
+            claims: &catalog.claims,
+            accepts_writes,
+            failover,
+            is_reachable: &|replica| inner.hears(&catalog, replica),
+            has_safely: &|voter, dot| inner.peers.knowledge().has_safely(voter, dot),
+        });
+        let statement = match step {
+            Step::Vote(term) => Upkeep::Vote { now, term },
+            Step::Open => Upkeep::Propose {
+                now,
+                requests: Vec::new(),
+            },
+            Step::Decide(proposal) => Upkeep::Decide { now, proposal },
+            Step::Propose { changes_scope } => return self.propose(inner, changes_scope).await,
+            Step::Wait => return Ok(Next::OnNews),
+            Step::Follow => {
+                inner.majority.queue.refuse_all(&not_now());
+                return Ok(Next::OnWrites(LOOKED_AT_EVERY));
             }
-            Turn::Open if self.unable_since.is_none() => {
-                let (now, requests) = (inner.trusted_time(), Vec::new());
-                return inner.say(Upkeep::Propose { now, requests }).await;
-            }
-            Turn::Propose if self.unable_since.is_none() => {
-                let scope = agreement.scope();
-                let is_due = scope.is_some_and(|it| it.next(members, &catalog.claims) != *it);
-                return self.propose(inner, is_due).await;
-            }
-            Turn::Follow | Turn::Open | Turn::Propose => inner.majority.refuse_all(&not_now()),
+        };
+        inner.say(statement).await
+    }
+
+    fn observe(&mut self, inner: &LocalRegion, catalog: &Catalog, accepts_writes: bool) -> Action {
+        let (now, monitor) = (inner.clock.elapsed(), &inner.majority.monitor);
+        if now < self.observe_at {
+            return Action::Continue(Failover::Hold);
         }
-        Ok(Next::OnWrites(LOOKED_AT_EVERY))
+        self.observe_at = now + OBSERVE_EVERY;
+        let failover_after = inner.config.failover_after.as_duration();
+        let detector = self
+            .detector
+            .get_or_insert_with(|| Detector::new(failover_after));
+        let members = catalog.regions.present().map(|member| member.replica);
+        let reachable = members.filter(|one| inner.hears(catalog, *one)).collect();
+        let requests = monitor.take_events(detector.slow_after());
+        let action = detector.observe(&Observation {
+            now,
+            agreement: &catalog.agreement,
+            members: &catalog.regions,
+            claims: &catalog.claims,
+            knowledge: &inner.peers.knowledge(),
+            reachable: &reachable,
+            accepts_writes,
+            requests,
+        });
+        monitor.publish(detector.health(now));
+        action
+    }
+
+    async fn probe(&mut self, inner: &LocalRegion, vote: Upkeep) -> Result<Next, WriteError> {
+        let (began, me) = (inner.clock.elapsed(), inner.replica());
+        let next = inner.say(vote).await?;
+        if let (Next::AtOnce, Some(detector)) = (&next, &mut self.detector) {
+            detector.probe_committed(Dot::new(me, inner.vector().get(me)), began);
+        }
+        Ok(next)
     }
 
     /// Proposes the writes that wait; without any, only if the scope is due to change.
     async fn propose(&mut self, inner: &LocalRegion, is_due: bool) -> Result<Next, WriteError> {
-        let (requests, answers): (Vec<_>, Vec<_>) = inner.majority.take().unzip();
+        let (requests, answers): (Vec<_>, Vec<_>) = inner.majority.queue.take().unzip();
         if requests.is_empty() && !is_due {
             return Ok(Next::OnWrites(LOOKED_AT_EVERY));
         }
@@ -171,21 +227,6 @@ impl Driver {
             });
         }
     }
-
-    /// The term of another region, if this one leads and has taken no writes for a while.
-    fn successor(&mut self, inner: &LocalRegion, catalog: &Catalog) -> Option<Term> {
-        let me = inner.replica();
-        let leads = (catalog.agreement.term()).is_some_and(|term| term.leader == me);
-        let is_unable = leads && inner.may_originate().is_err();
-        self.unable_since = is_unable.then(|| self.unable_since.unwrap_or_else(Instant::now));
-        self.unable_since
-            .filter(|at| at.elapsed() > RESIGNS_AFTER)?;
-        // In a circle, so that two that take no writes do not keep a third one out.
-        let all = agreement::candidates(&catalog.regions, &catalog.claims);
-        let mut later = (all.clone().skip_while(|one| *one != me)).chain(all);
-        let next = later.find(|one| *one != me && inner.hears(catalog, *one))?;
-        Some(catalog.agreement.term_of(next))
-    }
 }
 
 impl LocalRegion {
@@ -200,8 +241,12 @@ impl LocalRegion {
     ) -> Result<Written, WriteError> {
         self.may_write(&request)?;
         self.check_has_majority()?;
+        // A rejected request can move to the next leader. A queued one could only time out.
+        if !self.group.can_commit() {
+            return Err(not_now());
+        }
         let most = self.config.limits.pending_writes;
-        self.majority.write(request, most, within).await
+        self.majority.queue.write(request, most, within).await
     }
 
     /// Refuses while this region hears too few others.
@@ -228,8 +273,9 @@ impl LocalRegion {
     }
 
     async fn may_agree(&self, catalog: &Catalog) -> bool {
-        let state = catalog.regions.state(self.replica());
-        matches!(state, Some(MemberState::Active | MemberState::Draining))
+        catalog
+            .agreement
+            .involves(self.replica(), &catalog.regions, &catalog.claims)
             && self.group.leads()
             && !self.published.is_recovering()
             && self.knows_its_past().await

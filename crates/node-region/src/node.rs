@@ -88,8 +88,8 @@ pub struct LocalRegion {
     /// Ledger rows that nobody has resolved, as counted a moment ago.
     pub open_conflicts: AtomicU64,
     pub broken: Broken,
-    /// Writes that wait for a round of the majority.
-    pub majority: crate::majority::Queue,
+    /// Requests that wait for cross-region consensus.
+    pub majority: crate::majority::Requests,
     pub ephemeral: Ephemeral,
     /// What was known while this region joins.
     pub joining: Mutex<Joining>,

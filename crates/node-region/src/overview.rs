@@ -89,6 +89,7 @@ impl LocalRegion {
             .flat_map(|one| {
                 [
                     diagnosis::contested_users(one),
+                    diagnosis::stalled_consensus(one),
                     diagnosis::failing_chores(one),
                 ]
                 .concat()

@@ -80,6 +80,11 @@ impl LocalRegion {
     /// Whether no way leads to a region, as the leader sees it.
     pub fn is_away(&self, region: &RegionName) -> bool {
         let topology = self.board.topology();
+        // Sides do not overlap, so a third region's failed link can separate two regions that hear each other.
+        let is_linked = || {
+            let (knowledge, me) = (self.peers.knowledge(), &self.identity.region);
+            knowledge.hears(me, region) && knowledge.hears(region, me)
+        };
         topology.is_some_and(|topology| {
             topology
                 .sides
@@ -87,6 +92,7 @@ impl LocalRegion {
                 .skip(1)
                 .flatten()
                 .any(|name| name == region.as_str())
+                && !is_linked()
         })
     }
 

@@ -354,7 +354,7 @@ impl Node {
             routes: atoll_node_region::relay::Routes::default(),
             open_conflicts: AtomicU64::new(0),
             broken: Mutex::default(),
-            majority: atoll_node_region::majority::Queue::default(),
+            majority: atoll_node_region::majority::Requests::default(),
             ephemeral: Ephemeral::default(),
             joining: Mutex::default(),
             closing: CancellationToken::new(),

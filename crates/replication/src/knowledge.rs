@@ -139,6 +139,18 @@ impl Knowledge {
         self.hearing.values().cloned().collect()
     }
 
+    /// What a region last reported about its links.
+    pub(crate) fn hearing_of(&self, region: &RegionName) -> Option<&hearing::Row> {
+        self.hearing.get(region)
+    }
+
+    /// Whether `target` last reported a working link from `source`.
+    #[must_use]
+    pub fn hears(&self, target: &RegionName, source: &RegionName) -> bool {
+        self.hearing_of(target)
+            .is_some_and(|row| row.hears.iter().any(|(name, _)| name == source))
+    }
+
     /// Whose knowledge it is.
     #[must_use]
     pub fn me(&self) -> ReplicaId {

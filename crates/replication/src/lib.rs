@@ -18,6 +18,7 @@
 //! - [`topology`]: who pulls from whom → [`healing`]: and while some are dead or cut off → [`report`]: is there
 //!   a way · [`steps`]: from one topology to another
 //! - [`level`]: when the store's level rises · [`clock_jump`]: whether the own wall clock has jumped
+//! - [`election`]: when the leader of cross-region consensus is replaced
 //! - [`proof`]: since when regions are known to be equal · [`ephemeral`]: messages that are never stored
 //! - [`clock`], [`lag`]: how far peers' clocks and links are off · [`backoff`]: when to dial again
 
@@ -30,6 +31,7 @@ mod codec;
 pub mod comparing;
 pub mod delivery;
 mod draft;
+pub mod election;
 pub mod ephemeral;
 pub mod frame;
 pub mod healing;

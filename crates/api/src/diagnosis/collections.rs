@@ -21,7 +21,7 @@ pub(super) fn look(world: &World<'_>) -> Vec<Found> {
 }
 
 /// A region that has just started, or joins, is told of them in a moment.
-fn is_settled(status: &&Status) -> bool {
+pub(super) fn is_settled(status: &&Status) -> bool {
     status.uptime_seconds.is_none_or(|s| s >= PATIENCE_SECONDS)
         && status.state != Some(MemberState::Joining)
         && status.leaderless_seconds.is_none()
@@ -153,7 +153,7 @@ fn without_majority(world: &World<'_>) -> Option<Found> {
         .filter(|_| all.iter().all(|rules| rules.lacks_majority()))?;
     let names = BTreeSet::from_iter(all.iter().map(|rules| rules.definition.name.as_str()));
     let summary = format!(
-        "no responding region can reach a majority of regions: writes to {} are rejected",
+        "no responding region can reach a working majority of regions: writes to {} are rejected",
         named(&Vec::from_iter(names))
     );
     let subject = Subject::Collection(first.definition.name.to_string());

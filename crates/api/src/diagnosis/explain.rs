@@ -52,6 +52,10 @@ impl Found {
             let others = other.subject.regions();
             others.iter().any(|region| regions.contains(region))
         };
+        // Any worse finding about the same region is the likely cause.
+        if other.kind == Kind::ConsensusStalled {
+            return is_near();
+        }
         match self.kind {
             CannotLeave | JoinWaits => {
                 let regions = other.subject.regions();
@@ -112,6 +116,7 @@ impl Found {
             | RegionsDiffer
             | HomeAway
             | ChoreFailing
+            | Kind::ConsensusStalled
             | Kind::NoMajority
             | Kind::UsersDiffer => false,
         }

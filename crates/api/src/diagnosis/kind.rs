@@ -68,6 +68,8 @@ kinds! {
     RegionsCutOff,
     /// A region takes no writes for another reason.
     WritesStopped,
+    /// A region is reachable, but cannot take part in cross-region consensus.
+    ConsensusStalled,
     /// A link stopped at an entry that cannot be read.
     EntryQuarantined,
     /// A node of a region that goes on does not answer.

@@ -5,6 +5,7 @@
 //! that starts, or whose nodes restart one after the other: what passes by itself has [`PATIENCE_SECONDS`] to do so.
 
 mod collections;
+mod consensus;
 mod explain;
 mod kind;
 mod links;
@@ -20,6 +21,7 @@ mod world;
 
 use crate::http::{Finding, Overview, StatusWithChores};
 
+pub use self::consensus::stalled_consensus;
 pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
 pub use self::unknown::{is_unidentified, unreported};
@@ -91,6 +93,7 @@ pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     found.extend(regions::look(&world));
     found.extend(nodes::look(&world));
     found.extend(links::look(&world));
+    found.extend(consensus::look(&world, &overview.findings));
     found.extend(collections::look(&world));
     found.extend(unknown::look(overview, &world));
     roles::add_consequences(&world, &mut found);

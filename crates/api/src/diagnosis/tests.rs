@@ -128,6 +128,48 @@ fn lonely_views(overview: &Overview) -> Vec<Overview> {
 }
 
 #[test]
+fn a_stalled_voter_is_named_once_and_cannot_blame_the_others() {
+    let mut overview = store();
+    for (name, stalled) in [
+        ("eu", vec!["ap", "us"]),
+        ("us", vec!["eu~2"]),
+        ("ap", vec!["eu~2"]),
+    ] {
+        let mut said = status(name, name);
+        said["majority"] = json!({"available": false, "term": 1, "voters": REGIONS, "stalled": stalled, "problem": "overdue"});
+        overview
+            .findings
+            .extend(stalled_consensus(&serde_json::from_value(said).unwrap()));
+    }
+    // The CLI diagnoses a node's overview again.
+    for _ in 0..2 {
+        overview.findings = diagnose(&overview);
+        let found = overview
+            .findings
+            .iter()
+            .map(|f| format!("{} {}", f.name, f.subject));
+        assert_eq!(Vec::from_iter(found), ["ConsensusStalled eu"]);
+    }
+}
+
+#[test]
+fn a_region_without_a_majority_collection_is_named() {
+    let mut overview = store();
+    for name in ["us", "ap"] {
+        let definition =
+            json!({"name": "accounts", "type": "Document", "writes": {"at": "Majority"}});
+        let accounts = json!({"name": "accounts", "type": "Document", "rules": {"definition": definition, "homes": ["us"]}});
+        status_of(&mut overview, name)
+            .collections
+            .push(serde_json::from_value(accounts).unwrap());
+    }
+    check(
+        &overview,
+        &["ConsensusStalled eu", "CollectionsDiffer accounts"],
+    );
+}
+
+#[test]
 fn a_region_that_hears_nobody_advises_no_removal() {
     let mut overview = store();
     kill(&mut overview, "eu", 60.0);

@@ -19,7 +19,7 @@ pub struct DefinitionList {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MajorityStatus {
-    /// Whether it hears enough voters.
+    /// Whether this region reaches a quorum, and knows of no `problem`.
     pub available: bool,
     /// The region that leads, or is being elected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -31,6 +31,12 @@ pub struct MajorityStatus {
     /// Those of them that it does not hear.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
+    /// Voters that are reachable, but whose acknowledgements are overdue.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stalled: Vec<String>,
+    /// Why this region cannot commit although it reaches a quorum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<String>,
 }
 
 /// How the rules of a collection stand in one region.

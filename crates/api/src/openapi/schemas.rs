@@ -359,7 +359,12 @@ fn status() -> Shape {
                         ("term", integer()),
                         ("voters", list(&text())),
                     ],
-                    vec![("leader", text()), ("missing", list(&text()))],
+                    vec![
+                        ("leader", text()),
+                        ("missing", list(&text())),
+                        ("stalled", list(&text())),
+                        ("problem", text()),
+                    ],
                 ),
             ),
             (

@@ -612,7 +612,10 @@ fn every_shape_is_on_the_wire_as_promised() {
     check("ChangeLine", &with_value);
     let mut whole = StatusWithChores::new(status(), vec![ChoreStatus::default()]);
     whole.access = Some(atoll_api::access::AccessStatus::default());
-    whole.majority = Some(atoll_api::http::MajorityStatus::default());
+    whole.majority = Some(read(&json!({
+        "available": false, "leader": "eu", "term": 1, "voters": ["ap", "eu", "us"],
+        "missing": ["ap"], "stalled": ["eu"], "problem": "acknowledgements from eu are overdue",
+    })));
     whole.restore = Some(read(
         &json!({"archive": "s3://b/shop", "pointInTime": TIME, "completedAt": TIME}),
     ));

@@ -264,9 +264,9 @@ impl Inbound {
         };
         if let Some(source) = open.source {
             self.node.peers.heard(source, now.elapsed);
-            // A region that copies, or whose disk is full, passes nothing on, so the others are to link around it.
-            let is_in_the_way =
-                open.carries == Carries::Everything && self.node.full_disk().is_some();
+            // A region that copies, is full or cannot commit passes nothing on, so the others are to link around it.
+            let is_in_the_way = open.carries == Carries::Everything
+                && (self.node.full_disk().is_some() || !self.node.group.can_commit());
             if !self.incarnation.is_copying && !is_in_the_way {
                 self.pulls.heard(from, now.elapsed);
             }

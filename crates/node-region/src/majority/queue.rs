@@ -18,7 +18,7 @@ const BYTES_MAX: usize = 512 << 10;
 pub(super) type Answer = oneshot::Sender<Result<Written, WriteError>>;
 
 #[derive(Default)]
-pub struct Queue {
+pub(super) struct Queue {
     waiting: Mutex<Waiting>,
     added: Notify,
 }

@@ -5,6 +5,7 @@ use atoll_core::{CollectionSpec, ReplicaId};
 use atoll_store::Catalog;
 
 use crate::node::LocalRegion;
+use atoll_node_raft::write_error::WriteError;
 
 impl LocalRegion {
     /// `None` in a store that leaves nothing to the majority.
@@ -15,12 +16,24 @@ impl LocalRegion {
             return None;
         }
         let mut status = MajorityStatus::default();
-        status.available = self.has_majority(&catalog);
+        if self.has_majority(&catalog) {
+            status.problem =
+                local_problem(self, &catalog).or_else(|| progress_problem(self, &catalog));
+            status.available = status.problem.is_none();
+        }
+        status.stalled = names(&catalog, self.majority.monitor.health().stalled);
         status.leader = agreement.term().map(|term| members.shown(term.leader));
         status.term = agreement.term().map_or(0, |term| term.number);
         status.voters = names(&catalog, agreement.electors(members));
         status.missing = self.missing_voters(&catalog);
         Some(status)
+    }
+
+    /// Whether a quorum is reachable, and nothing shows that it has stopped committing.
+    pub(crate) fn has_working_majority(&self, catalog: &Catalog) -> bool {
+        self.has_majority(catalog)
+            && self.group.can_commit()
+            && progress_problem(self, catalog).is_none()
     }
 
     pub(crate) fn has_majority(&self, catalog: &Catalog) -> bool {
@@ -49,6 +62,41 @@ impl LocalRegion {
             ),
         })
     }
+}
+
+/// A fault of this region. Being read-only, joining or leaving is not a fault.
+fn local_problem(node: &LocalRegion, catalog: &Catalog) -> Option<String> {
+    use WriteError::{Behind, ClockSkew, DiskFull, Failed};
+    if !node.group.can_commit() {
+        return Some("the region has no Raft quorum, or this node's disk is stalled".into());
+    }
+    if let Err(error @ (Behind { .. } | ClockSkew { .. } | DiskFull(_) | Failed(_))) =
+        node.may_originate()
+    {
+        return Some(error.to_string());
+    }
+    if node.rolled_back().is_some() {
+        return Some("the region started from a stale data directory".into());
+    }
+    let mut collections = catalog.agreement.scope()?.collections.iter();
+    let missing = collections.find(|name| !catalog.collections.contains_key(*name))?;
+    Some(format!(
+        "the region's configuration lacks collection {missing}"
+    ))
+}
+
+fn progress_problem(node: &LocalRegion, catalog: &Catalog) -> Option<String> {
+    let (agreement, health) = (&catalog.agreement, node.majority.monitor.health());
+    let leader = agreement.term()?.leader;
+    let works = |voter| node.hears(catalog, voter) && !health.stalled.contains(&voter);
+    if health.stalled.contains(&leader) || !agreement.is_quorum(&catalog.regions, works) {
+        let stalled = names(catalog, health.stalled).join(" and ");
+        return Some(format!("acknowledgements from {stalled} are overdue"));
+    }
+    let leader = catalog.regions.shown(leader);
+    health
+        .requests_fail
+        .then(|| format!("requests to the leader, {leader}, keep timing out"))
 }
 
 fn names(catalog: &Catalog, replicas: impl IntoIterator<Item = ReplicaId>) -> Vec<String> {

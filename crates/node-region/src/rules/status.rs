@@ -45,7 +45,7 @@ impl LocalRegion {
         }
         let homes = catalog.claims.homes(self.replica(), &spec.name);
         let leader = (catalog.agreement.term())
-            .filter(|_| catalog.agreement.holds(&spec.name) && self.has_majority(catalog))
+            .filter(|_| catalog.agreement.holds(&spec.name) && self.has_working_majority(catalog))
             .and_then(|term| catalog.regions.name(term.leader));
         let building = catalog
             .indexes

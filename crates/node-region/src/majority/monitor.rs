@@ -1,0 +1,113 @@
+//! Connects the failure detector with this node: requests report their progress here, and the status reads the result.
+
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use atoll_replication::election::{Health, RequestEvents};
+
+/// A request that gives up sooner may have had too short a timeout.
+const FAILURE_AFTER: Duration = Duration::from_millis(900);
+
+/// The progress of the requests that need consensus.
+#[derive(Default)]
+pub struct Monitor(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// When each waiting request began, oldest first.
+    waiting: BTreeMap<u64, Instant>,
+    last: u64,
+    events: RequestEvents,
+    health: Health,
+}
+
+/// A waiting request. If it is dropped without a result, it counts as delayed.
+pub struct Tracked<'a> {
+    monitor: &'a Monitor,
+    number: u64,
+    began: Instant,
+    is_served: bool,
+}
+
+impl Monitor {
+    /// Tracks a request through all its attempts.
+    pub fn track(&self) -> Tracked<'_> {
+        let (mut state, began) = (self.state(), Instant::now());
+        state.last += 1;
+        let number = state.last;
+        state.waiting.insert(number, began);
+        Tracked {
+            monitor: self,
+            number,
+            began,
+            is_served: false,
+        }
+    }
+
+    /// The leader has responded that it cannot commit.
+    pub fn leader_rejected(&self) {
+        self.state().events.rejected = true;
+    }
+
+    pub(super) fn take_events(&self, slow_after: Duration) -> RequestEvents {
+        let mut state = self.state();
+        let mut events = std::mem::take(&mut state.events);
+        let oldest = state.waiting.values().next();
+        events.delayed |= oldest.is_some_and(|began| began.elapsed() >= slow_after);
+        events
+    }
+
+    pub(super) fn health(&self) -> Health {
+        self.state().health.clone()
+    }
+
+    pub(super) fn publish(&self, health: Health) {
+        self.state().health = health;
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Tracked<'_> {
+    /// The request has a definite result.
+    pub fn served(mut self) {
+        self.is_served = true;
+    }
+
+    /// Consensus did not decide the request in time.
+    pub fn failed(self) {
+        self.monitor.state().events.failed |= self.began.elapsed() >= FAILURE_AFTER;
+    }
+}
+
+impl Drop for Tracked<'_> {
+    fn drop(&mut self) {
+        let mut state = self.monitor.state();
+        state.waiting.remove(&self.number);
+        state.events.served |= self.is_served;
+        state.events.delayed |= !self.is_served;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cancelled_request_counts_as_delayed_once() {
+        let monitor = Monitor::default();
+        let request = monitor.track();
+        assert!(!monitor.take_events(Duration::MAX).delayed);
+        assert!(monitor.take_events(Duration::ZERO).delayed);
+        drop(request);
+        assert!(monitor.take_events(Duration::MAX).delayed);
+        monitor.track().served();
+        let events = monitor.take_events(Duration::ZERO);
+        assert!(events.served && !events.delayed);
+    }
+}

@@ -1,0 +1,102 @@
+//! Measures which regions commit one entry about as fast as a quorum does.
+
+use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use atoll_core::{Dot, ReplicaId};
+
+use super::Observation;
+
+#[derive(Debug)]
+pub(super) struct Probe {
+    dot: Dot,
+    began: Duration,
+    polled: Duration,
+    quorum_after: Option<Duration>,
+    /// The leader's last entry when it acknowledged the probe.
+    leader_entry: Option<Dot>,
+}
+
+pub(super) struct ProbeResult {
+    pub(super) dot: Dot,
+    pub(super) quorum_after: Duration,
+    /// The regions that met the deadline. They include a quorum.
+    pub(super) responsive: BTreeSet<ReplicaId>,
+}
+
+impl Probe {
+    pub(super) fn new(dot: Dot, began: Duration) -> Self {
+        Probe {
+            dot,
+            began,
+            polled: began,
+            quorum_after: None,
+            leader_entry: None,
+        }
+    }
+
+    pub(super) fn dot(&self) -> Dot {
+        self.dot
+    }
+
+    /// After a quorum has acknowledged, the others get twice as long again, within the bounds of `margin`.
+    pub(super) fn poll(
+        &mut self,
+        seen: &Observation<'_>,
+        leader: ReplicaId,
+        margin: &RangeInclusive<Duration>,
+    ) -> Option<ProbeResult> {
+        // If this process was paused, acknowledgements may still be in its sockets.
+        if seen.now > self.polled + *margin.start() {
+            self.quorum_after = None;
+        }
+        self.polled = seen.now;
+        let has_acknowledged =
+            |one: &ReplicaId| *one == seen.me() || seen.knowledge.has_safely(*one, self.dot);
+        let mut responsive: BTreeSet<_> = seen
+            .reachable
+            .iter()
+            .copied()
+            .filter(has_acknowledged)
+            .collect();
+        let is_complete = responsive == *seen.reachable;
+        if self.leader_keeps_up(seen, leader) {
+            responsive.insert(leader);
+        }
+        if !seen.is_quorum(&responsive) {
+            return None;
+        }
+        let elapsed = seen.now.saturating_sub(self.began);
+        let quorum_after = *self.quorum_after.get_or_insert(elapsed);
+        let grace = (quorum_after * 2).min(*margin.end());
+        let has_ended = match is_complete {
+            true => {
+                responsive.contains(&leader) || elapsed >= quorum_after + grace.min(*margin.start())
+            }
+            false => elapsed >= quorum_after + grace.max(*margin.start()),
+        };
+        has_ended.then_some(ProbeResult {
+            dot: self.dot,
+            quorum_after,
+            responsive,
+        })
+    }
+
+    /// Whether the leader has the probe, and a quorum has what the leader had written by then. That quorum need not include
+    /// this region, whose own link may be the slow one.
+    fn leader_keeps_up(&mut self, seen: &Observation<'_>, leader: ReplicaId) -> bool {
+        let Some(vector) = seen
+            .knowledge
+            .durable(leader)
+            .filter(|vector| vector.covers(self.dot))
+        else {
+            return false;
+        };
+        let entry = *self
+            .leader_entry
+            .get_or_insert(Dot::new(leader, vector.get(leader)));
+        seen.agreement
+            .is_quorum(seen.members, |voter| seen.has(voter, entry))
+    }
+}
