@@ -19,7 +19,7 @@ use atoll_api::http::{
 use atoll_client::{ClientError, NodeClient};
 use atoll_core::RegionName;
 
-use self::probe::{is_up_from, probe};
+use self::probe::{is_link_up, probe};
 use crate::node::LocalRegion;
 use crate::relay::{Link, Relay};
 
@@ -78,9 +78,9 @@ impl LocalRegion {
             self.addresses_of(region)
         };
         let client = self.client_to(region);
-        let is_link_up = || self.links().iter().any(|link| is_up_from(link, region));
         let ask = |within| statuses(&client, &addresses, within);
-        let (mut answers, is_unresponsive) = probe(ask, is_link_up).await;
+        let (mut answers, is_unresponsive) =
+            Box::pin(probe(ask, || is_link_up(self, region))).await;
         if is_own {
             answers.insert(0, (self.me.address.clone(), Ok(self.status_with_chores())));
         }

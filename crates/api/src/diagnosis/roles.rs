@@ -45,6 +45,17 @@ pub(super) fn add_consequences(world: &World<'_>, found: &mut Vec<Found>) {
                 });
         }
     }
+    // A region reports through its leader if it has one, so a follower's stalled disk is no outage.
+    for status in world.statuses() {
+        if let Some(stopped) = &status.writes_stopped
+            && stopped.reason == Kind::DiskStalled.as_str()
+        {
+            outages.entry(status.region.clone()).or_insert(Outage {
+                cause: "has a stalled disk",
+                seconds: stopped.seconds,
+            });
+        }
+    }
     found.extend(failed_homes(world, &outages));
     if let Some(stopped) = stopped_backups(world, &outages) {
         // Every surviving region would report the same stale archive.

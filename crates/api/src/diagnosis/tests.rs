@@ -555,10 +555,14 @@ fn a_failed_archiving_region_is_one_finding_with_the_age_and_the_remedy() {
 }
 
 #[test]
-fn backups_also_stop_without_a_quorum_a_membership_or_the_settings() {
+fn backups_also_stop_without_a_quorum_a_disk_a_membership_or_the_settings() {
     let mut leaderless = archived_by("ap", 1.0);
     status_of(&mut leaderless, "ap").leaderless_seconds = Some(40.0);
     check(&leaderless, &["LeaderMissing ap", "BackupBehind ap"]);
+    let mut stalled = archived_by("ap", 1.0);
+    let why = json!({"reason": "DiskStalled", "detail": ""});
+    status_of(&mut stalled, "ap").writes_stopped = serde_json::from_value(why).unwrap();
+    check(&stalled, &["DiskStalled ap-0", "BackupBehind ap"]);
     check(&archived_by("sa", 40.0), &["BackupBehind sa"]);
     let mut unaware = archived_by("ap", 1.0);
     status_of(&mut unaware, "ap").backup = None;

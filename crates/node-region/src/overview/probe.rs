@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use atoll_api::http::{LinkState, LinkStatus};
+use atoll_api::http::{LinkList, LinkState};
 use atoll_core::RegionName;
 
-use super::STATUS_WITHIN;
+use super::{REST_WITHIN, STATUS_WITHIN, fetch};
+use crate::node::LocalRegion;
 
 /// Released CLIs wait five seconds for the whole overview.
 const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(3);
@@ -18,18 +19,20 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// Calls `ask` with a timeout until a node responds or the link is down. Returns the last responses by address, and whether the
 /// region is unresponsive.
-pub(super) async fn probe<T, E, F>(
+pub(super) async fn probe<T, E, F, L>(
     ask: impl Fn(Duration) -> F,
-    is_link_up: impl Fn() -> bool,
+    is_link_up: impl Fn() -> L,
 ) -> (F::Output, bool)
 where
     F: Future<Output = Vec<(String, Result<T, E>)>>,
+    L: Future<Output = bool>,
 {
     let deadline = Instant::now() + UNRESPONSIVE_AFTER;
     let mut timeout = STATUS_WITHIN;
     loop {
         let responses = ask(timeout).await;
-        if responses.iter().any(|(_, response)| response.is_ok()) || !is_link_up() {
+        let has_responded = responses.iter().any(|(_, response)| response.is_ok());
+        if has_responded || !is_link_up().await {
             return (responses, false);
         }
         timeout = deadline.saturating_duration_since(Instant::now() + PAUSE);
@@ -40,10 +43,28 @@ where
     }
 }
 
-pub(super) fn is_up_from(link: &LinkStatus, region: &RegionName) -> bool {
-    link.from == region.as_str()
-        && matches!(link.state, LinkState::CatchingUp | LinkState::Streaming)
-        && link.silent_seconds.is_none()
+/// Links run on the leader, so a follower asks its leader.
+pub(super) async fn is_link_up(node: &LocalRegion, from: &RegionName) -> bool {
+    if *from == node.identity.region {
+        return false;
+    }
+    let links = match node.group.leader() {
+        Some((_, leader)) => fetch::<LinkList>(
+            &node.region_nodes,
+            &leader.address,
+            "/v1/links",
+            REST_WITHIN,
+        )
+        .await
+        .map(|list| list.links)
+        .unwrap_or_default(),
+        None => node.links(),
+    };
+    links.iter().any(|link| {
+        link.from == from.as_str()
+            && matches!(link.state, LinkState::CatchingUp | LinkState::Streaming)
+            && link.silent_seconds.is_none()
+    })
 }
 
 #[cfg(test)]
@@ -64,7 +85,8 @@ mod tests {
                 let response = tokio::time::sleep(Duration::from_millis(response_ms));
                 vec![(String::new(), tokio::time::timeout(timeout, response).await)]
             };
-            let is_link_up = || began.elapsed() < Duration::from_millis(link_ms);
+            let is_link_up =
+                || std::future::ready(began.elapsed() < Duration::from_millis(link_ms));
             assert_eq!(
                 probe(ask, is_link_up).await.1,
                 expected,
