@@ -106,6 +106,10 @@ pub(crate) async fn ask(
     }
     let overview = overview(declared, observed, clients, timeout * 2).await;
     observed.has_new_node = overview.as_ref().is_some_and(diagnosis::has_new_node);
+    observed.unreported = overview
+        .as_ref()
+        .map(diagnosis::unreported)
+        .unwrap_or_default();
     observed.findings = overview.map(|overview| overview.findings);
 }
 

@@ -34,6 +34,9 @@ pub struct Observed {
     /// What is wrong, worst first, by the views of all regions; absent when none could be asked.
     #[serde(skip)]
     pub findings: Option<Vec<Finding>>,
+    /// The regions that `findings` does not cover, because their response was missing or incomplete.
+    #[serde(skip)]
+    pub unreported: Vec<String>,
     /// Whether a node has just started.
     #[serde(skip)]
     pub has_new_node: bool,

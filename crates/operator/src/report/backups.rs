@@ -1,5 +1,6 @@
 //! Whether a store's archive is up to date, and how far a backup or a restore is.
 
+use atoll_api::diagnosis::{Kind, may_be_of_a_start};
 use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
 use atoll_api::manifest::{ArchiveRestore, JobStatus};
 use jiff::Timestamp;
@@ -30,6 +31,18 @@ pub(super) fn backed_up(found: &Found<'_>) -> Option<ConditionState> {
             message,
         ))
     };
+    let stopped = found.observed.findings.iter().flatten().find(|finding| {
+        finding.name == Kind::BackupBehind.as_str()
+            && finding.subject == settings.region.as_str()
+            && !(found.observed.is_starting() && may_be_of_a_start(finding))
+    });
+    if let Some(finding) = stopped {
+        let message = format!(
+            "{}. Recover that region, or change spec.backup.region",
+            finding.summary
+        );
+        return new(Holds::False, ConditionReason::BackupBehind, message);
+    }
     let Some(said) = found
         .observed
         .said(found.observed.archive_writer(&settings.region))

@@ -17,6 +17,9 @@ pub(super) fn agreed(found: &Found<'_>) -> ConditionState {
         return ConditionState::new(kind, Holds::True, ConditionReason::OneCluster, message);
     }
     let others = regions.iter().filter(|region| !declared.is_here(region));
+    let unreachable = others
+        .clone()
+        .find(|region| found.observed.said(&region.name).is_none());
     let told = others.filter_map(|region| {
         let said = found.observed.said(&region.name)?;
         let topology = said.topology.as_ref()?;
@@ -33,6 +36,15 @@ pub(super) fn agreed(found: &Found<'_>) -> ConditionState {
             ConditionState::new(kind, Holds::False, ConditionReason::SpecsDiffer, message)
         }
         None => {
+            if let Some(region) = unreachable {
+                let message = format!("region {} is unreachable", region.name);
+                return ConditionState::new(
+                    kind,
+                    Holds::Unknown,
+                    ConditionReason::NotKnown,
+                    message,
+                );
+            }
             let message = "the regions in other clusters have the topology and collections that are declared here";
             ConditionState::new(kind, Holds::True, ConditionReason::AsDeclared, message)
         }

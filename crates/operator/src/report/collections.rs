@@ -124,10 +124,12 @@ fn rules(name: &str, found: &Found<'_>) -> Vec<ConditionState> {
         ),
     }];
     if !worst.constraints.is_empty() {
-        let (holds, reason) = if broken(worst) == 0 {
+        let (holds, reason) = if broken(worst) > 0 {
+            (Holds::False, ConstraintBroken)
+        } else if found.all_local_regions_respond() {
             (Holds::True, AsDeclared)
         } else {
-            (Holds::False, ConstraintBroken)
+            (Holds::Unknown, ConditionReason::NotKnown)
         };
         let told: Vec<_> = worst.constraints.iter().map(ToString::to_string).collect();
         states.push(ConditionState::new(

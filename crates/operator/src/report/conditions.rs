@@ -1,8 +1,8 @@
 //! Conditions: what holds and what does not, as API.
 
 use atoll_api::http::{ClockState, ConnectivityState, MemberState};
-use atoll_api::manifest::GeoStore;
 use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
+use atoll_api::manifest::{GeoStore, WritesAt};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
@@ -94,7 +94,7 @@ pub(super) fn differ(a: &[Condition], b: &[Condition]) -> bool {
     shape(a) != shape(b)
 }
 
-/// Of a store that nothing can be done about as it is: what was known of the rest stays.
+/// Of a store that nothing can be done about as it is. The conditions that are no longer checked become unknown.
 pub(super) fn unusable(
     before: &[Condition],
     generation: Option<i64>,
@@ -126,7 +126,19 @@ pub(super) fn unusable(
     let rest = before
         .iter()
         .filter(|old| !ours.contains(&old.type_.as_str()));
-    all.extend(rest.cloned());
+    let unknown = word(Holds::Unknown);
+    all.extend(rest.map(|old| Condition {
+        type_: old.type_.clone(),
+        status: unknown.to_owned(),
+        reason: ConditionReason::NotKnown.as_str().to_owned(),
+        message: "not checked while the GeoStore is paused or invalid".to_owned(),
+        observed_generation: generation,
+        last_transition_time: if old.status == unknown {
+            old.last_transition_time.clone()
+        } else {
+            Time(now)
+        },
+    }));
     all
 }
 
@@ -162,8 +174,21 @@ pub(super) fn of_store(
 fn majority_available(found: &Found<'_>) -> Option<ConditionState> {
     let said = found.observed.answering().flat_map(|(_, said)| &said.rules);
     let said = Vec::from_iter(said.filter(|rules| rules.is_by_majority()));
+    let is_declared = found
+        .declared
+        .collections
+        .iter()
+        .filter_map(|collection| collection.writes.as_ref())
+        .any(|writes| writes.at == Some(WritesAt::Majority));
+    let unknown = (
+        Holds::Unknown,
+        ConditionReason::NotKnown,
+        "no reachable region has reported a consensus leader",
+    );
     let (holds, reason, message) = match said.iter().all(|rules| rules.lacks_majority()) {
-        _ if said.is_empty() => return None,
+        _ if said.is_empty() && !is_declared => return None,
+        true if said.is_empty() => unknown,
+        false if said.iter().all(|rules| rules.homes.is_empty()) => unknown,
         true => (
             Holds::False,
             ConditionReason::NoMajority,
@@ -499,6 +524,15 @@ fn clock_skew(found: &Found<'_>) -> ConditionState {
             ConditionReason::NotKnown,
             "no region is reachable",
         );
+    }
+    // The clock of a single region has nothing to be compared with.
+    let is_unmeasured = found.declared.manifest.regions.len() > 1
+        && answering
+            .iter()
+            .any(|(_, said)| said.clock == Some(ClockState::Unknown));
+    if is_unmeasured || !found.all_local_regions_respond() {
+        let message = "the clock offsets of some regions cannot be measured";
+        return ConditionState::new(kind, Holds::Unknown, ConditionReason::NotKnown, message);
     }
     let message = "all measured clock offsets are within the limit";
     ConditionState::new(kind, Holds::False, ConditionReason::ClocksAgree, message)

@@ -1,6 +1,6 @@
 //! Whether anything is wrong with the store, by the diagnosis that `atoll status` and `atoll doctor` show, too.
 
-use atoll_api::diagnosis::may_be_of_a_start;
+use atoll_api::diagnosis::{Kind, may_be_of_a_start};
 use atoll_api::http::Finding;
 use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
 
@@ -28,6 +28,14 @@ pub(super) fn healthy(found: &Found<'_>) -> ConditionState {
                 STARTING.to_owned(),
             )
         }
+        Some([]) if !found.observed.unreported.is_empty() => {
+            let regions = found.observed.unreported.join(", ");
+            new(
+                Holds::Unknown,
+                ConditionReason::NotKnown,
+                format!("missing or incomplete response from {regions}"),
+            )
+        }
         Some([]) => {
             let message = "the regions report no problems".to_owned();
             new(Holds::True, ConditionReason::Well, message)
@@ -37,6 +45,17 @@ pub(super) fn healthy(found: &Found<'_>) -> ConditionState {
             ConditionReason::Starting,
             STARTING.to_owned(),
         ),
+        Some(all @ [first, others @ ..])
+            if all
+                .iter()
+                .all(|finding| finding.name == Kind::HealthUnknown.as_str()) =>
+        {
+            new(
+                Holds::Unknown,
+                ConditionReason::NotKnown,
+                told(first, others),
+            )
+        }
         Some([worst, others @ ..]) => ConditionState {
             finding: Some(worst.name.clone()),
             ..new(Holds::False, ConditionReason::Well, told(worst, others))
@@ -61,10 +80,44 @@ fn told(worst: &Finding, others: &[Finding]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::conditions::dated;
+    use super::super::conditions::{dated, unusable};
     use super::*;
-    use crate::plan::plan;
     use crate::plan::scenarios::{STORE, at_rest, declared, world};
+    use crate::plan::{Explanation, plan};
+
+    #[test]
+    fn health_is_unknown_while_a_region_has_not_reported() {
+        let (declared, mut observed) = (declared(STORE), world(&at_rest()));
+        (observed.findings, observed.unreported) = (Some(Vec::new()), vec!["us".to_owned()]);
+        let plan = plan(&declared, &observed);
+        let state = healthy(&Found::of(&declared, &observed, &plan));
+        assert_eq!(state.holds, Holds::Unknown);
+        assert!(state.message.ends_with("from us"), "{}", state.message);
+    }
+
+    #[test]
+    fn a_paused_store_does_not_stay_healthy() {
+        let now = jiff::Timestamp::UNIX_EPOCH;
+        let healthy = ConditionState::new(
+            ConditionKind::Healthy,
+            Holds::True,
+            ConditionReason::Well,
+            "",
+        );
+        let before = dated(vec![healthy], &[], Some(1), now);
+        let why = Explanation {
+            reason: ConditionReason::ReconciliationPaused,
+            message: String::new(),
+        };
+        let paused = unusable(&before, Some(2), &why, None, now);
+        assert!(
+            paused
+                .iter()
+                .any(|one| one.type_ == "Healthy" && one.status == "Unknown")
+        );
+        let later = now + jiff::SignedDuration::from_secs(60);
+        assert_eq!(unusable(&paused, Some(2), &why, None, later), paused);
+    }
 
     #[test]
     fn the_worst_finding_is_the_reason_for_bad_health() {

@@ -59,6 +59,14 @@ pub(crate) struct Found<'a> {
     pub(crate) now: Timestamp,
 }
 
+impl Found<'_> {
+    fn all_local_regions_respond(&self) -> bool {
+        self.declared
+            .here()
+            .all(|region| self.observed.said(&region.name).is_some())
+    }
+}
+
 #[cfg(test)]
 impl<'a> Found<'a> {
     /// What a pass found in which nothing failed, at the beginning of time.
