@@ -63,7 +63,7 @@ def ask(site):
 
 
 def is_above_zero(site: Site, title: str) -> bool:
-    """Whether each query of a panel has a positive value, which a fallback to `vector(0)` cannot provide."""
+    """Whether each query of a panel has a positive value, which a fallback to zero cannot provide."""
     queries = [expr for where, expr in panels() if where.endswith(f" / {title}")]
     assert queries, f"no panel is named {title}"
     return all(any(value > 0 for form in forms(expr) for _, value in site.query(form)) for expr in queries)

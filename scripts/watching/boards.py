@@ -27,6 +27,15 @@ NO, YES = ((0, "green"), (1, BAD)), ((0, BAD), (1, "green"))
 WINDOW = "$__rate_interval"
 # A region that does not answer keeps its tile.
 ABSENT = f"0 * max by (atoll_region) (atoll:regions:expected{{{R}}})"
+# An absent series means zero only while its source is scraped.
+ZERO = f"0 * count(atoll_raft_nodes{{{R}}})"
+NODE_ZERO = f"0 * count(atoll_raft_nodes{{{N}}})"
+OPERATOR_ZERO = f"0 * count(atoll_operator_leads{{{O}}})"
+
+
+def if_complete(expr: str, unhealthy: str) -> str:
+    """Hides a healthy store-wide value while a region is unreachable or has no leader, because that region's part is unknown."""
+    return f"{expr} {unhealthy} or ({expr} unless on () atoll:region:state{{{S}}} >= 3)"
 
 
 def quantile(share, metric, matchers, by):
@@ -38,10 +47,10 @@ OVERVIEW = Board("atoll-overview", "Atoll: Store overview", "Health, replication
         Panel("Regions", "Health of each region.", "stat", "short", [(f"max by (atoll_region) (atoll:region:state{{{R}}})", "{{atoll_region}}")], 14,
               ((1, ODD), (2, BAD)), ["Atoll: Replication"], ["healthy", "peer unreachable", "partitioned", "no leader", "unreachable"], 5),
         Panel("Firing alerts", "Run `atoll doctor explain ALERT` to read an alert's runbook.", "table", "short", [(f'count by (alertname, severity, atoll_region) (ALERTS{{{S},alertstate="firing"}})', "")], 10, height=5),
-        Panel("Connected", "Whether all regions can reach each other, directly or through other regions.", "stat", "bool_yes_no", [(f"min(atoll_topology_connected{{{S}}})", "connected")], 4, YES, ["Atoll: Replication"], height=4),
-        Panel("Redundant", "Whether all regions would stay connected after any single link failure.", "stat", "bool_yes_no", [(f"min(atoll_topology_redundant{{{S}}})", "redundant")], 4, ((0, ODD), (1, "green")), ["Atoll: Replication"], height=4),
-        Panel("Maximum lag", "Replication lag of the slowest link.", "stat", "s", [(f"max(atoll:link_lag_seconds{{{S}}})", "lag")], 4, ((2, ODD), (10, BAD)), ["Atoll: Replication"], height=4),
-        Panel("Last converged", "Longest time since any two regions were last known to have converged.", "stat", "s", [(f"max(atoll_converged_age_seconds{{{S}}})", "age")], 4, ((20, ODD), (60, BAD)), ["Atoll: Replication"], height=4),
+        Panel("Connected", "Whether all regions can reach each other, directly or through other regions.", "stat", "bool_yes_no", [(if_complete(f"min(atoll_topology_connected{{{S}}})", "== 0"), "connected")], 4, YES, ["Atoll: Replication"], height=4),
+        Panel("Redundant", "Whether all regions would stay connected after any single link failure.", "stat", "bool_yes_no", [(if_complete(f"min(atoll_topology_redundant{{{S}}})", "== 0"), "redundant")], 4, ((0, ODD), (1, "green")), ["Atoll: Replication"], height=4),
+        Panel("Maximum lag", "Replication lag of the slowest link.", "stat", "s", [(if_complete(f"max(atoll:link_lag_seconds{{{S}}})", ">= 2"), "lag")], 4, ((2, ODD), (10, BAD)), ["Atoll: Replication"], height=4),
+        Panel("Last converged", "Longest time since any two regions were last known to have converged.", "stat", "s", [(if_complete(f"max(atoll_converged_age_seconds{{{S}}})", ">= 20"), "age")], 4, ((20, ODD), (60, BAD)), ["Atoll: Replication"], height=4),
         Panel("Conflicts", "Conflicts per second, in the region with the highest rate.", "stat", "cps", [(f"max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}})) or 0 * count(atoll_raft_nodes{{{S}}})", "conflicts")], 4, ((1, ODD),), ["Atoll: Conflicts"], height=4),
         Panel("Alerts", "Number of firing alerts for this store.", "stat", "short", [(f'count(ALERTS{{{S},alertstate="firing"}}) or 0 * count(atoll_raft_nodes{{{S}}})', "alerts")], 4, NO, height=4),
     ]),
@@ -64,12 +73,12 @@ OVERVIEW = Board("atoll-overview", "Atoll: Store overview", "Health, replication
     ]),
     Row("Authentication and Redis errors", [
         Panel("Authentication failures", "Requests per second with missing, invalid or expired credentials, by protocol.", "timeseries", "reqps",
-              [(f"atoll:authentication_failures:rate5m{{{R}}} or on () vector(0)", "{{atoll_region}} {{protocol}}")]),
+              [(f"atoll:authentication_failures:rate5m{{{R}}} or on () {ZERO}", "{{atoll_region}} {{protocol}}")]),
         Panel("Rejected requests", "Unauthorized, forbidden and rate-limited HTTP requests per second, by authentication method.", "timeseries", "reqps",
-              [(f'sum by (outcome, by) (rate(atoll_access_requests_total{{{R},outcome!="allowed"}}[{WINDOW}])) or on () vector(0)',
+              [(f'sum by (outcome, by) (rate(atoll_access_requests_total{{{R},outcome!="allowed"}}[{WINDOW}])) or on () {ZERO}',
                 "{{outcome}} {{by}}")]),
         Panel("Redis error rate", "Share of Redis commands that fail, excluding authentication failures and routine errors such as `NOSCRIPT`.",
-              "timeseries", "percentunit", [(f"atoll:redis_errors:ratio5m{{{R}}} or on () vector(0)", "{{atoll_region}}")], links=["Atoll: Node"]),
+              "timeseries", "percentunit", [(f"atoll:redis_errors:ratio5m{{{R}}} or on () {ZERO}", "{{atoll_region}}")], links=["Atoll: Node"]),
     ]),
     Row("Upgrades", [
         Panel("Feature level", "The lowest active feature level in each region, and the highest level that any node supports.", "timeseries", "short",
@@ -104,7 +113,7 @@ REPLICATION = Board("atoll-replication", "Atoll: Replication", "Replication lag 
     Row("Throughput", [
         Panel("Entries", "Entries received per second, by result.", "timeseries", "wps", [(f"sum by (link_from, link_to, result) (rate(atoll_replication_entries_total{{{TO}}}[{WINDOW}]))", "{{link_from}} → {{link_to}} {{result}}")], 8),
         Panel("Duplication factor", "Entries received per new entry. At most 1.1 in steady state.", "timeseries", "short", [(f'sum by (link_to) (rate(atoll_replication_entries_total{{{TO},result=~"applied|duplicate"}}[{WINDOW}])) / sum by (link_to) (rate(atoll_replication_entries_total{{{TO},result="applied"}}[{WINDOW}]))', "{{link_to}}")], 8, ((1.1, ODD), (2, BAD))),
-        Panel("Relayed entries", "Entries per second that a region forwards for a third region.", "timeseries", "wps", [(f'sum by (link_from, link_to) (rate(atoll_replication_entries_total{{{TO},result="relayed"}}[{WINDOW}])) or vector(0)', "{{link_from}} → {{link_to}}")], 8),
+        Panel("Relayed entries", "Entries per second that a region forwards for a third region.", "timeseries", "wps", [(f'sum by (link_from, link_to) (rate(atoll_replication_entries_total{{{TO},result="relayed"}}[{WINDOW}])) or on () {ZERO}', "{{link_from}} → {{link_to}}")], 8),
     ]),
     Row("Topology and convergence", [
         Panel("Connectivity", "Whether the topology is connected and redundant, and the number of failover links.", "timeseries", "short", [
@@ -133,14 +142,14 @@ CONFLICTS = Board("atoll-conflicts", "Atoll: Conflicts", "Conflicts by collectio
         Panel("Resolution rate", "Conflicts resolved per second.", "timeseries", "cps", [(f"max by (collection) (rate(atoll_conflict_resolution_seconds_count{{{C}}}[{WINDOW}]))", "{{collection}}")], 8),
     ]),
     Row("Constraints, home regions and merge functions", [
-        Panel("Constraint violations", "Values that violate a unique or foreign key constraint.", "timeseries", "short", [(f"max by (collection) (atoll_constraints_broken{{{R}}}) or on () vector(0)", "{{collection}}")], 8),
-        Panel("Forwarded writes", "Writes forwarded to their home region per second, by outcome, and requests that needed a relay.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_writes_sent_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} {{outcome}}"), (f"sum by (to, via) (rate(atoll_requests_relayed_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} via {{via}}")], 8),
-        Panel("Merge failures", "Reads per second on which a merge function failed.", "timeseries", "cps", [(f"sum by (collection) (rate(atoll_merge_failures_total{{{C}}}[{WINDOW}])) or on () vector(0)", "{{collection}}")], 8),
+        Panel("Constraint violations", "Values that violate a unique or foreign key constraint.", "timeseries", "short", [(f"max by (collection) (atoll_constraints_broken{{{R}}}) or on () {ZERO}", "{{collection}}")], 8),
+        Panel("Forwarded writes", "Writes forwarded to their home region per second, by outcome, and requests that needed a relay.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_writes_sent_total{{{R}}}[{WINDOW}])) or on () {ZERO}", "{{to}} {{outcome}}"), (f"sum by (to, via) (rate(atoll_requests_relayed_total{{{R}}}[{WINDOW}])) or on () {ZERO}", "{{to}} via {{via}}")], 8),
+        Panel("Merge failures", "Reads per second on which a merge function failed.", "timeseries", "cps", [(f"sum by (collection) (rate(atoll_merge_failures_total{{{C}}}[{WINDOW}])) or on () {ZERO}", "{{collection}}")], 8),
     ]),
     Row("Cross-region consensus and escrow", [
-        Panel("Consensus latency", "99th percentile of the time from proposal to commit.", "timeseries", "s", [(quantile(0.99, "atoll_agreement_round_seconds", R, "atoll_region") + " or on () vector(0)", "{{atoll_region}}")], 8),
-        Panel("Consensus term", "The term increases with each cross-region leader election.", "timeseries", "short", [(f"max by (atoll_region) (atoll_agreement_term{{{R}}}) or on () vector(0)", "{{atoll_region}}")], 8),
-        Panel("Escrow requests", "Requests per second to other regions for a share of an escrow counter.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_rights_asked_total{{{R}}}[{WINDOW}])) or on () vector(0)", "{{to}} {{outcome}}")], 8),
+        Panel("Consensus latency", "99th percentile of the time from proposal to commit.", "timeseries", "s", [(quantile(0.99, "atoll_agreement_round_seconds", R, "atoll_region") + f" or on () {ZERO}", "{{atoll_region}}")], 8),
+        Panel("Consensus term", "The term increases with each cross-region leader election.", "timeseries", "short", [(f"max by (atoll_region) (atoll_agreement_term{{{R}}}) or on () {ZERO}", "{{atoll_region}}")], 8),
+        Panel("Escrow requests", "Requests per second to other regions for a share of an escrow counter.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_rights_asked_total{{{R}}}[{WINDOW}])) or on () {ZERO}", "{{to}} {{outcome}}")], 8),
     ]),
     Row("Conflicts relative to writes", [
         Panel("Conflicts per 1,000 writes", "Conflicts relative to HTTP writes, across the store.", "timeseries", "short", [(f'1000 * max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}})) / sum(rate(atoll_http_server_request_duration_seconds_count{{{S},http_request_method=~"PUT|POST|PATCH|DELETE"}}[5m]))', "conflicts")], 12),
@@ -154,27 +163,27 @@ NODES = Board("atoll-node", "Atoll: Node", "Requests, Raft, storage and resource
         Panel("Request latency", "99th percentile, by method and route.", "timeseries", "s", [(quantile(0.99, "atoll_http_server_request_duration_seconds", N, "http_request_method, http_route"), "{{http_request_method}} {{http_route}}")], 8),
         Panel("Requests by status", "Requests per second, by HTTP status.", "timeseries", "reqps", [(f"sum by (http_response_status_code) (rate(atoll_http_server_request_duration_seconds_count{{{N}}}[{WINDOW}]))", "{{http_response_status_code}}")], 8),
         Panel("Requests in flight", "Requests that each node is processing.", "timeseries", "short", [(f"sum by (instance) (atoll_http_server_active_requests{{{N}}})", "{{instance}}")], 8),
-        Panel("TLS rejections", "Connections rejected per second because of a certificate.", "timeseries", "cps", [(f"sum by (side, reason) (rate(atoll_tls_refused_total{{{N}}}[{WINDOW}])) or vector(0)", "{{side}} {{reason}}")], 8),
+        Panel("TLS rejections", "Connections rejected per second because of a certificate.", "timeseries", "cps", [(f"sum by (side, reason) (rate(atoll_tls_refused_total{{{N}}}[{WINDOW}])) or on () {NODE_ZERO}", "{{side}} {{reason}}")], 8),
         Panel("Dropped telemetry", "Items dropped per second, because the collector is unreachable or too slow.", "timeseries", "cps", [(f'sum by (instance, signal) (rate(atoll_telemetry_items_total{{{N},result="dropped"}}[{WINDOW}]))', "{{instance}} {{signal}}")], 8),
     ]),
     Row("CouchDB protocol", [
         Panel("Change feeds", "Number of open change feeds.", "timeseries", "short", [(f"sum by (instance) (atoll_couch_feeds{{{N}}})", "{{instance}}")], 8),
-        Panel("Pushes and pulls", "Bulk replication requests per second.", "timeseries", "reqps", [(f'sum by (http_route) (rate(atoll_http_server_request_duration_seconds_count{{{N},http_route=~"/couch/.*/_bulk_.*"}}[{WINDOW}])) or on () vector(0)', "{{http_route}}")], 8),
-        Panel("Index builds", "1 while a collection is being indexed and returns 503.", "timeseries", "short", [(f"max by (collection) (atoll_index_pending{{{N}}}) or on () vector(0)", "{{collection}}")], 8),
+        Panel("Pushes and pulls", "Bulk replication requests per second.", "timeseries", "reqps", [(f'sum by (http_route) (rate(atoll_http_server_request_duration_seconds_count{{{N},http_route=~"/couch/.*/_bulk_.*"}}[{WINDOW}])) or on () {NODE_ZERO}', "{{http_route}}")], 8),
+        Panel("Index builds", "1 while a collection is being indexed and returns 503.", "timeseries", "short", [(f"max by (collection) (atoll_index_pending{{{N}}}) or on () {NODE_ZERO}", "{{collection}}")], 8),
     ]),
     Row("Live text", [
         Panel("Editors", "Number of open WebSockets and open texts.", "timeseries", "short", [(f"sum by (instance) (atoll_live_connections{{{N}}})", "{{instance}} sockets"), (f"sum by (instance) (atoll_live_texts{{{N}}})", "{{instance}} texts")], 8),
-        Panel("Update latency", "99th percentile of the time from an editor's update to the commit.", "timeseries", "s", [(quantile(0.99, "atoll_live_update_duration_seconds", N, "instance") + " or on () vector(0)", "{{instance}}")], 8),
-        Panel("Ephemeral messages", "Editor cursor and Redis Pub/Sub messages per second.", "timeseries", "cps", [(f"sum by (result) (rate(atoll_ephemeral_messages_total{{{N}}}[{WINDOW}])) or on () vector(0)", "{{result}}")], 8),
+        Panel("Update latency", "99th percentile of the time from an editor's update to the commit.", "timeseries", "s", [(quantile(0.99, "atoll_live_update_duration_seconds", N, "instance") + f" or on () {NODE_ZERO}", "{{instance}}")], 8),
+        Panel("Ephemeral messages", "Editor cursor and Redis Pub/Sub messages per second.", "timeseries", "cps", [(f"sum by (result) (rate(atoll_ephemeral_messages_total{{{N}}}[{WINDOW}])) or on () {NODE_ZERO}", "{{result}}")], 8),
     ]),
     Row("Redis protocol", [
         Panel("Redis connections", "Number of open client connections.", "timeseries", "short", [(f"sum by (instance) (atoll_redis_connections{{{N}}})", "{{instance}}")], 8),
-        Panel("Redis commands", "Commands per second, by result.", "timeseries", "cps", [(f"sum by (result) (rate(atoll_redis_command_duration_seconds_count{{{N}}}[{WINDOW}])) or on () vector(0)", "{{result}}")], 8),
-        Panel("Redis command latency", "99th percentile. Blocking pops include their wait time.", "timeseries", "s", [(quantile(0.99, "atoll_redis_command_duration_seconds", N, "command") + " or on () vector(0)", "{{command}}")], 8),
+        Panel("Redis commands", "Commands per second, by result.", "timeseries", "cps", [(f"sum by (result) (rate(atoll_redis_command_duration_seconds_count{{{N}}}[{WINDOW}])) or on () {NODE_ZERO}", "{{result}}")], 8),
+        Panel("Redis command latency", "99th percentile. Blocking pops include their wait time.", "timeseries", "s", [(quantile(0.99, "atoll_redis_command_duration_seconds", N, "command") + f" or on () {NODE_ZERO}", "{{command}}")], 8),
         Panel("Redis errors", "Failed commands per second, by error code.", "timeseries", "cps",
-              [(f"sum by (code) (rate(atoll_redis_errors_total{{{N}}}[{WINDOW}])) or on () vector(0)", "{{code}}")], 12),
+              [(f"sum by (code) (rate(atoll_redis_errors_total{{{N}}}[{WINDOW}])) or on () {NODE_ZERO}", "{{code}}")], 12),
         Panel("Failing Redis commands", "Error replies per second, by command.", "timeseries", "cps",
-              [(f'sum by (command) (rate(atoll_redis_command_duration_seconds_count{{{N},result="error"}}[{WINDOW}])) or on () vector(0)',
+              [(f'sum by (command) (rate(atoll_redis_command_duration_seconds_count{{{N},result="error"}}[{WINDOW}])) or on () {NODE_ZERO}',
                 "{{command}}")], 12),
     ]),
     Row("Raft", [
@@ -206,13 +215,13 @@ OPERATOR = Board("atoll-operator", "Atoll: Operator", "Leader election, reconcil
         Panel("Queue depth", "Changed stores that are waiting to be reconciled.", "timeseries", "short", [(f"sum(atoll_operator_queue_depth{{{O}}})", "waiting")], 8),
         Panel("Reconciles by outcome", "Reconciles per second.", "timeseries", "ops", [(f"sum by (outcome) (rate(atoll_operator_passes_total{{{O}}}[{WINDOW}]))", "{{outcome}}")], 8),
         Panel("Reconcile duration", "Median and 99th percentile.", "timeseries", "s", [(f"histogram_quantile({q}, sum by (le) (rate(atoll_operator_pass_seconds_bucket{{{O}}}[{WINDOW}])))", name) for q, name in ((0.5, "median"), (0.99, "p99"))], 8),
-        Panel("Writes to the API server", "Writes per second, by object kind.", "timeseries", "wps", [(f"sum by (kind) (rate(atoll_operator_writes_total{{{O}}}[{WINDOW}])) or vector(0)", "{{kind}}")], 8),
-        Panel("Changes to running stores", "Changes since the operator started, by reason.", "timeseries", "short", [(f"sum by (reason) (atoll_operator_actions_total{{{O}}}) or vector(0)", "{{reason}}")], 8),
+        Panel("Writes to the API server", "Writes per second, by object kind.", "timeseries", "wps", [(f"sum by (kind) (rate(atoll_operator_writes_total{{{O}}}[{WINDOW}])) or on () {OPERATOR_ZERO}", "{{kind}}")], 8),
+        Panel("Changes to running stores", "Changes since the operator started, by reason.", "timeseries", "short", [(f"sum by (reason) (atoll_operator_actions_total{{{O}}}) or on () {OPERATOR_ZERO}", "{{reason}}")], 8),
         Panel("Managed objects", "Kubernetes objects that the operator manages, by kind.", "timeseries", "short", [(f"sum by (kind) (atoll_operator_objects{{{O}}})", "{{kind}}")], 8),
     ]),
     Row("Stalled reconciles", [
         Panel("Stalled stores", "1 while a GeoStore has the condition `Stalled`, with the reason.", "timeseries", "short",
-              [(f"max by (atoll_namespace, atoll_store, reason) (atoll_operator_store_stalled{{{O}}}) or on () vector(0)",
+              [(f"max by (atoll_namespace, atoll_store, reason) (atoll_operator_store_stalled{{{O}}}) or on () {OPERATOR_ZERO}",
                 "{{atoll_namespace}}/{{atoll_store}} {{reason}}")]),
         Panel("Overdue reconciles", "Time for which a reconcile has been due without completing, for the ten most delayed stores.", "timeseries", "s",
               [(f"topk(10, max by (atoll_namespace, atoll_store) (atoll_operator_reconcile_overdue_seconds{{{O}}}))",

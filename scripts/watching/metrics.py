@@ -144,7 +144,7 @@ NODE = [
     Metric("atoll_backup_age_seconds", "gauge", "s", [],
            "Time since the backup archive was last up to date with this region. The value reflects what the region's leader knows.",
            "about a minute", "[AtollBackupBehind](runbooks/AtollBackupBehind.md)"),
-    Metric("atoll_backup_failing", "gauge", "archives", [], "1 if the backup archive cannot be written or pruned, or has lost objects.",
+    Metric("atoll_backup_failing", "gauge", "archives", [], "1 if the backup archive cannot be written or pruned, has lost objects, or is assigned to a region that was evicted or removed.",
            "0", "[AtollBackupBehind](runbooks/AtollBackupBehind.md)"),
     Metric("atoll_keys_expired_total", "counter", "keys", [], "Expired (TTL) keys that this region has garbage-collected.", "any",
            "garbage collection pauses while a region is unreachable; see [expiry](expiry.md)"),

@@ -7,7 +7,8 @@ export const MAPPED_MAX = 7;
 const [WIDTH, HEIGHT, RADIUS, BEND] = [560, 380, 34, 26];
 
 /** @param {Link} link @returns {{tone: Tone, text: string}} */
-function stateOf({ state, lagSeconds }) {
+function stateOf({ state, lagSeconds, silentSeconds }) {
+  if (state === "Streaming" && silentSeconds !== undefined) return { tone: "unknown", text: "No response" };
   if (state === "Streaming") return { tone: "good", text: span(lagSeconds ?? 0) };
   if (state === "CatchingUp") return { tone: "warn", text: `${span(lagSeconds ?? 0)} behind` };
   return { tone: state === "Standby" ? "unknown" : state === "Paused" ? "warn" : "bad", text: state === "BackingOff" ? "Down" : state };
@@ -18,7 +19,7 @@ export function matrix(regions) {
   const cell = (/** @type {string} */ from, /** @type {Region} */ to) => {
     const link = to.links?.find((one) => one.from === from);
     if (link) return badge(stateOf(link).tone, stateOf(link).text);
-    return from === to.region || to.status ? "–" : badge("unknown", "Unknown");
+    return from === to.region || (to.status && !to.error) ? "–" : badge("unknown", "Unknown");
   };
   return table("Links", ["From", ...regions.map(({ region }) => region)], regions.map(({ region }) => [region, ...regions.map((to) => cell(region, to))]));
 }

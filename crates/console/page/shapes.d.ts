@@ -33,9 +33,9 @@ interface Status {
   store: string; region: string; state: string; role: string; version?: string; collections: Collection[];
   peers: { region: string; heardSecondsAgo?: number }[];
   convergence: { lagSeconds?: number; openConflicts: number };
-  writesStopped?: { reason: string }; disk?: { usedBytes: number; sizeBytes: number }; backup?: { ageSeconds?: number; problem?: string };
+  writesStopped?: { reason: string }; disk?: { usedBytes: number; sizeBytes: number }; backup?: { ageSeconds?: number; until?: string; problem?: string };
 }
-interface Link { from: string; to: string; state: string; lagSeconds?: number }
+interface Link { from: string; to: string; state: string; lagSeconds?: number; silentSeconds?: number }
 interface Region { region: string; status?: Status; links?: Link[]; nodes?: unknown[]; error?: string }
 interface Finding { name: string; subject: string; summary: string; seconds?: number; evidence?: string[]; explains?: { summary: string }[]; remedies?: string[] }
 interface Overview { findings: Finding[]; regions: Region[] }

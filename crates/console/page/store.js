@@ -11,7 +11,8 @@ export function health() {
   const { overview, silence } = session;
   if (!overview || silence) return badge("unknown", isSignedOut() ? "Signed out" : "Unreachable");
   if (overview.findings.length > 0) return badge("bad", counted(overview.findings.length, "finding"));
-  return overview.regions.every(({ status }) => status) ? badge("good", "Healthy") : badge("unknown", "Some regions unreachable");
+  if (overview.regions.some(({ status }) => !status)) return badge("unknown", "Some regions unreachable");
+  return overview.regions.some(({ error }) => error) ? badge("unknown", "Health unknown") : badge("good", "Healthy");
 }
 
 /** @type {Page} */
@@ -55,10 +56,12 @@ function finding({ name, subject, summary, seconds, evidence = [], explains = []
 /** @param {Region[]} regions */
 function figures(regions) {
   const heard = regions.flatMap(({ status }) => status ?? []);
-  const isWhole = heard.length === regions.length;
+  const isWhole = regions.every(({ status, error }) => status && !error);
   const isCut = regions.some(({ links = [] }) => links.some(({ state }) => !["Streaming", "CatchingUp", "Standby"].includes(state)));
   const most = (/** @type {(status: Status) => number} */ of) => Math.max(...heard.map(of));
   const archive = most(({ backup }) => (backup ? (backup.ageSeconds ?? Infinity) : -1));
+  // Only the archiving region knows the age. The others report their last contact with that region.
+  const hasWriter = heard.some(({ backup }) => backup?.until);
   const figure = (/** @type {string} */ label, /** @type {Child} */ shown) => element("div.card", {}, element("dt", {}, label), element("dd", {}, heard.length > 0 ? shown : "Unknown"));
   const agreed = heard.flatMap(({ collections }) => collections).flatMap(({ rules }) => (rules?.definition.writes?.at === "Majority" ? [rules] : []));
   const leader = agreed.flatMap(({ homes = [] }) => homes)[0];
@@ -68,15 +71,16 @@ function figures(regions) {
     figure("Reachable regions", `${heard.length} of ${regions.length}`),
     figure("Maximum lag", isWhole && !isCut ? span(most(({ convergence }) => convergence.lagSeconds ?? 0)) : "Unknown"),
     figure("Open conflicts", element("a", { href: at("Conflicts") }, most(({ convergence }) => convergence.openConflicts).toLocaleString("en"))),
-    figure("Backup age", archive < 0 ? "No backups" : archive === Infinity ? "No backup yet" : span(archive)),
+    figure("Backup age", archive < 0 ? "No backups" : archive === Infinity || !hasWriter ? "Unknown" : span(archive)),
     agreed.length > 0 && figure("Consensus leader", leader ?? "None"),
   );
 }
 
 /** @param {Region} region @returns {{tone: Tone, text: string}} */
-function stateOf({ region, status }) {
+function stateOf({ region, status, error }) {
   if (status?.writesStopped) return { tone: "bad", text: `Rejects writes: ${status.writesStopped.reason}` };
   const isNamed = session.overview?.findings.some(({ subject }) => subject.split(/[ ,]+/).includes(region));
+  if (status && error) return { tone: isNamed ? "warn" : "unknown", text: "Incomplete status" };
   if (status) return { tone: status.state === "Active" && !isNamed ? "good" : "warn", text: status.role === "ReadOnly" ? `${status.state}, read-only` : status.state };
   const byOthers = [...session.known.values()].flatMap(({ status: other, at: then }) =>
     other.peers.flatMap((peer) => (peer.region === region && peer.heardSecondsAgo !== undefined ? [then - 1000 * peer.heardSecondsAgo] : [])),

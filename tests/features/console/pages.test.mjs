@@ -88,6 +88,9 @@ test("sixteen regions are a table", WITH_BROWSER, async (t) => {
   await page.shows("16 of 16");
   assert.deepEqual([await page.locator(".map").count(), await page.getByRole("group", { name: "Links" }).locator(".good").count()], [0, 240]);
   await inspect(page, "sixteen");
+  regions[0].error = "region region-0 currently has no leader";
+  await page.shows(/Health unknown/);
+  await page.shows(/Incomplete status/);
 });
 
 test("of 1,000 conflicts of two kinds, one is settled by a click and the rest of its kind by another", WITH_BROWSER, async (t) => {
