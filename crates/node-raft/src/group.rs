@@ -1,7 +1,7 @@
 //! This node's part in its region's group: starting it, who leads, current reads, handing leadership over.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use futures_util::TryStreamExt as _;
@@ -103,7 +103,7 @@ impl Group {
         published: Arc<Published>,
         me: u64,
         founders: RegionNodes,
-        network: Network,
+        mut network: Network,
         commands_kept: Option<u64>,
         work: Work,
     ) -> BoxFuture<'static, Result<Group, String>> {
@@ -132,8 +132,8 @@ impl Group {
                 log_store::LogStore::open(Arc::clone(region.engine()), network.own_disk.clone())
                     .map_err(|e| e.to_string())?;
             let appended = Arc::clone(&log.appended);
-            let (raft_log, is_saving_vote) =
-                (Arc::clone(&log.log), Arc::clone(&log.is_saving_vote));
+            let (raft_log, vote_sync) = (Arc::clone(&log.log), log.vote_sync.clone());
+            network.vote_sync = vote_sync.clone();
             let machine = StateMachine::open(region, log.clone(), Arc::clone(&published), work)?;
             let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine)
                 .await
@@ -175,8 +175,7 @@ impl Group {
                         Ok(()) = stall.changed() => {}
                     }
                     // A replaced leader remains the leader in Raft's metrics until the new vote is on its disk.
-                    let is_deposed =
-                        stall.borrow().is_some() && is_saving_vote.load(Ordering::Relaxed);
+                    let is_deposed = stall.borrow().is_some() && vote_sync.is_running();
                     let now = leads(&watched) && !is_deposed;
                     lead.send_if_modified(|known| std::mem::replace(known, now) != now);
                     if lead.is_closed() {

@@ -9,7 +9,7 @@
 //! - `snapshot`, `progress`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
 //! - `append_stream`, `write_stream`, `frames`, `piggyback`, `rounds`: how they say it with fewer messages
-//! - `succession`: who stands when the leader's process is gone
+//! - `succession`: who stands when the leader's process is gone; `vote_sync`: elections on slow disks
 //! - `stall`: what a node does while its disk is stalled; `staleness`: guards against a start from an old copy of the disk
 //! - `proposer` batches writes into commands, `write_error` says why not; `published`: what is known after each commit, with
 //!   its `waiters`, `rates`, `suspects` and `chunks`
@@ -49,6 +49,7 @@ pub mod succession;
 pub mod suspects;
 mod syncing;
 mod user_changes;
+mod vote_sync;
 mod waiters;
 pub mod watching;
 pub mod write_error;

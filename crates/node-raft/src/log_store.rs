@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::{Stream, TryStreamExt, stream};
@@ -22,6 +22,7 @@ use atoll_core::Level;
 use atoll_store::engine::Engine;
 use atoll_store::raft_log::{RaftLog, RaftLogError};
 
+use super::vote_sync::VoteSync;
 use super::{TypeConfig, codec, syncing};
 use crate::chunks;
 use atoll_node_host::disk_health::DiskHealth;
@@ -50,8 +51,7 @@ pub(super) struct LogStore {
     disk: DiskHealth,
     /// The highest feature level for which the directory's format was raised since the start.
     format: Level,
-    /// Raft publishes no metrics while this is set.
-    pub(super) is_saving_vote: Arc<AtomicBool>,
+    pub(super) vote_sync: VoteSync,
     recent: Arc<Mutex<Recent>>,
     syncs: mpsc::Sender<IOFlushed<TypeConfig>>,
     /// Bytes of the commands appended since the start.
@@ -67,7 +67,7 @@ impl LogStore {
             log,
             disk,
             format: Level::FIRST,
-            is_saving_vote: Arc::default(),
+            vote_sync: VoteSync::default(),
             recent: Arc::default(),
             syncs,
             appended: Arc::default(),
@@ -279,9 +279,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn save_vote(&mut self, vote: &VoteOf<TypeConfig>) -> Result<(), io::Error> {
         let (log, vote) = (Arc::clone(&self.log), codec::vote(vote)?);
-        self.is_saving_vote.store(true, Ordering::Relaxed);
-        let saved = self.disk.sync(move || log.save_vote(&vote)).await;
-        self.is_saving_vote.store(false, Ordering::Relaxed);
+        let saving = self.disk.sync(move || log.save_vote(&vote));
+        let saved = self.vote_sync.track(saving).await;
         saved?.map_err(|e| io_error(&e))
     }
 

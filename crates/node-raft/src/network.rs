@@ -36,6 +36,7 @@ use super::progress::{Progress, STALLED_AFTER};
 use super::purging::CatchingUp;
 use super::snapshot::{self, SnapshotData};
 use super::staleness::Staleness;
+use super::vote_sync::VoteSync;
 use super::{TypeConfig, message, piggyback};
 use atoll_node_host::disk_health::DiskHealth;
 use atoll_node_host::tls::{NodeTls, Side};
@@ -69,6 +70,8 @@ pub struct Network {
     pub(super) catching_up: CatchingUp,
     pub(super) disks: Disks,
     pub(super) own_disk: DiskHealth,
+    /// Shared with the log once the group starts.
+    pub(super) vote_sync: VoteSync,
     pub(super) staleness: Arc<Staleness>,
     pub(super) levels: Arc<NodeLevels>,
 }
@@ -94,6 +97,7 @@ impl Network {
             catching_up: CatchingUp::default(),
             disks: Disks::default(),
             own_disk,
+            vote_sync: VoteSync::default(),
             staleness: Arc::new(Staleness::new()),
             levels: Arc::new(levels),
         }
@@ -347,6 +351,10 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         let body = message::ask_vote(&request);
+        if self.network.vote_sync.delays_campaign() {
+            let why = AnyError::error("the election is delayed because the disk is slow");
+            return Err(NetworkError::new(&why).into());
+        }
         let checked = self.network.check_pre_vote(&request).await;
         checked.map_err(|e| NetworkError::new(&e))?;
         let answer = self.call("pre-vote", body, option.hard_ttl()).await?;

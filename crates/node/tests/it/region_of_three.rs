@@ -20,7 +20,7 @@ use tempfile::TempDir;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use crate::support::{request, until};
+use crate::support::{PATIENCE, request, until};
 
 /// Commands that stay in the log, and those that pass while a state is read.
 const KEPT: u64 = 20;
@@ -36,9 +36,23 @@ struct Slow {
     /// Reads that wait, and those that waited in vain.
     waiting: AtomicU64,
     in_vain: AtomicU64,
+    syncs_hang: AtomicBool,
+    /// Whether queries of the file system hang.
+    queries_hang: AtomicBool,
 }
 
 impl Slow {
+    fn block_while(&self, hangs: &AtomicBool) {
+        let began = Instant::now();
+        while hangs.load(Ordering::Relaxed) {
+            if began.elapsed() > PATIENCE {
+                self.in_vain.fetch_add(1, Ordering::Relaxed);
+                hangs.store(false, Ordering::Relaxed);
+            }
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    }
+
     fn wait(&self) {
         if !self.is_held.load(Ordering::Relaxed) {
             return;
@@ -117,6 +131,9 @@ impl Engine for Slow {
         if !batch.is_empty() {
             self.appends.fetch_add(1, Ordering::Relaxed);
         }
+        if sync {
+            self.block_while(&self.syncs_hang);
+        }
         self.inner.append(batch, sync)
     }
 
@@ -130,6 +147,7 @@ impl Engine for Slow {
     }
 
     fn flush(&self) -> Result<(), EngineError> {
+        self.block_while(&self.syncs_hang);
         self.inner.flush()
     }
 
@@ -138,10 +156,12 @@ impl Engine for Slow {
     }
 
     fn disk(&self) -> Result<Disk, EngineError> {
+        self.block_while(&self.queries_hang);
         self.inner.disk()
     }
 
     fn writable(&self) -> Result<(), EngineError> {
+        self.block_while(&self.queries_hang);
         self.inner.writable()
     }
 }
@@ -181,6 +201,22 @@ impl Region {
         let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
         let running = Box::pin(Node::start_in(config, surroundings)).await;
         running.unwrap()
+    }
+
+    async fn get(&self, node: usize, path: &str) -> reqwest::Response {
+        reqwest::get(format!("http://{}{path}", self.ports[node].address))
+            .await
+            .unwrap()
+    }
+
+    /// Like [`Region::started`], once all nodes are ready.
+    async fn ready(&self) -> [(usize, Running); 3] {
+        let nodes = self.started().await;
+        until("all nodes are ready", async || {
+            nodes.iter().all(|(_, node)| node.node().readiness().ready)
+        })
+        .await;
+        nodes
     }
 
     /// All three, the leader first.
@@ -378,6 +414,98 @@ async fn a_command_that_takes_long_keeps_nobody_waiting() {
     for node in [a, b, leader] {
         node.stop().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_leader_with_a_hung_disk_responds_to_probes_is_replaced_and_recovers() {
+    let region = Region::new();
+    let [(first, hung), (_, a), (_, b)] = region.ready().await;
+    let disk = &region.disks[first];
+    disk.syncs_hang.store(true, Ordering::Relaxed);
+    // The outcome depends on whether the followers commit the write, but there must be one.
+    let _ = write(hung.node()).await;
+    until("the node is not ready", async || {
+        region.get(first, "/readyz").await.status() == 503
+    })
+    .await;
+
+    disk.queries_hang.store(true, Ordering::Relaxed);
+    assert_eq!(region.get(first, "/healthz").await.status(), 200);
+    let metrics = region.get(first, "/metrics").await.text().await.unwrap();
+    assert!(
+        metrics
+            .lines()
+            .any(|line| line.starts_with("atoll_disk_stalled") && line.ends_with(" 1"))
+    );
+    assert_eq!(write(hung.node()).await, Err(WriteError::DiskStalled));
+    until("another node commits", async || {
+        write(a.node()).await.is_ok() || write(b.node()).await.is_ok()
+    })
+    .await;
+    until("the node stops leading", async || {
+        !hung.node().group.leads()
+    })
+    .await;
+    until("the node is named", async || {
+        let overview = a.node().overview().await;
+        overview
+            .findings
+            .iter()
+            .any(|found| found.name == "DiskStalled" && found.subject == format!("eu-{first}"))
+    })
+    .await;
+
+    disk.queries_hang.store(false, Ordering::Relaxed);
+    disk.syncs_hang.store(false, Ordering::Relaxed);
+    until("the node recovers", async || {
+        hung.node().readiness().ready && hung.node().vector() == a.node().vector()
+    })
+    .await;
+    assert_eq!(disk.in_vain.load(Ordering::Relaxed), 0);
+    for node in [hung, a, b] {
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn an_idle_follower_detects_its_hung_disk_and_can_be_stopped() {
+    let region = Region::new();
+    let [(_, a), (_, b), (last, hung)] = region.ready().await;
+    let disk = &region.disks[last];
+    disk.syncs_hang.store(true, Ordering::Relaxed);
+    until("the stall is detected", async || {
+        hung.node().group.disk_stalled().is_some()
+    })
+    .await;
+    assert!(!hung.node().readiness().ready);
+    hung.stop().await;
+    assert_eq!(disk.in_vain.load(Ordering::Relaxed), 0);
+    disk.syncs_hang.store(false, Ordering::Relaxed);
+    for node in [b, a] {
+        node.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_without_a_quorum_says_so_and_is_not_ready_after_a_restart() {
+    let region = Region::new();
+    let [(_, a), (_, b), (last, alone)] = region.ready().await;
+    for node in [b, a] {
+        node.stop().await;
+    }
+    until("writes are reported as stopped", async || {
+        alone
+            .node()
+            .readiness()
+            .writes_stopped
+            .is_some_and(|stopped| stopped.reason == "NoLeader")
+    })
+    .await;
+    assert!(!alone.node().group.can_commit());
+    alone.stop().await;
+    let restarted = region.start(last).await;
+    assert!(!restarted.node().readiness().ready);
+    restarted.stop().await;
 }
 
 /// Caught: a leader that refused connections from the first signal on, while Services still sent them to it.

@@ -31,12 +31,18 @@ async fn catches_up(testing: serde_json::Value) {
     put_many(&nodes.nodes[leader].client(), "k", 200).await;
     settle(&nodes.all()).await;
 
+    let committed = nodes.nodes[stale].client().status().await.unwrap().vector;
     let follower = &mut nodes.nodes[stale];
     follower.kill();
     follower.lose_disk();
     copy_directory(&copy, &follower.data).unwrap();
     follower.start();
     follower.ready().await;
+    let applied = follower.client().status().await.unwrap().vector;
+    assert!(
+        applied.values().sum::<u64>() >= committed.values().sum(),
+        "ready before catching up"
+    );
     settle(&nodes.all()).await;
     for node in nodes.all() {
         assert!(holds(node, "k", 200).await, "{}", node.last_lines());
