@@ -183,6 +183,8 @@ NODE = [
     Metric("atoll_disk_free_bytes", "gauge", "bytes", [], "Free space on the node's disk.", "over 15 %",
            "[AtollDiskFilling](runbooks/AtollDiskFilling.md)"),
     Metric("atoll_disk_size_bytes", "gauge", "bytes", [], "Total size of the node's disk.", "as configured", ""),
+    Metric("atoll_disk_stalled", "gauge", "", [], "1 while the node's disk does not complete syncs within 5 seconds.", "0",
+           "[AtollDiskStalled](runbooks/AtollDiskStalled.md)"),
     Metric("atoll_rocksdb_memory_bytes", "gauge", "bytes", ["kind"],
            "RocksDB memory usage: write `buffers`, block `cache` and table `indexes`.", "up to `memory` in the configuration file", ""),
     Metric("atoll_rocksdb_data_bytes", "gauge", "bytes", ["family"], "RocksDB data size by column family.", "", ""),

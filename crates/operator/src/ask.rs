@@ -262,6 +262,31 @@ fn shown(tls: TlsStatus) -> Option<Shown> {
     })
 }
 
+/// A stalled or isolated node does not learn of elections.
+fn may_not_know_the_leader(status: &Status) -> bool {
+    let reasons = [
+        diagnosis::Kind::DiskStalled.as_str(),
+        atoll_api::http::Reason::NoLeader.as_str(),
+    ];
+    status
+        .writes_stopped
+        .as_ref()
+        .is_some_and(|stopped| reasons.contains(&stopped.reason.as_str()))
+}
+
+/// The ordinal of the node that reports being the leader.
+async fn find_leader(addresses: &[Address], dialer: &Dialer, timeout: Duration) -> Option<u8> {
+    let mut asked = Vec::new();
+    for (ordinal, address) in addresses {
+        asked.push(async move {
+            let node = client(std::slice::from_ref(address), dialer.clone(), timeout).ok()?;
+            let status = node.status().await.ok()?;
+            ordinal.filter(|_| status.leads == Some(true))
+        });
+    }
+    join_all(asked).await.into_iter().flatten().next()
+}
+
 /// Asks a region: whoever answers who leads, and then the leader, who knows most.
 async fn one(
     addresses: &[Address],
@@ -278,7 +303,10 @@ async fn one(
         // One that lost its disk knows nothing of its region; another one may.
         Err(error) => each(addresses, &dialer, timeout).await.ok_or(error)?,
     };
-    let leads = status.leader.as_deref().and_then(ordinal_in);
+    let mut leads = status.leader.as_deref().and_then(ordinal_in);
+    if addresses.len() > 1 && may_not_know_the_leader(&status) {
+        leads = find_leader(addresses, &dialer, timeout / 2).await;
+    }
     let leader = addresses
         .iter()
         .find(|(ordinal, _)| ordinal.is_some() && *ordinal == leads);

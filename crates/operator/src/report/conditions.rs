@@ -539,6 +539,9 @@ fn clock_skew(found: &Found<'_>) -> ConditionState {
 }
 
 fn storage(found: &Found<'_>) -> ConditionState {
+    if let Some(stalled) = super::health::stalled_disk(found) {
+        return stalled;
+    }
     let kind = ConditionKind::StorageHealthy;
     let mut failures = found.failures.iter();
     let small = failures.find(|failure| matches!(failure, PassError::CannotGrow { .. }));

@@ -63,6 +63,22 @@ pub(super) fn healthy(found: &Found<'_>) -> ConditionState {
     }
 }
 
+/// `StorageHealthy`, if a node's disk is stalled.
+pub(super) fn stalled_disk(found: &Found<'_>) -> Option<ConditionState> {
+    let mut findings = found.observed.findings.iter().flatten();
+    let stalled = findings
+        .find(|finding| finding.name == atoll_api::diagnosis::Kind::DiskStalled.as_str())?;
+    Some(ConditionState {
+        finding: Some(stalled.name.clone()),
+        ..ConditionState::new(
+            ConditionKind::StorageHealthy,
+            Holds::False,
+            ConditionReason::NodesNotReady,
+            told(stalled, &[]),
+        )
+    })
+}
+
 fn told(worst: &Finding, others: &[Finding]) -> String {
     let mut words = vec![worst.summary.clone()];
     words.extend(worst.remedies.iter().cloned());
@@ -117,6 +133,20 @@ mod tests {
         );
         let later = now + jiff::SignedDuration::from_secs(60);
         assert_eq!(unusable(&paused, Some(2), &why, None, later), paused);
+    }
+
+    #[test]
+    fn a_stalled_disk_makes_the_storage_unhealthy() {
+        let (declared, mut observed) = (declared(STORE), world(&at_rest()));
+        for (name, expected) in [("NodeDown", None), ("DiskStalled", Some(Holds::False))] {
+            observed.findings = Some(vec![Finding {
+                name: name.to_owned(),
+                ..Finding::default()
+            }]);
+            let plan = plan(&declared, &observed);
+            let condition = stalled_disk(&Found::of(&declared, &observed, &plan));
+            assert_eq!(condition.map(|condition| condition.holds), expected);
+        }
     }
 
     #[test]
