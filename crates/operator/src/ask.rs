@@ -280,11 +280,15 @@ async fn find_leader(addresses: &[Address], dialer: &Dialer, timeout: Duration) 
     for (ordinal, address) in addresses {
         asked.push(async move {
             let node = client(std::slice::from_ref(address), dialer.clone(), timeout).ok()?;
-            let status = node.status().await.ok()?;
+            let status = tokio::time::timeout(timeout, node.status())
+                .await
+                .ok()?
+                .ok()?;
             ordinal.filter(|_| status.leads == Some(true))
         });
     }
-    join_all(asked).await.into_iter().flatten().next()
+    let leaders = futures_util::future::join_all(asked).await;
+    leaders.into_iter().flatten().next()
 }
 
 /// Asks a region: whoever answers who leads, and then the leader, who knows most.
