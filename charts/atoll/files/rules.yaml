@@ -135,6 +135,13 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within a day at the current rate'
           runbook: 'atoll doctor explain AtollDiskFullSoon'
+      - alert: AtollDiskStalled
+        expr: 'max by (namespace, atoll_store, atoll_region, instance) (atoll_disk_stalled) == 1'
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} in region {{ $labels.atoll_region }} is stalled'
+          runbook: 'atoll doctor explain AtollDiskStalled'
       - alert: AtollLeaderMissing
         expr: 'max by (namespace, atoll_store, atoll_region) (atoll_raft_leads) == 0'
         for: 30s
