@@ -237,7 +237,7 @@ fn is_leaderless(list: &MemberList, at_least: f64) -> Option<u64> {
 }
 
 /// The first answer of a region's nodes to who the members are. All are asked at once: a region of which no node
-/// answers takes no longer than one node.
+/// answers takes no longer than one node. A node that has long been without a leader counts last.
 pub(crate) async fn ask_any(
     endpoints: &[String],
     dialer: &Dialer,
@@ -257,8 +257,16 @@ pub(crate) async fn ask_any(
     };
     let asked: FuturesUnordered<_> = endpoints.iter().map(ask).collect();
     let mut answers = pin!(asked.filter_map(future::ready));
-    let first = tokio::time::timeout(within, answers.next()).await;
-    first.ok().flatten()
+    let deadline = tokio::time::Instant::now() + within;
+    let mut leaderless = None;
+    while let Ok(Some(list)) = tokio::time::timeout_at(deadline, answers.next()).await {
+        // A stalled or isolated node reports no leader, although the region's other nodes may have one.
+        if is_leaderless(&list, PATIENCE_SECONDS).is_none() {
+            return Some(list);
+        }
+        leaderless.get_or_insert(list);
+    }
+    leaderless
 }
 
 #[cfg(test)]
