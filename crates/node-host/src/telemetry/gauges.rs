@@ -385,7 +385,7 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
     gauges.counts(
         "atoll.agreement.available",
         "{state}",
-        "1 if this region can reach a quorum for cross-region consensus.",
+        "1 if this region can commit through cross-region consensus.",
         |gauges, tell| {
             if let Some(majority) = gauges.majority {
                 tell(majority.is_available.into(), &[]);
