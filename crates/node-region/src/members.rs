@@ -126,10 +126,10 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         else {
             continue;
         };
-        if next == MemberState::Active {
+        let is_joining = || inner.catalog().regions.state(me) == Some(MemberState::Joining);
+        if is_joining() {
             Box::pin(crate::collections::await_declarations(&inner)).await;
-            let is_joining = inner.catalog().regions.state(me) == Some(MemberState::Joining);
-            if !is_joining || inner.published.is_recovering() {
+            if !is_joining() || inner.published.is_recovering() {
                 continue;
             }
         }
