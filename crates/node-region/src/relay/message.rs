@@ -82,12 +82,12 @@ impl CallPb {
     /// Moves the call past `relay`, and returns the next region. `None` if the route is invalid.
     pub(super) fn advance(&mut self, relay: &RegionName) -> Option<RegionName> {
         let mut seen = BTreeSet::new();
-        let mut regions = self
+        let is_valid = self
             .passed
             .iter()
             .chain(&self.relays)
-            .chain([&self.from, &self.target]);
-        let is_valid = regions.all(|region| seen.insert(region) && seen.len() <= REGIONS_MAX);
+            .chain([&self.from, &self.target])
+            .all(|region| seen.insert(region) && seen.len() <= REGIONS_MAX);
         if !is_valid || self.relays.first()? != relay.as_str() {
             return None;
         }
