@@ -90,7 +90,8 @@ impl WriteOutcome {
     pub(super) fn found_no_leader(&self) -> bool {
         matches!(
             self.result,
-            Err(DataError::NoLeader | DataError::Write(WriteError::NoLeader))
+            Err(DataError::NoLeader
+                | DataError::Write(WriteError::NoLeader | WriteError::DiskStalled))
         )
     }
 }

@@ -97,7 +97,13 @@ impl LocalRegion {
 /// Writes are refused before the disks are full.
 async fn watch_disk(inner: Arc<LocalRegion>) {
     loop {
-        let full = inner.engine.writable().err().map(|error| error.to_string());
+        // Querying a network file system can hang.
+        let engine = Arc::clone(&inner.engine);
+        let writable = inner.surroundings.work.run(move || engine.writable()).await;
+        let full = writable
+            .ok()
+            .and_then(Result::err)
+            .map(|error| error.to_string());
         let full = full.or_else(|| inner.group.lacks_room());
         *inner.disk.lock().unwrap_or_else(PoisonError::into_inner) = full;
         inner.release_checkpoints();
