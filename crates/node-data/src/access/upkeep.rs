@@ -105,7 +105,7 @@ impl Data {
         let _one = self.0.users.fetching.lock().await;
         if !self.is_fresh(name, FETCHED_AT_MOST_EVERY) {
             self.fetch(name).await;
-            self.catch_up_on_users().await;
+            let _ = self.catch_up_on_users().await;
         }
     }
 
