@@ -60,6 +60,20 @@ async fn ask_one(place: &Place) -> Result<Overview, ClientError> {
     })
 }
 
+/// The places that respond to this machine, even with an error. An overview also has regions that only a relay reaches.
+pub(crate) async fn reachable(places: Vec<Place>) -> Vec<Place> {
+    let probes = places.into_iter().map(|place| async move {
+        let client = place.client.without_waiting();
+        let response = tokio::time::timeout(ANSWER_WITHIN, client.status()).await;
+        let error = response.ok()?.err();
+        error
+            .is_none_or(|error| error.reason().is_some())
+            .then_some(place)
+    });
+    let responding = future::join_all(probes).await;
+    responding.into_iter().flatten().collect()
+}
+
 fn of_one(region: RegionOverview) -> Overview {
     Overview {
         regions: vec![region],

@@ -82,7 +82,6 @@ impl Found {
                 (follows.contains(&other.kind) && is_near())
                     || (other.kind == NodeDown && other.subject == self.subject)
             }
-            Kind::HealthUnknown => other.kind == LagAboveObjective && is_near(),
             TwoStores | RegionLetGo => {
                 let follows = [
                     TwoStores,
@@ -116,6 +115,7 @@ impl Found {
             | RegionsDiffer
             | HomeAway
             | ChoreFailing
+            | Kind::HealthUnknown
             | Kind::ConsensusStalled
             | Kind::NoMajority
             | Kind::UsersDiffer => false,

@@ -526,6 +526,28 @@ fn an_unresponsive_region_is_named_unless_another_view_has_its_status() {
     assert_eq!(together(vec![hung, store()], &[], &[]).findings, []);
 }
 
+#[test]
+fn a_list_of_findings_is_not_empty_while_a_region_is_unreported() {
+    let mut overview = store();
+    overview.regions.push(dead_address("http://eu-1"));
+    assert_eq!(findings_or_unknown(&overview), []);
+    region(&mut overview, "ap").status = None;
+    let found = findings_or_unknown(&overview);
+    assert_eq!(found.len(), 1);
+    assert_eq!(found[0].name, "HealthUnknown");
+    assert_eq!(found[0].subject, "ap");
+}
+
+#[test]
+fn an_unresponsive_region_does_not_hide_a_lagging_link() {
+    let mut overview = store();
+    region(&mut overview, "us").status = None;
+    region(&mut overview, "us").fault = Some(fault::UNRESPONSIVE.to_owned());
+    link_of(&mut overview, "us:eu").late_seconds = Some(600.0);
+    let found = diagnose(&overview);
+    assert!(found.iter().any(|one| one.name == "LagAboveObjective"));
+}
+
 fn archived_by(writer: &str, age_seconds: f64) -> Overview {
     let mut overview = store();
     let backup = json!({"settings": {"to": "s3://backups/shop", "region": writer}, "ageSeconds": age_seconds});

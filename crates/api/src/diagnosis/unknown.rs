@@ -3,10 +3,10 @@
 //! A missing status alone is no finding, because the region may be restarting. It is no sign of health either: callers must
 //! check [`unreported`] before they call a store healthy.
 
-use crate::http::{Overview, RegionOverview, fault};
+use crate::http::{Finding, Overview, RegionOverview, fault};
 
 use super::world::World;
-use super::{Found, Kind, Subject};
+use super::{Found, Kind, Subject, explain};
 
 pub(super) fn look(overview: &Overview, world: &World<'_>) -> Vec<Found> {
     let regions = &overview.regions;
@@ -24,6 +24,33 @@ pub fn unreported(overview: &Overview) -> Vec<String> {
         .filter(|region| region.status.is_none() || region.error.is_some())
         .map(|region| region.region.clone())
         .collect()
+}
+
+/// The findings or, without any, one for each region with a missing or incomplete response. For output that consists only of
+/// findings, where an empty list reads as healthy.
+#[doc(hidden)]
+#[must_use]
+pub fn findings_or_unknown(overview: &Overview) -> Vec<Finding> {
+    if !overview.findings.is_empty() {
+        return overview.findings.clone();
+    }
+    let names = unreported(overview);
+    let regions = overview.regions.iter();
+    let unknown =
+        regions.filter(|region| names.contains(&region.region) && !is_unidentified(region));
+    explain::grouped(unknown.map(incomplete).collect())
+}
+
+fn incomplete(region: &RegionOverview) -> Found {
+    let name = &region.region;
+    let summary = format!("the health of {name} is unknown: its response is missing or incomplete");
+    Found::new(
+        Kind::HealthUnknown,
+        Subject::Regions(vec![name.clone()]),
+        summary,
+    )
+    .seen(region.error.clone())
+    .remedy("if the region is restarting, try again; otherwise check its nodes and the network")
 }
 
 /// Whether an entry stands for an address that did not respond, so that its region is unknown.

@@ -1,5 +1,6 @@
 //! `atoll doctor`: what is wrong with a store, worst first, and what to do.
 
+use atoll_api::diagnosis;
 use atoll_console::runbooks;
 use clap::{Args, Subcommand};
 
@@ -31,8 +32,9 @@ impl DoctorCommand {
         }
         let overview = overview::ask(&target.places()?, target.pending()).await;
         let errors = Vec::from_iter(super::status::errors(&overview));
-        output::show(target.format(), &overview.findings, |found| {
-            match found.len() {
+        let listed = diagnosis::findings_or_unknown(&overview);
+        output::show(target.format(), &listed, |found| {
+            match overview.findings.len() {
                 0 if overview::check_answers(&overview).is_err() => format!(
                     "? The health of the store is unknown.\n{}",
                     errors.join("\n")

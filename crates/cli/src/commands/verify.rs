@@ -21,7 +21,10 @@ pub(crate) struct VerifyCommand {
 
 impl VerifyCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
-        let places = target.whole_store().await?;
+        let mut places = target.whole_store().await?;
+        let known = places.len();
+        let discovered = places.split_off(target.places()?.len().min(known));
+        places.extend(overview::reachable(discovered).await);
         if places.len() < 2 {
             return Err(
                 Failure::usage("cannot compare regions: at least two must be reachable")
@@ -36,7 +39,9 @@ impl VerifyCommand {
         output::show(target.format(), &verdict, Verdict::table)?;
         match verdict.different {
             // `kubectl atoll` never compares the regions of other clusters, which is no failure while they are up.
-            0 if omitted.iter().all(|region| region.status.is_some()) => Ok(()),
+            0 if places.len() == known && omitted.iter().all(|region| region.status.is_some()) => {
+                Ok(())
+            }
             0 => Err(Failure::new(format!(
                 "verification is incomplete: could not compare {}",
                 verdict.not_compared.join(", ")

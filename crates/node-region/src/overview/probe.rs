@@ -1,7 +1,7 @@
 //! Tells an unresponsive region from one that is restarting, slow or unreachable.
 //!
-//! Status requests use the same addresses as this region's link. While that link is up, the network is not the reason for a
-//! missing response. A region that restarts closes its link.
+//! Status requests use the same addresses as this region's link. While that link is up and fast, the network is not the reason
+//! for a missing response. A region that restarts closes its link.
 
 use std::time::Duration;
 
@@ -15,6 +15,8 @@ use crate::node::LocalRegion;
 
 /// Released CLIs wait five seconds for the whole overview.
 const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(3);
+/// A new connection takes several round trips, so a slower link explains a timeout.
+const SLOW_RTT_SECONDS: f64 = 0.5;
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Calls `ask` with a timeout until a node responds or the link is down. Returns the last responses by address, and whether the
@@ -43,7 +45,7 @@ where
     }
 }
 
-/// Links run on the leader, so a follower asks its leader.
+/// A slow link does not count. Links run on the leader, so a follower asks its leader.
 pub(super) async fn is_link_up(node: &LocalRegion, from: &RegionName) -> bool {
     if *from == node.identity.region {
         return false;
@@ -64,6 +66,7 @@ pub(super) async fn is_link_up(node: &LocalRegion, from: &RegionName) -> bool {
         link.from == from.as_str()
             && matches!(link.state, LinkState::CatchingUp | LinkState::Streaming)
             && link.silent_seconds.is_none()
+            && link.rtt_seconds.is_none_or(|rtt| rtt < SLOW_RTT_SECONDS)
     })
 }
 
