@@ -40,6 +40,8 @@ struct Syncs {
     now: Duration,
     /// When each outstanding sync began, oldest first.
     outstanding: Vec<Duration>,
+    /// Since when syncs have been outstanding, more precisely than in ticks.
+    busy_since: Option<Instant>,
     last_completed: Duration,
     last_latency: Duration,
     stalled_since: Option<Duration>,
@@ -109,6 +111,16 @@ impl DiskHealth {
         }
     }
 
+    /// Like [`DiskHealth::guard`], for a write to the file that is being synced, which can block before the disk counts as slow.
+    pub fn guard_append<T>(&self, append: impl FnOnce() -> T) -> T {
+        let is_busy = self.syncs().is_busy();
+        if is_busy {
+            self.0.work.run_here(append)
+        } else {
+            append()
+        }
+    }
+
     /// Whether the disk is stalled or a sync is overdue, so that other I/O may block too.
     pub fn is_slow(&self) -> bool {
         self.0.is_slow.load(Ordering::Relaxed)
@@ -153,6 +165,9 @@ impl DiskHealth {
     fn begin(&self) -> Outstanding<'_> {
         let mut syncs = self.syncs();
         let began = syncs.now;
+        if syncs.outstanding.is_empty() {
+            syncs.busy_since = Some(Instant::now());
+        }
         syncs.outstanding.push(began);
         Outstanding {
             disk: self,
@@ -184,6 +199,13 @@ impl Syncs {
     fn older_than(&self, age: Duration) -> Option<Duration> {
         let oldest = self.outstanding.first().copied();
         oldest.filter(|began| self.now - *began >= age)
+    }
+
+    fn is_busy(&self) -> bool {
+        !self.outstanding.is_empty()
+            && self
+                .busy_since
+                .is_some_and(|since| since.elapsed() >= WORKER_WAIT)
     }
 
     fn needs_probe(&self) -> bool {
@@ -272,6 +294,17 @@ mod tests {
         assert!(timeout(PROBE_AFTER, disk.probe_due()).await.is_ok());
         let _sync = disk.begin();
         assert!(timeout(MINUTE, disk.probe_due()).await.is_err());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn appends_leave_the_worker_only_behind_a_lasting_sync() {
+        let disk = DiskHealth::new(Work::Threads);
+        let sync = disk.begin();
+        assert!(!disk.syncs().is_busy());
+        advance(WORKER_WAIT).await;
+        assert!(disk.syncs().is_busy());
+        sync.complete(());
+        assert!(!disk.syncs().is_busy());
     }
 
     #[tokio::test]

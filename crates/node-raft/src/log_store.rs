@@ -305,8 +305,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             .iter()
             .map(|entry| Ok((entry.log_id.index, codec::entry(entry)?)));
         let records = records.collect::<io::Result<Vec<_>>>()?;
-        self.log
-            .append_unsynced(&records)
+        self.disk
+            .guard_append(|| self.log.append_unsynced(&records))
             .map_err(|e| io_error(&e))?;
         self.appended.fetch_add(
             entries.iter().map(size).sum::<usize>() as u64,
