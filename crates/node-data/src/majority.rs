@@ -32,6 +32,7 @@ impl Data {
                 Err(error) if is_timeout(error) && is_conclusive => request.failed(),
                 Err(error) if is_timeout(error) || error.refusal() == Some(Refusal::NotInForce) => {
                 }
+                Err(error) if precedes_consensus(error) => request.ignore(),
                 Ok(_) | Err(_) => request.served(),
             }
         }
@@ -107,6 +108,19 @@ impl Data {
             }
         }
     }
+}
+
+/// Whether a node can return this error without a working consensus.
+fn precedes_consensus(error: &DataError) -> bool {
+    use Rejection::{InvalidValue, TooLarge};
+    use WriteError::{Overloaded, ReadOnly, Rejected};
+    error.refusal() == Some(Refusal::SeveralHomes)
+        || matches!(
+            error,
+            DataError::Write(
+                Overloaded | ReadOnly { .. } | Rejected(InvalidValue(_) | TooLarge(_))
+            )
+        )
 }
 
 fn is_timeout(error: &DataError) -> bool {

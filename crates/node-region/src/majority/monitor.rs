@@ -29,7 +29,7 @@ pub struct Tracked<'a> {
     monitor: &'a Monitor,
     number: u64,
     began: Instant,
-    is_served: bool,
+    has_result: bool,
 }
 
 impl Monitor {
@@ -43,7 +43,7 @@ impl Monitor {
             monitor: self,
             number,
             began,
-            is_served: false,
+            has_result: false,
         }
     }
 
@@ -76,7 +76,13 @@ impl Monitor {
 impl Tracked<'_> {
     /// The request has a definite result.
     pub fn served(mut self) {
-        self.is_served = true;
+        self.has_result = true;
+        self.monitor.state().events.served = true;
+    }
+
+    /// The request was rejected before consensus, so it shows neither progress nor delay.
+    pub fn ignore(mut self) {
+        self.has_result = true;
     }
 
     /// Consensus did not decide the request in time.
@@ -89,14 +95,21 @@ impl Drop for Tracked<'_> {
     fn drop(&mut self) {
         let mut state = self.monitor.state();
         state.waiting.remove(&self.number);
-        state.events.served |= self.is_served;
-        state.events.delayed |= !self.is_served;
+        state.events.delayed |= !self.has_result;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_ignored_request_leaves_no_event() {
+        let monitor = Monitor::default();
+        monitor.track().ignore();
+        let events = monitor.take_events(Duration::ZERO);
+        assert!(!events.served && !events.delayed);
+    }
 
     #[test]
     fn a_cancelled_request_counts_as_delayed_once() {

@@ -1,7 +1,7 @@
 //! How the agreement stands, for people, the operator and metrics.
 
 use atoll_api::http::MajorityStatus;
-use atoll_core::{CollectionSpec, ReplicaId};
+use atoll_core::{CollectionName, CollectionSpec, ReplicaId};
 use atoll_store::Catalog;
 
 use crate::node::LocalRegion;
@@ -79,7 +79,15 @@ fn local_problem(node: &LocalRegion, catalog: &Catalog) -> Option<String> {
         return Some("the region started from a stale data directory".into());
     }
     let mut collections = catalog.agreement.scope()?.collections.iter();
-    let missing = collections.find(|name| !catalog.collections.contains_key(*name))?;
+    let voters = catalog.agreement.electors(&catalog.regions);
+    // A collection that most voters have removed stays in scope until the last member has removed it too.
+    let is_expected = |name: &CollectionName| {
+        let others = voters.iter().filter(|voter| **voter != node.replica());
+        let declaring = others.filter(|voter| catalog.claims.majority(**voter).contains(name));
+        2 * declaring.count() >= voters.len()
+    };
+    let missing =
+        collections.find(|&name| !catalog.collections.contains_key(name) && is_expected(name))?;
     Some(format!(
         "the region's configuration lacks collection {missing}"
     ))
