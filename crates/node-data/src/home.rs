@@ -22,8 +22,10 @@ use super::{Data, DataError, lens};
 use atoll_node_raft::write_error::WriteError;
 use atoll_node_region::relay::Relay;
 
-/// How often a write that waits for a route checks whether another region leads consensus.
+/// How often a write that waits for a route checks whether another region leads consensus, or its home is away.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+/// A short timeout alone must not make a working home count as away.
+const HOME_ROUTE_WAIT_MIN: Duration = Duration::from_secs(2);
 
 /// How a write that was sent to another region has ended.
 pub(super) struct Sent {
@@ -36,6 +38,7 @@ impl Data {
     /// Tries until a home has decided the write, that home is away, or the write's time is over.
     pub(super) async fn commit_at_home(&self, mut write: Write) -> Result<Receipt, DataError> {
         let (until, mut is_first, mut may_stand) = (Instant::now() + write.within, true, false);
+        let route_until = until.max(Instant::now() + HOME_ROUTE_WAIT_MIN);
         loop {
             let home = self.home_of(&write.request, std::mem::take(&mut is_first));
             let other = home
@@ -45,8 +48,13 @@ impl Data {
                 .flatten()
                 .filter(|home| *home != self.node().identity().region);
             let by_majority = self.node().catalog().is_held(&write.request);
-            let home = match other.as_ref().filter(|_| by_majority) {
-                Some(leader) => self.await_route(leader, until).await.and(home),
+            let home = match &other {
+                Some(leader) if by_majority => self.await_route(leader, until).await.and(home),
+                Some(region) => {
+                    Box::pin(self.await_home_route(region, &write.request, route_until))
+                        .await
+                        .and(home)
+                }
                 None => home,
             };
             if by_majority {
@@ -115,6 +123,34 @@ impl Data {
             Ok(false) | Err(_) => self.node().metrics.write_sent(leader.as_str(), "away"),
         }
         Err(away(leader))
+    }
+
+    /// Waits for a route until a deadline that all attempts share, or until the home is known to be away.
+    async fn await_home_route(
+        &self,
+        home: &RegionName,
+        request: &Request,
+        until: Instant,
+    ) -> Result<(), DataError> {
+        if !request.only_checks() {
+            self.node().may_write(request)?;
+        }
+        let is_away = async {
+            while !self.node().is_away(home) {
+                tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
+            }
+        };
+        let has_route = tokio::select! {
+            biased;
+            () = is_away => false,
+            found = Relay(self.node()).has_route(home) => found,
+            () = tokio::time::sleep_until(until) => false,
+        };
+        if has_route {
+            return Ok(());
+        }
+        self.node().metrics.write_sent(home.as_str(), "away");
+        Err(away(home))
     }
 
     /// Waits until this node has all that the homes of these keys, or of whole collections, have acknowledged.
