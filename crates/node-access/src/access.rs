@@ -12,6 +12,7 @@ use atoll_node_host::surroundings::Work;
 use crate::actor::{Actor, Judged, NoAccess, Proof};
 use crate::audit::Audit;
 use crate::book::Book;
+use crate::closed_start::ClosedStart;
 use crate::counting::{AnonymousUses, Rates};
 use crate::known::Known;
 use crate::passwords::Passwords;
@@ -23,9 +24,8 @@ pub struct Access {
     revision: AtomicU64,
     is_closed: AtomicBool,
     is_used: AtomicBool,
-    /// The node's start time, while the configuration requires authentication. A stored setting from before that time may come from
-    /// an archive, an old volume or replayed history, and does not open the node.
-    closed_since_ms: Mutex<Option<u64>>,
+    /// Set while the configuration requires authentication.
+    closed_start: Mutex<Option<ClosedStart>>,
     /// Without certificates, everybody administers an open store.
     has_certificates: bool,
     pub(crate) clock: Clock,
@@ -46,7 +46,7 @@ impl Access {
             revision: AtomicU64::new(0),
             is_closed: AtomicBool::new(false),
             is_used: AtomicBool::new(false),
-            closed_since_ms: Mutex::default(),
+            closed_start: Mutex::default(),
             has_certificates,
             known: Known::new(),
             passwords: Passwords::new(work),
@@ -68,9 +68,10 @@ impl Access {
         let mut book = self.book.write().unwrap_or_else(PoisonError::into_inner);
         change(&mut book);
         self.revision.fetch_add(1, Ordering::AcqRel);
-        let closed_since_ms = *lock(&self.closed_since_ms);
-        let is_closed =
-            book.is_closed() || closed_since_ms.is_some_and(|since| !book.was_opened_since(since));
+        let is_closed = lock(&self.closed_start)
+            .as_mut()
+            .is_some_and(|start| !start.observe(&book.opened_at_ms(), self.clock.wall_ms()))
+            || book.is_closed();
         self.is_used
             .store(is_closed || !book.is_empty(), Ordering::Release);
         self.is_closed.store(is_closed, Ordering::Release);
@@ -78,12 +79,18 @@ impl Access {
 
     /// Applies the configuration's `access.closed`.
     pub fn configure(&self, closed: bool) {
-        *lock(&self.closed_since_ms) = closed.then(|| self.clock.wall_ms());
-        self.revise(|_| {});
+        *lock(&self.closed_start) = closed.then(|| ClosedStart::new(self.clock.wall_ms()));
+        if closed {
+            // The stored settings have not been read yet.
+            self.is_used.store(true, Ordering::Release);
+            self.is_closed.store(true, Ordering::Release);
+        } else {
+            self.revise(|_| {});
+        }
     }
 
     pub fn is_configured_closed(&self) -> bool {
-        lock(&self.closed_since_ms).is_some()
+        lock(&self.closed_start).is_some()
     }
 
     /// The state that this node enforces.

@@ -120,10 +120,10 @@ impl Book {
         self.is_closed
     }
 
-    /// Whether a current version of the settings disabled authentication at or after `time_ms`.
-    pub(crate) fn was_opened_since(&self, time_ms: u64) -> bool {
-        let mut versions = self.versions::<Settings>(SETTINGS).into_iter().flatten();
-        versions.any(|one| one.opened_at_ms >= Some(time_ms))
+    /// The times at which the current versions of the settings disabled authentication.
+    pub(crate) fn opened_at_ms(&self) -> Vec<u64> {
+        let versions = self.versions::<Settings>(SETTINGS).into_iter().flatten();
+        versions.filter_map(|one| one.opened_at_ms).collect()
     }
 
     pub(crate) fn is_empty(&self) -> bool {

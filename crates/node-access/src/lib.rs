@@ -27,6 +27,7 @@ mod access;
 mod actor;
 mod audit;
 mod book;
+mod closed_start;
 mod counting;
 mod door;
 mod edits;
