@@ -120,10 +120,10 @@ sim: setup ## simulate N=… schedules, or replay one with SEED=…
 	$(CARGO_BUILD) --bin atoll-sim
 	"$(CARGO_TARGET_DIR)/debug/atoll-sim" $(if $(SEED),--seed $(SEED),--schedules $(or $(N),$(SCHEDULES))) $(SIM_ARGS)
 
-torture: setup ## kill, freeze and partition real nodes; MINUTES=3 SEED=… REGIONS=3 NODES=3
+torture: setup ## inject faults into real nodes; MINUTES=3 SEED=… FAULTS=name,… REGIONS=3 NODES=3
 	$(CARGO_BUILD) --bin atoll --bin atoll-torture
 	"$(CARGO_TARGET_DIR)/debug/atoll-torture" --program "$(CARGO_TARGET_DIR)/debug/atoll" --minutes $(or $(MINUTES),3) \
-		$(if $(SEED),--seed $(SEED)) --regions $(or $(REGIONS),3) --nodes $(or $(NODES),3) $(TORTURE_ARGS)
+		$(if $(SEED),--seed $(SEED)) --regions $(or $(REGIONS),3) --nodes $(or $(NODES),3) $(if $(FAULTS),--faults "$(FAULTS)") $(TORTURE_ARGS)
 
 # The docs are for people who work on Atoll: private items too, and links to them are fine.
 verify: setup ## check formatting, lints, docs, dependencies, licences and generated files; changes no source file
