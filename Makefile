@@ -111,6 +111,7 @@ lane-computes:
 	nice -n 19 scripts/rust-tests.sh --doc || failed=1; \
 	nice -n 19 $(PLAIN_CARGO) test $(IN_BENCH) || failed=1; \
 	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES) || failed=1; \
+	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --whole --scenario features || failed=1; \
 	exit $$failed
 
 clients: build ## run the black-box tests in tests/; ONLY=couchdb|couchdb-sdks|yjs|redis|openapi|access|console|majority|sdk HISTORIES=…
@@ -256,6 +257,7 @@ nightly: ## run the slow tests: upgrades, torture, telemetry, new simulation see
 nightly-sim:
 	$(MAKE) --no-print-directory sim N=20000 SIM_ARGS="--first-seed $$(date +%s)"
 	$(MAKE) --no-print-directory sim N=500 SIM_ARGS="--whole --first-seed $$(date +%s)"
+	$(MAKE) --no-print-directory sim N=500 SIM_ARGS="--whole --scenario features --first-seed $$(date +%s)"
 
 # e2e/stories/from_a_release.py upgrades from 0.2.0 and 0.3.0.
 nightly-e2e: build
