@@ -1,36 +1,89 @@
 //! Once all is healed, the store has nothing to complain of: no difference, no finding, and no error in a log.
 
 use std::fs;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use atoll_api::http::ComparisonRequest;
 
 use super::cluster::{Cluster, Node};
+use super::journal::Journal;
 use super::settle::patiently;
 
 /// What a region on an old copy has to tell people.
 const OF_OLD_COPIES: &str = "this region has a stale data directory: other regions have";
 
-pub(crate) async fn check(cluster: &Cluster, has_old_copies: bool) -> anyhow::Result<()> {
-    compare(&cluster.nodes[0]).await?;
-    for node in &cluster.nodes {
-        let name = node.id.name();
-        let found = patiently(async || Ok(node.client.differences().await?.differences)).await?;
-        ensure!(found.is_empty(), "{name} has recorded {found:?}");
-        let is_calm = patiently(async || {
-            let findings = node.client.overview().await?.findings;
-            ensure!(findings.is_empty(), "{findings:?}");
-            Ok(())
-        });
-        is_calm
-            .await
-            .with_context(|| format!("{name} has findings"))?;
-        let log = fs::read_to_string(&node.log)?;
-        let is_expected = |line: &str| has_old_copies && line.contains(OF_OLD_COPIES);
-        let errors = log.lines().filter(|line| line.contains("ERROR"));
-        let errors = Vec::from_iter(errors.filter(|line| !is_expected(line)).take(10));
-        ensure!(errors.is_empty(), "{name} has logged {errors:#?}");
+/// The ranges of log lines that nodes wrote while their disk or clock was faulty.
+#[derive(Default)]
+pub(crate) struct ExpectedErrors(Vec<(PathBuf, Range<usize>)>);
+
+impl ExpectedErrors {
+    /// The current ends of the nodes' logs.
+    pub(crate) fn begin(nodes: &[Node]) -> Vec<(PathBuf, usize)> {
+        nodes
+            .iter()
+            .map(|node| (node.log.clone(), line_count(&node.log)))
+            .collect()
     }
+
+    pub(crate) fn end(&mut self, begun: Vec<(PathBuf, usize)>) {
+        for (log, first) in begun {
+            let lines = first..line_count(&log);
+            self.0.push((log, lines));
+        }
+    }
+
+    fn contains(&self, log: &Path, line: usize) -> bool {
+        self.0
+            .iter()
+            .any(|(path, lines)| path == log && lines.contains(&line))
+    }
+}
+
+fn line_count(log: &Path) -> usize {
+    fs::read_to_string(log).map_or(0, |text| text.lines().count())
+}
+
+pub(crate) async fn check(
+    cluster: &Cluster,
+    has_old_copies: bool,
+    expected: &ExpectedErrors,
+    journal: &Journal,
+) {
+    journal.require("equal", compare(&cluster.nodes[0]).await);
+    let is_calm = patiently(async || {
+        for node in &cluster.nodes {
+            let name = node.id.name();
+            let found = node.client.differences().await?.differences;
+            ensure!(found.is_empty(), "{name} has recorded {found:?}");
+            let findings = node.client.overview().await?.findings;
+            ensure!(
+                findings.is_empty(),
+                "{name} has findings without a fault: {findings:?}"
+            );
+        }
+        Ok(())
+    });
+    journal.require("diagnosis", is_calm.await);
+    for node in &cluster.nodes {
+        journal.require("logs", check_log(node, has_old_copies, expected));
+    }
+}
+
+fn check_log(node: &Node, has_old_copies: bool, expected: &ExpectedErrors) -> anyhow::Result<()> {
+    let log = fs::read_to_string(&node.log)?;
+    let errors = log.lines().enumerate().filter(|(number, line)| {
+        let is_expected = expected.contains(&node.log, *number)
+            || (has_old_copies && line.contains(OF_OLD_COPIES));
+        line.contains("panicked") || (line.contains("ERROR") && !is_expected)
+    });
+    let errors = Vec::from_iter(errors.map(|(_, line)| line).take(10));
+    ensure!(
+        errors.is_empty(),
+        "{} has logged {errors:#?}",
+        node.id.name()
+    );
     Ok(())
 }
 

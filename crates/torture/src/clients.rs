@@ -1,7 +1,7 @@
 //! Clients that write and read through every fault, and take down what they did and were told.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use atoll_api::http::{
@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::cluster::{Cluster, STORE};
+use super::features::Operation;
 use super::history::{
     Action, Answer, Change, Demand, Did, Event, Name, Recorder, Seen, Shows, Stands,
 };
@@ -26,16 +27,27 @@ use super::workload::{Step, Workload};
 const SESSION_WITHIN: Duration = Duration::from_secs(2);
 /// After a failure, as every client should.
 const BACK_OFF: Duration = Duration::from_millis(50);
+const THROTTLED_PAUSE: Duration = Duration::from_millis(400);
 
 /// What all clients share.
 #[derive(Clone)]
 pub(crate) struct Floor {
     pub(crate) cluster: Arc<Cluster>,
-    pub(crate) recorder: Arc<Recorder>,
+    pub(crate) recorder: Arc<Recorder<Event>>,
+    pub(crate) operations: Arc<Recorder<Operation>>,
+    /// Set while liveness is measured, so that the clients do not saturate the machine.
+    pub(crate) throttled: Arc<AtomicBool>,
+    pub(crate) clocks_wrong_until_ms: Arc<AtomicU64>,
     pub(crate) progress: Arc<Progress>,
     pub(crate) stop: Arc<AtomicBool>,
     pub(crate) started: Instant,
     pub(crate) pause: Duration,
+}
+
+impl Floor {
+    pub(crate) fn now_ms(&self) -> u64 {
+        u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
+    }
 }
 
 /// One client. It does one thing after the other, and takes its session along.
@@ -62,15 +74,17 @@ impl Customer {
     /// Until told to stop.
     pub(crate) async fn run(mut self) {
         while !self.floor.stop.load(Ordering::Relaxed) {
-            let step = self.workload.next(self.now_ms());
+            let step = self.workload.next(self.floor.now_ms());
             let is_done = self.take(step).await;
             let pause = if is_done { self.floor.pause } else { BACK_OFF };
-            tokio::time::sleep(pause).await;
+            let is_throttled = self.floor.throttled.load(Ordering::Relaxed);
+            tokio::time::sleep(if is_throttled {
+                pause.max(THROTTLED_PAUSE)
+            } else {
+                pause
+            })
+            .await;
         }
-    }
-
-    fn now_ms(&self) -> u64 {
-        u64::try_from(self.floor.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
     fn client(&mut self) -> Client {
@@ -122,7 +136,7 @@ impl Customer {
         etag: Option<String>,
     ) -> bool {
         let client = self.client();
-        let (sent, at_ms) = (self.sent(), self.now_ms());
+        let (sent, at_ms) = (self.sent(), self.floor.now_ms());
         let options = WriteOptions {
             if_match: etag,
             if_absent: demand == Some(Demand::Absence),
@@ -158,7 +172,7 @@ impl Customer {
     async fn read(&mut self, name: Name, sent: Option<Seen>) -> Option<Read> {
         let client = self.client();
         let options = read_options(sent.as_ref());
-        let at_ms = self.now_ms();
+        let at_ms = self.floor.now_ms();
         let read = client.get(&name.collection, &name.key, &options).await;
         let answer = match &read {
             Ok(read) => {
@@ -183,7 +197,7 @@ impl Customer {
 
     async fn read_together(&mut self, names: Vec<Name>) -> bool {
         let client = self.client();
-        let (sent, at_ms) = (self.sent(), self.now_ms());
+        let (sent, at_ms) = (self.sent(), self.floor.now_ms());
         let options = read_options(sent.as_ref());
         let key = |name: &Name| KeyRef {
             collection: name.collection.clone(),
@@ -218,7 +232,7 @@ impl Customer {
     fn record(&self, at_ms: u64, sent: Option<Seen>, did: Did) {
         self.floor.recorder.record(Event {
             at_ms,
-            took_ms: self.now_ms().saturating_sub(at_ms),
+            took_ms: self.floor.now_ms().saturating_sub(at_ms),
             client: self.number,
             region: region_name(self.region).to_owned(),
             sent,
@@ -314,18 +328,24 @@ fn failed<T>(error: &ClientError) -> Answer<T> {
     let Some(problem) = error.problem() else {
         return Answer::Unknown(word);
     };
-    let is_unchanged = problem.reason().is_some_and(|reason| match reason {
+    let is_unchanged = problem.reason().is_some_and(leaves_unchanged);
+    let word = problem.reason_word.clone();
+    match is_unchanged {
+        true => Answer::Refused(word),
+        false => Answer::Unknown(word),
+    }
+}
+
+/// Whether an error guarantees that the write was not applied.
+pub(crate) fn leaves_unchanged(reason: Reason) -> bool {
+    match reason {
         Reason::Timeout
+        | Reason::OutcomeUnknown
         | Reason::Internal
         | Reason::StorageFailed
         | Reason::DiskFull
         | Reason::WriteConcernTimeout => false,
         other => other.is_retryable() || other.status() < 500,
-    });
-    let word = problem.reason_word.clone();
-    match is_unchanged {
-        true => Answer::Refused(word),
-        false => Answer::Unknown(word),
     }
 }
 

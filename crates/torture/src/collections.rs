@@ -2,6 +2,8 @@
 
 use serde_json::{Value, json};
 
+use crate::features::Workload;
+
 /// Registers that one client alone writes.
 pub(crate) const OWN: &str = "own";
 /// Registers that all write; one value is shown.
@@ -17,7 +19,10 @@ pub(crate) const VOTES: &str = "votes";
 /// Sets.
 pub(crate) const CARTS: &str = "carts";
 
-/// All of them.
+/// Registers for liveness probes, which are not part of any history.
+pub(crate) const PROBES: &str = "probes";
+
+/// Those that [`crate::check`] covers.
 pub(crate) const ALL: [&str; 7] = [OWN, SHARED, KEPT, GROUPS, PAGES, VOTES, CARTS];
 
 /// As a node's configuration declares them.
@@ -30,6 +35,10 @@ pub(crate) fn declared() -> Vec<Value> {
         json!({"name": PAGES, "type": "Document"}),
         json!({"name": VOTES, "type": "Counter"}),
         json!({"name": CARTS, "type": "Set"}),
+        json!({"name": PROBES, "type": "Register"}),
     ];
-    own.into_iter().chain(crate::absences::declared()).collect()
+    own.into_iter()
+        .chain(Workload::ALL.map(Workload::declared))
+        .chain(crate::absences::declared())
+        .collect()
 }

@@ -84,7 +84,10 @@ pub fn differences(ends: &[End]) -> Vec<String> {
     found
 }
 
-fn first_difference<T: PartialEq + std::fmt::Debug>(one: &[T], other: &[T]) -> Option<String> {
+pub(crate) fn first_difference<T: PartialEq + std::fmt::Debug>(
+    one: &[T],
+    other: &[T],
+) -> Option<String> {
     let length = one.len().max(other.len());
     let at = (0..length).find(|i| one.get(*i) != other.get(*i))?;
     Some(format!(

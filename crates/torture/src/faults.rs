@@ -15,6 +15,8 @@ const FIRST_AT: Duration = Duration::from_secs(2);
 const LAST_BEFORE_END: Duration = Duration::from_secs(3);
 /// How long a node has after a fault before the next one of its region.
 const RECOVERY: Duration = Duration::from_secs(4);
+/// How often a schedule or a fault is drawn in search of a suitable one.
+const DRAWS: usize = 32;
 
 /// A fault, when it begins and how long it lasts.
 #[derive(Clone, Debug, PartialEq)]
@@ -73,7 +75,7 @@ pub(crate) enum Towards {
 }
 
 /// A fault without whom it hits: what the report counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
     /// kill -9 of a node.
@@ -145,7 +147,25 @@ impl fmt::Display for Kind {
 }
 
 /// The schedule of a seed. At any time at most one node of a region is disturbed, and a link by one fault.
-pub(crate) fn plan(seed: u64, shape: Shape, length: Duration) -> Vec<Planned> {
+///
+/// Of several candidates, it is the one with the most of `kinds`, so that rare faults are not left to chance.
+pub(crate) fn plan(seed: u64, shape: Shape, length: Duration, kinds: &[Kind]) -> Vec<Planned> {
+    let mut dice = Dice::new(seed);
+    let candidates = (0..DRAWS).map(|_| candidate(dice.draw(), shape, length, kinds));
+    let covered = |schedule: &Vec<Planned>| {
+        kinds
+            .iter()
+            .filter(|kind| {
+                schedule
+                    .iter()
+                    .any(|planned| planned.fault.kind() == **kind)
+            })
+            .count()
+    };
+    candidates.max_by_key(covered).unwrap_or_default()
+}
+
+fn candidate(seed: u64, shape: Shape, length: Duration, kinds: &[Kind]) -> Vec<Planned> {
     let mut planner = Planner {
         dice: Dice::new(seed),
         shape,
@@ -156,7 +176,7 @@ pub(crate) fn plan(seed: u64, shape: Shape, length: Duration) -> Vec<Planned> {
     let end = length.saturating_sub(LAST_BEFORE_END);
     let mut at = FIRST_AT;
     while at < end {
-        planner.one(at);
+        planner.one_of(kinds, at);
         at += planner.dice.ms(300, 2500);
     }
     planner.planned
@@ -171,6 +191,21 @@ struct Planner {
 }
 
 impl Planner {
+    fn one_of(&mut self, kinds: &[Kind], at: Duration) {
+        for _ in 0..DRAWS {
+            let busy = (self.regions_busy.clone(), self.links_busy.clone());
+            self.one(at);
+            if self
+                .planned
+                .pop_if(|planned| !kinds.contains(&planned.fault.kind()))
+                .is_none()
+            {
+                return;
+            }
+            (self.regions_busy, self.links_busy) = busy;
+        }
+    }
+
     fn one(&mut self, at: Duration) {
         match self.dice.below(20) {
             0..8 => self.of_node(at),
@@ -281,6 +316,10 @@ mod tests {
         nodes: 3,
     };
     const LENGTH: Duration = Duration::from_secs(1200);
+
+    fn plan(seed: u64, shape: Shape, length: Duration) -> Vec<Planned> {
+        super::plan(seed, shape, length, clap::ValueEnum::value_variants())
+    }
 
     #[test]
     fn a_seed_always_means_the_same_schedule() {

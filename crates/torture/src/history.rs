@@ -169,19 +169,19 @@ impl Event {
 
 /// Takes down events as they end, from any number of clients.
 #[derive(Debug)]
-pub(crate) struct Recorder {
-    taken: Mutex<Taken>,
+pub(crate) struct Recorder<E> {
+    taken: Mutex<Taken<E>>,
 }
 
 #[derive(Debug)]
-struct Taken {
-    events: Vec<Event>,
+struct Taken<E> {
+    events: Vec<E>,
     file: BufWriter<File>,
     failed: Option<io::Error>,
 }
 
-impl Recorder {
-    pub(crate) fn new(file: &Path) -> io::Result<Recorder> {
+impl<E: Serialize> Recorder<E> {
+    pub(crate) fn new(file: &Path) -> io::Result<Self> {
         let taken = Taken {
             events: Vec::new(),
             file: BufWriter::new(File::create(file)?),
@@ -192,7 +192,7 @@ impl Recorder {
         })
     }
 
-    pub(crate) fn record(&self, event: Event) {
+    pub(crate) fn record(&self, event: E) {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let Taken {
             events,
@@ -207,7 +207,7 @@ impl Recorder {
     }
 
     /// All events, in the order in which they ended.
-    pub(crate) fn finish(&self) -> io::Result<Vec<Event>> {
+    pub(crate) fn finish(&self) -> io::Result<Vec<E>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(error) = taken.failed.take() {
             return Err(error);
@@ -221,7 +221,7 @@ impl Recorder {
 ///
 /// # Errors
 /// When the file cannot be read or holds something else.
-pub fn read(file: &Path) -> io::Result<Vec<Event>> {
+pub fn read<E: serde::de::DeserializeOwned>(file: &Path) -> io::Result<Vec<E>> {
     let lines = BufReader::new(File::open(file)?).lines();
     lines
         .map(|line| Ok(serde_json::from_str(&line?)?))
@@ -323,6 +323,6 @@ mod tests {
             recorder.record(event.clone());
         }
         assert_eq!(recorder.finish().unwrap(), events);
-        assert_eq!(read(&file).unwrap(), events);
+        assert_eq!(read::<Event>(&file).unwrap(), events);
     }
 }

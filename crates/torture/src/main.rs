@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context as _, bail};
 use atoll_torture::check::Fault;
-use atoll_torture::{Failed, Options, REGIONS_MAX, Shape, again, run};
+use atoll_torture::{Options, REGIONS_MAX, Selection, Shape, again, run};
 use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -19,12 +19,15 @@ struct Arguments {
     /// The atoll program
     #[arg(long, value_name = "FILE", required_unless_present = "check")]
     program: Option<PathBuf>,
-    /// How long it goes on: one half with faults and clients, the other with regions that are away
+    /// Planned length of the run; 20 minutes include every fault
     #[arg(long, value_name = "M", default_value_t = 3.0)]
     minutes: f64,
     /// Repeat the faults and the clients of this seed [default: a new one]
     #[arg(long, value_name = "S")]
     seed: Option<u64>,
+    /// Inject only these faults, separated by commas; see docs/develop/torture.md [default: all]
+    #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+    faults: Vec<String>,
     /// Regions
     #[arg(long, value_name = "N", default_value_t = 3)]
     regions: usize,
@@ -76,10 +79,13 @@ fn judge(directory: &Path) -> anyhow::Result<ExitCode> {
 async fn torture(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let options = options(arguments)?;
     let Shape { regions, nodes } = options.shape;
-    let again = format!(
+    let mut again = format!(
         "make torture MINUTES={} SEED={} REGIONS={regions} NODES={nodes}",
         arguments.minutes, options.seed
     );
+    if !arguments.faults.is_empty() {
+        again = format!("{again} FAULTS={}", arguments.faults.join(","));
+    }
     say(&format!(
         "{again}   recorded in {}",
         options.directory.display()
@@ -87,24 +93,27 @@ async fn torture(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
     let ended = tokio::select! {
-        ended = run(&options, say) => ended,
-        _ = interrupt.recv() => Err(Failed::Broken(anyhow::anyhow!("interrupted"))),
-        _ = terminate.recv() => Err(Failed::Broken(anyhow::anyhow!("terminated"))),
+        ended = Box::pin(run(&options, say)) => ended,
+        _ = interrupt.recv() => Err(anyhow::anyhow!("interrupted")),
+        _ = terminate.recv() => Err(anyhow::anyhow!("terminated")),
     };
     let evidence = options.directory.display();
     match ended {
-        Ok(report) => {
+        Ok(report) if report.violations.is_empty() => {
             say(&report.to_string());
             if !arguments.keep {
                 std::fs::remove_dir_all(&options.directory)?;
             }
             return Ok(ExitCode::SUCCESS);
         }
-        Err(Failed::Faults(faults)) => show(&faults),
-        Err(Failed::Broken(error)) => say(&format!("failed: {error:#}")),
+        Ok(report) => {
+            say(&report.to_string());
+            show(&report.violations);
+        }
+        Err(error) => say(&format!("failed: {error:#}")),
     }
     say(&format!(
-        "evidence (logs, histories, configurations, faults): {evidence}"
+        "evidence (journal.txt with all violations, logs, histories, configurations, faults): {evidence}"
     ));
     say(&format!("the same faults again: {again}"));
     say(&format!(
@@ -127,6 +136,11 @@ fn options(arguments: &Arguments) -> anyhow::Result<Options> {
     if !(0.1..=10_000.0).contains(&arguments.minutes) {
         bail!("--minutes is from 0.1 to 10000");
     }
+    let shape = Shape {
+        regions: arguments.regions,
+        nodes: arguments.nodes,
+    };
+    let faults = Selection::new(&arguments.faults, shape)?;
     let drawn = || {
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         now.map_or(1, |now| now.as_secs() % 1_000_000)
@@ -134,17 +148,13 @@ fn options(arguments: &Arguments) -> anyhow::Result<Options> {
     let directory = tempfile::Builder::new()
         .prefix("atoll-torture-")
         .tempdir()?;
-    let half = Duration::from_secs_f64(30.0 * arguments.minutes);
     Ok(Options {
         program,
         directory: directory.keep(),
-        shape: Shape {
-            regions: arguments.regions,
-            nodes: arguments.nodes,
-        },
+        shape,
         seed: arguments.seed.unwrap_or_else(drawn),
-        length: half,
-        absences: half,
+        length: Duration::from_secs_f64(60.0 * arguments.minutes),
+        faults,
         clients: arguments.clients,
         pause: Duration::from_millis(arguments.pause_ms),
         tell_every: Duration::from_secs(5),
@@ -153,10 +163,12 @@ fn options(arguments: &Arguments) -> anyhow::Result<Options> {
 
 /// The first few of each check, and how many there are.
 fn show(faults: &[Fault]) {
-    let mut rest = faults;
+    let mut sorted = faults.to_vec();
+    sorted.sort_by_key(|fault| fault.check);
+    let mut rest = &sorted[..];
     while let Some(first) = rest.first() {
         let count = rest.iter().take_while(|f| f.check == first.check).count();
-        say(&format!("{}: {count} faults", first.check));
+        say(&format!("{}: {count} violations", first.check));
         for fault in &rest[..count.min(SHOWN)] {
             let line: String = fault.to_string().chars().take(LONGEST_LINE).collect();
             say(&format!("  {line}"));

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 
 use super::cluster::{Cluster, Node};
 use super::faults::{Fault, Kind, Planned, Towards, Ways};
+use super::journal::Journal;
 use super::progress::Progress;
 use super::shape::{NodeId, Shape, region_name};
 
@@ -88,14 +89,20 @@ impl FaultLog {
 }
 
 /// Plays a schedule to its end.
-pub(crate) async fn play(stage: Stage, schedule: Vec<Planned>) -> anyhow::Result<()> {
+pub(crate) async fn play(
+    stage: Stage,
+    schedule: Vec<Planned>,
+    journal: &Journal,
+) -> anyhow::Result<()> {
     let mut going = JoinSet::new();
     for planned in schedule {
         let due = stage.started + planned.at;
         loop {
             tokio::select! {
                 () = tokio::time::sleep_until(due) => break,
-                Some(ended) = going.join_next() => ended??,
+                Some(ended) = going.join_next() => {
+                    journal.require("injection", ended?);
+                }
             }
         }
         let stage = stage.clone();
@@ -108,7 +115,7 @@ pub(crate) async fn play(stage: Stage, schedule: Vec<Planned>) -> anyhow::Result
         });
     }
     while let Some(ended) = going.join_next().await {
-        ended??;
+        journal.require("injection", ended?);
     }
     Ok(())
 }
@@ -215,7 +222,7 @@ impl Stage {
         let mut process = node.process.lock().await;
         process.kill()?;
         tokio::time::sleep(lasts).await;
-        process.start()?;
+        process.start_with(&node.environment)?;
         drop(process);
         node.ready().await
     }
@@ -231,7 +238,7 @@ impl Stage {
     }
 }
 
-fn declaration(shape: Shape, ways: Ways) -> TopologyDeclaration {
+pub(crate) fn declaration(shape: Shape, ways: Ways) -> TopologyDeclaration {
     let name = |region: usize| -> RegionName {
         let parsed = region_name(region).parse();
         parsed.expect("a name that is written here")
@@ -253,7 +260,7 @@ fn declaration(shape: Shape, ways: Ways) -> TopologyDeclaration {
                 ..spec(TopologyKind::Star)
             },
         },
-        // Where they are is known: every node has proxies of its own to them.
+        // The configuration files have the endpoints.
         regions: (0..shape.regions)
             .map(|region| TopologyRegion {
                 name: name(region),
@@ -272,7 +279,7 @@ async fn restart(node: &Node, down: Duration) -> anyhow::Result<()> {
         ensure!(is_orderly, "it ended with {status} when told to stop");
     }
     tokio::time::sleep(down).await;
-    process.start()?;
+    process.start_with(&node.environment)?;
     drop(process);
     node.ready().await
 }

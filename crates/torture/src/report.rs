@@ -5,7 +5,9 @@ use std::fmt;
 use std::time::Duration;
 
 use super::absences::Absences;
+use super::check::Fault;
 use super::faults::Kind;
+use super::features::Operation;
 use super::history::{Answer, Did, Event};
 use super::shape::Shape;
 
@@ -22,14 +24,20 @@ pub struct Report {
     pub faults: BTreeMap<Kind, u64>,
     /// What clients were told.
     pub writes: Writes,
-    /// The second half.
+    /// What was measured during each partial failure.
+    pub partial_failures: Vec<String>,
+    /// For each feature workload, its successful operations and all of its operations.
+    pub features: BTreeMap<&'static str, (u64, u64)>,
+    /// Empty if the run passed.
+    pub violations: Vec<Fault>,
+    /// The third phase.
     pub absences: Absences,
     /// Reads that were answered.
     pub reads: u64,
     /// Region → the longest time in which it acknowledged nothing.
     pub longest_pauses: BTreeMap<String, Duration>,
     /// How long after the last fault was healed all nodes had the same entries.
-    pub equal_after: Duration,
+    pub equal_after: Option<Duration>,
     /// Keys in the end.
     pub keys: usize,
     /// Rows of the ledger in the end.
@@ -59,6 +67,21 @@ pub(crate) fn writes(events: &[Event]) -> Writes {
         }
     }
     writes
+}
+
+pub(crate) fn features(operations: &[Operation]) -> BTreeMap<&'static str, (u64, u64)> {
+    let mut counts = BTreeMap::new();
+    for operation in operations
+        .iter()
+        .filter(|operation| !operation.is_final_state())
+    {
+        let (succeeded, all) = counts
+            .entry(operation.workload.collection())
+            .or_insert((0, 0));
+        *succeeded += u64::from(operation.result().is_some());
+        *all += 1;
+    }
+    counts
 }
 
 pub(crate) fn reads(events: &[Event]) -> u64 {
@@ -112,6 +135,16 @@ impl fmt::Display for Report {
         for (kind, count) in &self.faults {
             row(&format!("  {kind}"), count.to_string())?;
         }
+        row("partial failures", self.partial_failures.len().to_string())?;
+        for summary in &self.partial_failures {
+            row(&format!("  {summary}"), String::new())?;
+        }
+        for (workload, (succeeded, all)) in &self.features {
+            row(
+                &format!("workload {workload}"),
+                format!("{succeeded} of {all} operations succeeded"),
+            )?;
+        }
         row("writes acknowledged", self.writes.acknowledged.to_string())?;
         row("writes refused", self.writes.refused.to_string())?;
         row("writes without an answer", self.writes.unknown.to_string())?;
@@ -122,12 +155,14 @@ impl fmt::Display for Report {
             self.absences.old_copies.to_string(),
         )?;
         row("writes around these", self.absences.writes.to_string())?;
-        row("lost", "0".into())?;
-        row("unexplained", "0".into())?;
+        row("violations", self.violations.len().to_string())?;
         for (region, pause) in &self.longest_pauses {
             row(&format!("longest pause of {region}"), seconds(*pause))?;
         }
-        row("equal after", seconds(self.equal_after))?;
+        row(
+            "equal after",
+            self.equal_after.map_or_else(|| "never".into(), seconds),
+        )?;
         row(
             "keys, conflicts",
             format!("{}, {}", self.keys, self.conflicts),

@@ -68,15 +68,15 @@ pub(crate) async fn read(node: &Node) -> anyhow::Result<End> {
     Ok(End {
         of: node.id.name(),
         vector: client.status().await?.vector.into_iter().collect(),
-        keys: keys(client).await?,
+        keys: keys(client, &collections::ALL).await?,
         ledger: ledger(client).await?,
         changes: changes(client).await?,
     })
 }
 
-async fn keys(client: &Client) -> anyhow::Result<Vec<Held>> {
+pub(crate) async fn keys(client: &Client, collections: &[&str]) -> anyhow::Result<Vec<Held>> {
     let mut all = Vec::new();
-    for collection in collections::ALL {
+    for collection in collections {
         let mut query = ListQuery::default();
         (query.limit, query.values) = (Some(PAGE), true);
         loop {
@@ -125,6 +125,7 @@ async fn ledger(client: &Client) -> anyhow::Result<Vec<Row>> {
         }
         query.since = page.next;
         if query.since.is_none() {
+            rows.retain(|row| is_checked(&row.name));
             return Ok(rows);
         }
     }
@@ -152,8 +153,14 @@ async fn changes(client: &Client) -> anyhow::Result<Vec<Changed>> {
             break;
         }
     }
+    all.retain(|change| is_checked(&change.name));
     all.sort();
     Ok(all)
+}
+
+/// The feature workloads have their own history and checks.
+fn is_checked(name: &Name) -> bool {
+    collections::ALL.contains(&name.collection.as_str())
 }
 
 fn name(collection: &str, key: String) -> Name {

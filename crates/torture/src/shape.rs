@@ -22,13 +22,11 @@ pub(crate) struct NodeId {
     pub(crate) place: usize,
 }
 
-/// A way that has a proxy of its own.
+/// The connections from the nodes of a region to one node, which share a proxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Link {
-    /// From a node to another region: to any node there that answers.
-    Between { dialler: NodeId, region: usize },
-    /// From the other nodes of its region to a node. Its address is the same for all of them.
-    Within { dialled: NodeId },
+pub(crate) struct Link {
+    pub(crate) from: usize,
+    pub(crate) to: NodeId,
 }
 
 /// The name of a region.
@@ -51,27 +49,17 @@ impl Shape {
 
     /// Every way on which nodes meet.
     pub(crate) fn links(self) -> Vec<Link> {
-        let ids = self.node_ids();
         let mut links = Vec::new();
-        for dialler in &ids {
-            let others = (0..self.regions).filter(|region| *region != dialler.region);
-            links.extend(others.map(|region| Link::Between {
-                dialler: *dialler,
-                region,
-            }));
-        }
-        if self.nodes > 1 {
-            links.extend(ids.iter().map(|id| Link::Within { dialled: *id }));
+        for to in self.node_ids() {
+            let sources = (0..self.regions).filter(|from| *from != to.region || self.nodes > 1);
+            links.extend(sources.map(|from| Link { from, to }));
         }
         links
     }
 
     /// The links that cross a region's border.
     pub(crate) fn links_of_region(self, of: usize) -> Vec<usize> {
-        let crosses = |link: &Link| match link {
-            Link::Between { dialler, region } => dialler.region == of || *region == of,
-            Link::Within { .. } => false,
-        };
+        let crosses = |link: &Link| (link.from == of) != (link.to.region == of);
         let links = self.links().into_iter().enumerate();
         links
             .filter(|(_, link)| crosses(link))

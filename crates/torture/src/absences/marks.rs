@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Node;
 use crate::settle::patiently;
+use crate::users;
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(10);
 /// `atoll` in Base64.
@@ -207,6 +208,7 @@ impl Call {
         statuses: &[u16],
     ) -> anyhow::Result<RawAnswer> {
         let mut headers = headers.clone();
+        headers.insert("authorization", users::bearer(users::ADMIN).parse()?);
         headers.insert("content-type", HeaderValue::from_static(self.media));
         let answer = patiently(async || {
             let mut connection = Connection::open(node.client.server(), ANSWER_WITHIN).await?;

@@ -1,9 +1,9 @@
-//! The second half of a run: one region after the other is let go, or starts from an old copy, and writes meanwhile.
+//! The third phase of a run: one region after the other is let go, or starts from an old copy, and writes meanwhile.
 //!
-//! Such a region changes its name, and the log is cut, so the checks of the first half cannot follow. Here every write is
+//! Such a region changes its name, and the log is cut, so the checks of the earlier phases cannot follow. Here every write is
 //! repeated until it is acknowledged, and has to be shown by every node afterwards.
 //!
-//! The two sides of a cut run by turns: links that follow a region's leader would pass the proxies by.
+//! The two sides of a cut run by turns, so that the test controls which side evicts the other.
 
 mod marks;
 
@@ -19,6 +19,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use self::marks::{Holder, Mark};
 use crate::cluster::{Cluster, Node};
+use crate::journal::Journal;
+use crate::selection::{self, Selection};
 use crate::settle::{patiently, settle};
 use crate::shape::region_name;
 
@@ -28,7 +30,17 @@ const LONG_LIFE: Duration = Duration::from_secs(86_400);
 /// From a key's expiry until the store would have swept it.
 const SWEPT_AFTER: Duration = Duration::from_secs(15);
 
-/// What the second half came to.
+/// A phase of this length has every kind of round, however slow the machine is.
+pub(crate) const EVERY_KIND_FROM: Duration = Duration::from_secs(120);
+
+/// The fault of a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Absence {
+    Eviction,
+    StaleRegion,
+}
+
+/// What the third phase came to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Absences {
     /// Regions that were let go.
@@ -57,13 +69,15 @@ pub(crate) async fn play(
     cluster: &Cluster,
     seed: u64,
     length: Duration,
-    tell: &mut impl FnMut(&str),
+    selection: &Selection,
+    journal: &Journal,
 ) -> anyhow::Result<Absences> {
-    let settings = serde_json::from_value(json!({"changes": "2s", "maxAge": "10s"}))?;
-    for region in 0..cluster.shape.regions {
-        let client = &cluster.nodes_of(region)[0].client;
-        patiently(async || Ok(client.put_settings(&settings).await?)).await?;
+    if selection.absences.is_empty() {
+        return Ok(Absences::default());
     }
+    cluster
+        .patch_settings(&json!({"changes": "2s", "maxAge": "10s"}))
+        .await?;
     let mut rounds = Rounds {
         cluster,
         dice: Dice::new(seed),
@@ -71,49 +85,67 @@ pub(crate) async fn play(
         gone: Vec::new(),
     };
     let (mut played, end) = (Absences::default(), Instant::now() + length);
-    for round in (0..).take_while(|_| Instant::now() < end) {
+    let plays_all = selection.is_explicit || length >= EVERY_KIND_FROM;
+    let is_due = |round| Instant::now() < end || (plays_all && round < selection.absences.len());
+    for (round, absence) in (0..)
+        .take_while(|round| is_due(*round))
+        .zip(selection.absences.iter().cycle())
+    {
         let (away, name) = (
             rounds.dice.index(cluster.shape.regions),
             format!("r{round}"),
         );
         let (standing, gone) = (rounds.standing.len(), rounds.gone.len());
-        // Of two regions, only one can let the other go.
-        if round % 2 == 0 && cluster.shape.regions > 2 {
-            tell(&format!("{name}: {} is let go", region_name(away)));
-            rounds.let_go(away, &name).await?;
-            played.let_go += 1;
-        } else {
-            tell(&format!(
-                "{name}: {} runs on an old copy",
-                region_name(away)
-            ));
-            rounds.run_on_old_copy(away, &name).await?;
-            played.old_copies += 1;
+        let title = format!(
+            "{name}: {} of {}",
+            selection::name(absence),
+            region_name(away)
+        );
+        journal.note(&title);
+        let result = match absence {
+            Absence::Eviction => {
+                played.let_go += 1;
+                rounds.let_go(away, &name).await
+            }
+            Absence::StaleRegion => {
+                played.old_copies += 1;
+                rounds.run_on_old_copy(away, &name).await
+            }
+        };
+        if journal.require("rejoin", result.context(title)).is_none() {
+            // An unfinished round leaves it open which of its keys expire.
+            rounds.standing.truncate(standing);
+            rounds.gone.truncate(gone);
+            journal.require("recovery", cluster.heal().await);
         }
-        check(cluster, &rounds.standing[standing..], &rounds.gone[gone..]).await?;
+        journal.require(
+            "rejoin",
+            check(cluster, &rounds.standing[standing..], &rounds.gone[gone..]).await,
+        );
     }
-    check(cluster, &rounds.standing, &rounds.gone).await?;
+    journal.require(
+        "rejoin",
+        check(cluster, &rounds.standing, &rounds.gone).await,
+    );
     played.writes = rounds.standing.len() + rounds.gone.len();
     Ok(played)
 }
 
 async fn check(cluster: &Cluster, standing: &[Mark], gone: &[Mark]) -> anyhow::Result<()> {
+    let mut wrong = Vec::new();
     for node in &cluster.nodes {
         for mark in standing {
-            ensure!(
-                mark.is_shown(node).await?,
-                "{} has lost {mark:?}",
-                node.id.name()
-            );
+            if !mark.is_shown(node).await? {
+                wrong.push(format!("{} has lost {mark:?}", node.id.name()));
+            }
         }
         for mark in gone {
-            ensure!(
-                !mark.is_shown(node).await?,
-                "{} shows {mark:?} again",
-                node.id.name()
-            );
+            if mark.is_shown(node).await? {
+                wrong.push(format!("{} shows {mark:?} again", node.id.name()));
+            }
         }
     }
+    ensure!(wrong.is_empty(), "{}", wrong.join("; "));
     Ok(())
 }
 
@@ -236,7 +268,7 @@ impl<'a> Rounds<'a> {
             node.process.lock().await.kill()?;
         }
         for node in nodes().filter(|node| runs(node.id.region)) {
-            node.process.lock().await.start()?;
+            node.start().await?;
         }
         Ok(())
     }
@@ -275,7 +307,7 @@ async fn while_killed(
     }
     for node in nodes {
         act(node)?;
-        node.process.lock().await.start()?;
+        node.start().await?;
     }
     Ok(())
 }
