@@ -1,49 +1,46 @@
-// Each package behind one face: `await client(name, args, options, take)` gives plain data, or throws an error with a `reason`.
+// Runs each SDK in a driver process. README.md describes the protocol.
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
-import { Client } from "atoll-client";
-
 export const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 export const PYTHON = here(".venv/bin/python");
 
-function python(story, regions, settings = {}) {
-  const driver = spawn(PYTHON, [here("driver.py"), JSON.stringify(regions), JSON.stringify(settings)], { stdio: ["pipe", "pipe", "inherit"], env: {} });
-  story.after(() => driver.kill());
-  const waiting = [];
+export const DRIVERS = {
+  python: [PYTHON, here("drivers/python.py")],
+  "python-async": [PYTHON, here("drivers/python.py"), "async"],
+  typescript: [process.execPath, here("drivers/typescript.mjs")],
+};
+
+/**
+ * Starts a driver, and returns a function that opens clients. `await client(name, args, options, take)` returns plain data, or
+ * throws an error with a `reason`. A pending call has `cancel()`, and a client has `withSession()`.
+ * @param {import("node:test").TestContext} t
+ * @param {string[]} command
+ * @returns {(regions: (string | string[])[], settings?: object) => Function}
+ */
+export function startDriver(t, [program, ...words]) {
+  const driver = spawn(program, words, { stdio: ["pipe", "pipe", "inherit"], env: {} });
+  t.after(() => driver.kill());
+  const waiting = new Map();
+  let lastId = 0;
+  driver.on("exit", (code) => waiting.forEach(({ reject }) => reject(new Error(`the driver exited with ${code}`))));
   createInterface({ input: driver.stdout }).on("line", (line) => {
     const { id, result, reason, message } = JSON.parse(line);
-    if (reason) waiting[id].reject(Object.assign(new Error(message), { reason }));
-    else waiting[id].resolve(result);
+    if (reason) waiting.get(id).reject(Object.assign(new Error(message), { reason }));
+    else waiting.get(id).resolve(result);
   });
-  return (name, args = [], options = {}, take = undefined) =>
+  const send = (request) =>
     new Promise((resolve, reject) => {
-      driver.stdin.write(`${JSON.stringify({ id: waiting.push({ resolve, reject }) - 1, name, args, options, take })}\n`);
+      waiting.set(request.id, { resolve, reject });
+      driver.stdin.write(`${JSON.stringify(request).replaceAll("\u2028", "\\u2028")}\n`);
     });
-}
-
-function plain(value) {
-  if (value instanceof Uint8Array) return { bytes: [...value] };
-  if (value?.cursor) return { key: value.key, deleted: value.deleted, item: plain(value.item) };
-  if (!value?.siblings) return value ?? null;
-  const shown = value.siblings.length > 0 ? { siblings: value.siblings.map((one) => plain(one.value)) } : { value: plain(value.value) };
-  return { key: value.key, etag: value.etag ?? null, expires: value.expiresAt !== undefined, ...shown };
-}
-
-function typescript(_story, regions, settings = {}) {
-  const client = new Client(regions, settings);
-  const call = async (name, args = [], options = {}, take = Infinity) => {
-    if (name === "session") return client.session;
-    if (name === "value") return (await client.get(...args)).value;
-    if (name === "resolve") return plain(await client.resolve(...args, (siblings) => siblings.map((one) => one.value).sort()));
-    const result = await client[name](...args.map((one) => (one?.bytes ? Uint8Array.from(one.bytes) : one)), options);
-    if (!result?.[Symbol.asyncIterator]) return plain(result);
-    const all = [];
-    for await (const one of result) if (all.push(plain(one)) === take) break;
-    return all;
+  const clientOf = (opened) => {
+    const call = (name, args = [], options = {}, take = undefined) => {
+      const id = ++lastId;
+      return Object.assign(opened.then((client) => send({ id, client, name, args, options, take })), { cancel: () => call("cancel", [id]) });
+    };
+    return Object.assign(call, { withSession: (session = null, credentials = {}) => clientOf(call("withSession", [session], credentials)) });
   };
-  return (...given) => call(...given).catch((error) => Promise.reject(Object.assign(error, { reason: error.reason ?? error.name })));
+  return (regions, options = {}) => clientOf(send({ id: ++lastId, name: "open", args: [regions], options }));
 }
-
-export const LANGUAGES = { python, typescript };

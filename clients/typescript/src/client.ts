@@ -1,20 +1,14 @@
-// The calls.
-import { AtollError } from "./errors.js";
-import { type Call, type Options, Regions, refuse, sleep } from "./regions.js";
-import { type Change, type ChangesOptions, Item, type Operation, type Receipt, type Shown, type Sibling, type WriteOptions, changeOf } from "./shapes.js";
-
-const JSON_BODY = { "content-type": "application/json" };
-const HEADERS: Record<keyof WriteOptions, string> = {
-  ifMatch: "if-match",
-  ifNoneMatch: "if-none-match",
-  context: "atoll-context",
-  expiresAfter: "atoll-expires-after",
-  writeConcern: "atoll-write-concern",
-  idempotencyKey: "idempotency-key",
-};
-const RECONNECT_MS = 200;
-/** A stream that has nothing to say sends an empty line every 20 s. */
-const SILENCE_MS = 45_000;
+// The public methods.
+import { checkNames, content, encoded, keyPath, keysPath, limitOf, queryOf, segment } from "./arguments.js";
+import type { Advice, Conflict, ConflictsOptions, Question, SettleOptions, Settled } from "./ledger.js";
+import { conflicts, lookUp, settle } from "./ledger.js";
+import type { BatchOperation, BulkOptions, CallOptions, FindOptions, GetOptions, ListOptions, Paging, ReadOptions, Scalar, TextOptions, UpdateOptions } from "./options.js";
+import { BULK, CHANGES, FIND, GET, LIST, PAGING, READ, TEXT, WRITE } from "./options.js";
+import { type KeyPairs, PAGE_SIZE, fetchPage, listed, read, readKey } from "./reads.js";
+import { type Credentials, type Options, Regions } from "./regions.js";
+import { optional, stream, total } from "./responses.js";
+import { type Change, type ChangesOptions, type Item, type Page, type Receipt, type Shown, type WriteOptions, changeOf } from "./shapes.js";
+import { type Chooser, type Updater, batchCall, idempotent, resolve, update, write } from "./writes.js";
 
 /** One store. */
 export class Client {
@@ -22,7 +16,8 @@ export class Client {
 
   /** `regions` are in order of preference; each is an address, or a list of its nodes' addresses. */
   constructor(regions: readonly (string | readonly string[])[], options: Options = {}) {
-    this.#regions = new Regions(regions, options);
+    // Only `withSession` can pass a Regions, which the package does not export.
+    this.#regions = options instanceof Regions ? options : Regions.of(regions, options);
   }
 
   /** Covers all that this client has read and written. Another client can begin with it. */
@@ -30,156 +25,143 @@ export class Client {
     return this.#regions.session;
   }
 
-  async get<T = unknown>(collection: string, key: string): Promise<Item<T> | undefined> {
-    const body = JSON.stringify({ keys: [{ collection, key }] });
-    const { response, text } = await this.#regions.send({ method: "POST", path: "/v1/read", headers: JSON_BODY, body });
-    const shown: Shown = JSON.parse(text).items[0];
-    return shown.found ? new Item(shown, response.headers.get("atoll-context")) : undefined;
+  /** Returns a client with its own session that shares this client's connections and its record of failed servers. */
+  withSession(session?: string | null, credentials: Credentials = {}): Client {
+    return new Client([], this.#regions.withSession(session, credentials));
   }
 
-  /** `value` is JSON, or a `Uint8Array` of `mediaType` for a Register. */
-  async put(collection: string, key: string, value: unknown, options: WriteOptions & { mediaType?: string } = {}): Promise<Receipt> {
-    const { mediaType = "application/octet-stream", ...rest } = options;
-    const content = value instanceof Uint8Array ? { body: value, headers: { "content-type": mediaType } } : { body: JSON.stringify(value) };
-    return this.#write({ method: "PUT", path: path(collection, key), ...content }, rest);
+  async get<T = unknown>(collection: string, key: string, options: GetOptions = {}): Promise<Item<T> | undefined> {
+    checkNames(options, GET);
+    if (Object.keys(queryOf(options)).length > 0) return readKey(this.#regions, collection, key, options);
+    return (await read<T>(this.#regions, [[collection, key]], options))[0];
+  }
+
+  /** Reads `[collection, key]` pairs from one snapshot, and returns the items in the same order. */
+  async getMany<T = unknown>(keys: KeyPairs, options: ReadOptions = {}): Promise<(Item<T> | undefined)[]> {
+    checkNames(options, READ);
+    return read(this.#regions, keys, options);
+  }
+
+  /** Reads a Text: a string for `text` or `xml`, JSON for `map`, `array` or `versions`, and otherwise the Yjs update. */
+  async getText<T = unknown>(collection: string, key: string, options: TextOptions = {}): Promise<T | undefined> {
+    checkNames(options, TEXT);
+    return (await readKey<T>(this.#regions, collection, key, options))?.value;
+  }
+
+  /** `value` is JSON or, for a Register, bytes of `mediaType`: an `ArrayBuffer` or a view of one. */
+  async put(collection: string, key: string, value: unknown, options: WriteOptions & CallOptions & { mediaType?: string } = {}): Promise<Receipt> {
+    checkNames(options, WRITE, "mediaType");
+    const { mediaType, ...rest } = options;
+    return write(this.#regions, { method: "PUT", path: keyPath(collection, key), options: rest, ...content(value, mediaType) });
   }
 
   /** Changes these fields of a Document; `null` removes one. */
-  async patch(collection: string, key: string, fields: object, options: WriteOptions = {}): Promise<Receipt> {
-    return this.#write({ method: "PATCH", path: path(collection, key), body: JSON.stringify(fields) }, options);
+  async patch(collection: string, key: string, fields: object, options: WriteOptions & CallOptions = {}): Promise<Receipt> {
+    return write(this.#regions, { method: "PATCH", path: keyPath(collection, key), options, body: encoded(fields) });
   }
 
   /** Changes a Counter, Set or Map, as in `{ increment: 1 }`. */
-  async operate(collection: string, key: string, operations: object, options: WriteOptions = {}): Promise<Receipt> {
-    return this.#write({ method: "POST", path: `${path(collection, key)}/ops`, body: JSON.stringify(operations) }, options);
+  async operate(collection: string, key: string, operations: object, options: WriteOptions & CallOptions = {}): Promise<Receipt> {
+    return write(this.#regions, { method: "POST", path: `${keyPath(collection, key)}/ops`, options, body: encoded(operations) });
   }
 
-  /** Writes under a key that the store chooses, and gives that key. */
-  async create(collection: string, value: unknown, options: WriteOptions = {}): Promise<string> {
-    return (await this.#write<{ key: string }>({ method: "POST", path: path(collection), body: JSON.stringify(value), stays: true }, options)).key;
+  /** Writes under a generated key, and returns that key. */
+  async create(collection: string, value: unknown, options: WriteOptions & CallOptions & { mediaType?: string } = {}): Promise<string> {
+    checkNames(options, WRITE, "mediaType");
+    const { mediaType, ...rest } = options;
+    const call = idempotent({ method: "POST", path: keysPath(collection), options: rest, ...content(value, mediaType), repeat: "same region" });
+    return JSON.parse((await this.#regions.send(call)).text).key;
   }
 
-  /** Whether there was something to delete. */
-  async delete(collection: string, key: string, options: WriteOptions = {}): Promise<boolean> {
-    try {
-      await this.#write({ method: "DELETE", path: path(collection, key) }, options);
-      return true;
-    } catch (error) {
-      if (error instanceof AtollError && error.reason === "NotFound") return false;
-      throw error;
-    }
+  /** Returns whether the key existed. */
+  async delete(collection: string, key: string, options: WriteOptions & CallOptions = {}): Promise<boolean> {
+    return (await optional(this.#regions, idempotent({ method: "DELETE", path: keyPath(collection, key), options }))) !== undefined;
   }
 
-  /** All of them or none. */
-  async batch(operations: readonly Operation[], options: WriteOptions = {}): Promise<Receipt> {
-    return this.#write({ method: "POST", path: "/v1/batch", body: JSON.stringify({ operations }) }, options);
+  /** Deletes the keys with this prefix, one page at a time, and returns their number. An error can leave some keys deleted. */
+  async deletePrefix(collection: string, prefix: string, options: BulkOptions & Pick<Paging, "page"> = {}): Promise<number> {
+    checkNames(options, BULK, "page");
+    const query = queryOf({ prefix, limit: options.page });
+    // The server does not deduplicate this request, so a repeat could delete keys that were written in between.
+    return total(this.#regions, { method: "DELETE", path: keysPath(collection), options, query, writes: true, repeat: "never" }, "deleted");
   }
 
-  /** Replaces the siblings of a Register, if it has any, by what `choose` makes of them, and reads it again. */
-  async resolve<T = unknown>(collection: string, key: string, choose: (siblings: Sibling<T>[]) => T | Promise<T>): Promise<Item<T> | undefined> {
-    const item = await this.get<T>(collection, key);
-    if (!item?.siblings.length) return item;
-    if (item.siblings.some(({ field }) => field !== undefined)) {
-      throw new AtollError("Siblings", `fields of ${JSON.stringify(key)} have concurrent versions: write each field with the item's context`);
-    }
-    const value = await choose(item.siblings);
-    const expiresAfter = item.expiresAt ? `${Math.max(item.expiresAt.getTime() - Date.now(), 1)}ms` : "never";
-    await this.put(collection, key, value, { context: item.context, expiresAfter });
-    return this.get(collection, key);
+  /** Applies all operations or none. */
+  async batch(operations: readonly BatchOperation[], options: WriteOptions & CallOptions = {}): Promise<Receipt> {
+    return write(this.#regions, batchCall(operations, options));
   }
 
-  /** In order of keys. */
-  items<T = unknown>(collection: string, options: { prefix?: string; page?: number } = {}): AsyncGenerator<Item<T>> {
-    const { prefix = "", page = 1000, ...unknown } = options;
-    refuse(Object.keys(unknown));
-    return this.#pages(collection, { prefix, limit: String(page) });
+  /** Writes and returns `change(item)`, starting again if the key changes in between. The key keeps its expiry. */
+  async update<T = unknown>(collection: string, key: string, change: Updater<T>, options: UpdateOptions = {}): Promise<T> {
+    return update(this.#regions, collection, key, change, options);
   }
 
-  /** Documents whose declared `field`, such as `/email`, has this value. */
-  find<T = unknown>(collection: string, field: string, equals: string | number | boolean | null, { page = 1000 } = {}): AsyncGenerator<Item<T>> {
-    return this.#pages(collection, { field, equals: JSON.stringify(equals), limit: String(page) });
+  /** Replaces a Register's siblings, if there are any, with `choose(siblings)`, and reads the key again. */
+  async resolve<T = unknown>(collection: string, key: string, choose: Chooser<T>, options: UpdateOptions = {}): Promise<Item<T> | undefined> {
+    return resolve(this.#regions, collection, key, choose, options);
   }
 
-  /** After a lost connection some changes may come again; none is missed. */
-  async *changes<T = unknown>({ signal, ...wanted }: ChangesOptions = {}): AsyncGenerator<Change<T>> {
-    const query = Object.fromEntries(Object.entries(wanted).flatMap(([name, value]) => (value ? [[name, String(value)]] : [])));
-    while (!signal?.aborted) {
-      const { response, server } = await this.#regions.send({ method: "GET", path: "/v1/changes", query, streams: true });
-      const cursor = response.headers.get("atoll-cursor");
-      if (cursor) query.since = cursor;
-      const stream = { isWhole: false };
-      for await (const line of lines(response, stream, signal)) {
-        const change = changeOf<T>(JSON.parse(line));
-        query.since = change.cursor;
-        yield change;
-      }
-      if (signal?.aborted || (stream.isWhole && !wanted.follow)) return;
-      this.#regions.avoid(server);
-      await sleep(RECONNECT_MS);
-    }
+  /** Iterates in order of key, or of the indexed `field`. */
+  items<T = unknown>(collection: string, options: ListOptions & Paging = {}): AsyncGenerator<Item<T>> {
+    checkNames(options, LIST, PAGING);
+    return listed(this.#regions, collection, { ...options, values: true });
   }
 
-  async *#pages<T>(collection: string, query: Record<string, string>): AsyncGenerator<Item<T>> {
-    for (;;) {
-      const { response, text } = await this.#regions.send({ method: "GET", path: path(collection), query: { ...query, values: "true" } });
-      const page: { items: Shown[]; next?: string | null } = JSON.parse(text);
-      yield* page.items.map((shown) => new Item<T>(shown, response.headers.get("atoll-context")));
-      if (typeof page.next !== "string") return;
-      query.start = page.next;
-    }
+  /** Like `items`, without transferring values. */
+  async *keys(collection: string, options: ListOptions & Paging = {}): AsyncGenerator<string> {
+    checkNames(options, LIST, PAGING);
+    for await (const { key } of listed(this.#regions, collection, options)) yield key;
   }
 
-  async #write<T = Receipt>(call: Call, options: WriteOptions): Promise<T> {
-    refuse(Object.keys(options).filter((name) => !Object.hasOwn(HEADERS, name)));
-    const headers: Record<string, string> = { ...JSON_BODY, "idempotency-key": randomName(), ...call.headers };
-    for (const [name, value] of Object.entries(options)) {
-      // An `ifMatch` that is undefined by mistake would make the write unconditional.
-      if (value === undefined && name === "ifMatch") throw new TypeError("ifMatch is undefined: only items returned by `get` have an etag, so read the key with `get` first");
-      if (value !== undefined) headers[HEADERS[name as keyof WriteOptions]] = value;
-    }
-    return JSON.parse((await this.#regions.send({ ...call, headers, writes: true })).text);
+  /** Iterates over Documents whose indexed `field` has this value. `from` and `to` bound the second field of a compound index. */
+  find<T = unknown>(collection: string, field: string, equals: Scalar, options: FindOptions & Paging = {}): AsyncGenerator<Item<T>> {
+    checkNames(options, FIND, PAGING);
+    return listed(this.#regions, collection, { ...options, field, equals, values: true });
   }
-}
 
-/** Node.js 18 has no global `crypto`. */
-function randomName(): string {
-  const numbers = globalThis.crypto?.getRandomValues(new Uint32Array(4)) ?? [0, 0, 0, 0].map(() => Math.floor(Math.random() * 2 ** 32));
-  return Array.from(numbers, (number) => number.toString(16)).join("-");
-}
-
-function path(collection: string, key?: string): string {
-  if (["", ".", ".."].some((unusable) => unusable === collection || unusable === key)) {
-    throw new AtollError("InvalidKey", "'', '.' and '..' are not valid in a URL path: use a batch to write the keys '.' and '..'");
+  /** Returns one page of `items`. To continue, repeat the call with the page's `next` as `start`. */
+  async page<T = unknown>(collection: string, options: ListOptions & Pick<Paging, "limit"> = {}): Promise<Page<T>> {
+    checkNames(options, LIST, "limit");
+    return fetchPage(this.#regions, collection, { ...options, limit: options.limit ?? PAGE_SIZE, values: true });
   }
-  const keys = `/v1/collections/${encodeURIComponent(collection)}/keys`;
-  return key === undefined ? keys : `${keys}/${encodeURIComponent(key)}`;
-}
 
-/** The lines that are not empty, until the body ends, breaks off or falls silent. */
-async function* lines(response: Response, stream: { isWhole: boolean }, signal?: AbortSignal): AsyncGenerator<string> {
-  const [reader, decoder] = [response.body!.getReader(), new TextDecoder()];
-  let [rest, isStopped] = ["", false];
-  const stop = () => {
-    isStopped = true;
-    reader.cancel().catch(() => {});
-  };
-  signal?.addEventListener("abort", stop);
-  try {
-    while (!signal?.aborted) {
-      const silence = setTimeout(stop, SILENCE_MS);
-      const chunk = await reader.read().catch(() => undefined);
-      clearTimeout(silence);
-      if (!chunk || chunk.done) {
-        stream.isWhole = chunk !== undefined && !isStopped;
-        return;
-      }
-      const parts = decoder.decode(chunk.value, { stream: true }).split("\n");
-      parts[0] = rest + parts[0];
-      rest = parts.pop() ?? "";
-      yield* parts.filter(Boolean);
-    }
-  } finally {
-    signal?.removeEventListener("abort", stop);
-    stop();
+  /** Counts what `items` would return. */
+  async count(collection: string, options: ListOptions = {}): Promise<number> {
+    checkNames(options, LIST);
+    return total(this.#regions, { method: "GET", path: keysPath(collection), options, query: queryOf({ ...options, count: true }) }, "count");
+  }
+
+  /** After a lost connection, changes can repeat but are never missed. */
+  async *changes<T = unknown>(options: ChangesOptions & ReadOptions & Pick<Paging, "limit"> = {}): AsyncGenerator<Change<T>> {
+    checkNames(options, CHANGES);
+    const limit = limitOf(options.limit);
+    const query = queryOf({ ...options, since: options.since || null, collection: options.collection || null, limit: limit <= PAGE_SIZE ? limit : null });
+    for await (const line of stream<Shown & Change>(this.#regions, { method: "GET", path: "/v1/changes", options, query }, limit)) yield changeOf<T>(line);
+  }
+
+  /** Iterates over the conflict ledger. */
+  conflicts(options: ConflictsOptions = {}): AsyncGenerator<Conflict> {
+    return conflicts(this.#regions, options);
+  }
+
+  /** Returns one row of the ledger. */
+  async conflict(id: string, options: ReadOptions = {}): Promise<Conflict | undefined> {
+    return lookUp(this.#regions, `/v1/conflicts/${segment("id", id)}`, options);
+  }
+
+  /** Returns the current versions of a conflicting value, and a suggested merge. */
+  async question(id: string, options: ReadOptions = {}): Promise<Question | undefined> {
+    return lookUp(this.#regions, `/v1/conflicts/${segment("id", id)}/question`, options);
+  }
+
+  /** Resolves all matching conflicts with one of `take`, `value` and `delete`. An error can leave some conflicts resolved. */
+  async settle(collection: string, options: SettleOptions): Promise<Settled> {
+    return settle(this.#regions, collection, options);
+  }
+
+  /** Suggests settings that would have prevented one page of conflicts. To continue, pass `next` as `since`. */
+  async advice(options: ReadOptions & Pick<ConflictsOptions, "collection" | "since"> = {}): Promise<Advice> {
+    checkNames(options, READ, "collection", "since");
+    return JSON.parse((await this.#regions.send({ method: "GET", path: "/v1/advice", options, query: queryOf(options) })).text);
   }
 }

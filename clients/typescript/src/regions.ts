@@ -1,5 +1,10 @@
-// Which server is asked, with which session, and what happens when it fails.
+// Sends the requests of one session: retries, failover and background probes.
+//
+// Only a server's own failure affects other sessions. One caller's deadline, session token or cross-region write does not.
+import { JSON_TYPE, checkNames, header, headersOf, milliseconds } from "./arguments.js";
+import { Backoff, type Call, Limits } from "./call.js";
 import { AtollError } from "./errors.js";
+import { NEVER, type Server, Servers, type Skipped } from "./servers.js";
 import { merged } from "./session.js";
 
 /** Nothing was done, and another server may do it. */
@@ -13,6 +18,9 @@ const UNSENT = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN", "UND_ERR_CONNECT_TIMEO
 /** A node waits so long for a session, and again for a write concern. */
 const WAIT_MS = 5000;
 const ANSWER_MS = 12_000;
+const PROBE_MS = 3000;
+/** Unlike /readyz, an empty read also shows whether the region has caught up with the session. */
+const PROBE: Call = { method: "POST", path: "/v1/read", options: { consistency: "leader" }, body: '{"keys":[]}' };
 
 export interface Options {
   /** In another region, `wait` (the default) waits until all that this client has seen is there; `continue` goes on with what is there. */
@@ -21,7 +29,7 @@ export interface Options {
   session?: string;
   /** How long a call tries. Default: 30,000. */
   timeoutMs?: number;
-  /** How long a server that has failed is passed over. Default: 30,000. */
+  /** How long after a failure a server is probed. Default: 30,000. */
   returnAfterMs?: number;
   /** In place of the global one, such as with certificates. */
   fetch?: typeof fetch;
@@ -30,135 +38,180 @@ export interface Options {
   user?: string;
 }
 
-export interface Server {
-  address: string;
-  region: number;
-  failedAt: number;
-  /** When it last failed, or passed a write to its leader. */
-  leftAt: number;
-}
+export type Credentials = Pick<Options, "token" | "user">;
 
-export interface Call {
-  method: string;
-  path: string;
-  query?: Record<string, string>;
-  headers?: Record<string, string>;
-  body?: string | Uint8Array;
-  writes?: boolean;
-  /** It is not sent to a second region while the first may have done it. */
-  stays?: boolean;
-  /** The body is left to the caller. */
-  streams?: boolean;
+/** What all sessions of a client share. */
+interface Pool extends Required<Pick<Options, "onMove" | "timeoutMs" | "fetch">> {
+  servers: Servers;
+  paused: Set<Backoff>;
 }
 
 export interface Answer {
   response: Response;
+  /** Set instead of `text` if the call reads bytes. */
+  bytes?: Uint8Array;
   text: string;
   server: Server;
+  refusal?: AtollError;
 }
-
-export const sleep = (ms: number) => new Promise<void>((wake) => setTimeout(wake, ms));
 
 export class Regions {
   session: string | undefined;
-  readonly #servers: Server[];
-  readonly #options: Required<Omit<Options, "session" | "token" | "user">> & Pick<Options, "token" | "user">;
+  readonly pool: Pool;
+  readonly #credentials: Credentials;
   readonly #sessionByRegion: (string | undefined)[];
+  readonly #skipped: Skipped = new Map();
 
-  constructor(regions: readonly (string | readonly string[])[], options: Options) {
-    const { session, onMove = "wait", timeoutMs = 30_000, returnAfterMs = 30_000, fetch: send = fetch, token, user, ...unknown } = options;
-    refuse(Object.keys(unknown));
-    if (user !== undefined && token === undefined) throw new TypeError("user is set without a password: pass the password as token");
+  static of(regions: readonly (string | readonly string[])[], options: Options): Regions {
+    checkNames(options, "session", "onMove", "timeoutMs", "returnAfterMs", "fetch", "token", "user");
+    const onMove = options.onMove ?? "wait";
     if (onMove !== "wait" && onMove !== "continue") throw new TypeError(`onMove must be "wait" or "continue", not ${JSON.stringify(onMove)}`);
-    this.#servers = (typeof regions === "string" ? [regions] : regions).flatMap((nodes, region) =>
-      [nodes].flat().map((address) => ({ address: address.replace(/\/$/, ""), region, failedAt: -Infinity, leftAt: -1 })),
-    );
-    if (this.#servers.length === 0 || !this.#servers.every(({ address }) => /^https?:\/\//.test(address))) {
-      throw new TypeError("invalid regions: pass at least one URL, and start each URL with http:// or https://");
-    }
-    this.#options = { onMove, timeoutMs, returnAfterMs, fetch: send, token, user };
-    this.session = session;
-    this.#sessionByRegion = [session];
+    const send = options.fetch ?? fetch;
+    if (typeof send !== "function") throw new TypeError("fetch must be a function");
+    const servers = new Servers(regions, milliseconds("returnAfterMs", options.returnAfterMs ?? 30_000));
+    const timeoutMs = milliseconds("timeoutMs", options.timeoutMs ?? 30_000);
+    return new Regions({ servers, onMove, timeoutMs, fetch: send, paused: new Set() }, options.session, options);
   }
 
-  /** Tries until there is an answer, a final refusal, or no time left. */
-  async send(call: Call): Promise<Answer> {
-    const end = performance.now() + this.#options.timeoutMs;
+  private constructor(pool: Pool, session: string | null | undefined, { token, user }: Credentials) {
+    if (user != null && token == null) throw new TypeError("user is set without a password: pass the password as token");
+    if (session && typeof session !== "string") throw new TypeError("session must be a string");
+    this.pool = pool;
+    this.#credentials = { token, user: user ?? undefined };
+    this.session = session ?? undefined;
+    this.#sessionByRegion = [this.session];
+  }
+
+  withSession(session: string | null | undefined, credentials: Credentials): Regions {
+    checkNames(credentials, "token", "user");
+    if (Object.keys(credentials).length === 0) return new Regions(this.pool, session, this.#credentials);
+    if (!credentials.token) throw new TypeError("token is missing: omit token and user to use the client's own credentials");
+    return new Regions(this.pool, session, credentials);
+  }
+
+  /** Retries until there is a response, a permanent error, or no time left. */
+  async send(call: Call, limits = new Limits(call.options)): Promise<Answer> {
+    const backoff = new Backoff(limits, this.pool.timeoutMs, 50);
     const tried = new Set<Server>();
-    let [server, pause] = [this.#choose(), 50];
+    const skipped: Skipped = new Map();
+    let server = this.pool.servers.choose(this.#skipped);
     let unknownAt: Server | undefined, error: AtollError;
     do {
       try {
-        return await this.#attempt(call, server, Math.max(end - performance.now(), 100));
+        const answer = await this.#attempt(call, server, Math.max(backoff.remainingMs, 100), limits);
+        // The session stays with the server that has its latest write.
+        for (const [other, at] of skipped) if (other !== server && other.failedAt === NEVER) this.#skipped.set(other, at);
+        return answer;
       } catch (refusal) {
         if (!(refusal instanceof AtollError)) throw refusal;
         error = refusal;
       }
       if (call.writes && UNKNOWN.includes(error.reason)) unknownAt = server;
-      if (!isPassing(error)) break;
-      if (!LATER.includes(error.reason)) this.avoid(server);
+      if (!isPassing(error) || (unknownAt && call.repeat === "never")) break;
+      if (!LATER.includes(error.reason)) skipped.set(server, performance.now());
       tried.add(server);
-      server = this.#choose(call.stays ? unknownAt?.region : undefined);
-      if (tried.has(server)) {
-        await sleep(Math.max(Math.min((pause * (1 + Math.random())) / 2, end - performance.now()), 0));
-        pause = Math.min(2 * pause, 1000);
-      }
-    } while (performance.now() < end);
+      server = this.pool.servers.choose(new Map([...this.#skipped, ...skipped]), call.repeat === "same region" ? unknownAt?.region : undefined);
+      if (tried.has(server)) await (error.reason === "HomeAway" ? backoff.pauseWithOthers(this.pool.paused) : backoff.pause());
+    } while (backoff.remainingMs > 0);
     if (unknownAt && !["WriteConcernTimeout", "OutcomeUnknown"].includes(error.reason)) {
       throw new AtollError("OutcomeUnknown", `${unknownAt.address} may have applied the write. Last error: ${error.message}`, {}, error);
     }
     throw error;
   }
 
-  avoid(server: Server): void {
-    server.failedAt = server.leftAt = performance.now();
+  /** Makes this session prefer other servers. */
+  skip(server: Server): void {
+    this.#skipped.set(server, performance.now());
   }
 
-  /** One of the first region that has not failed lately, else the one whose failure is oldest. A leader is never left, so it stays. */
-  #choose(region?: number): Server {
-    const lately = performance.now() - this.#options.returnAfterMs;
-    const failure = (server: Server) => Math.max(server.failedAt, lately);
-    const possible = this.#servers.filter((server) => region === undefined || server.region === region);
-    const order = (a: Server, b: Server) => failure(a) - failure(b) || a.region - b.region || a.leftAt - b.leftAt;
-    return possible.reduce((best, server) => (order(server, best) < 0 ? server : best));
+  async #attempt(call: Call, server: Server, ms: number, limits: Limits): Promise<Answer> {
+    const credentials = await this.#authorization(limits);
+    limits.check();
+    for (const other of this.pool.servers.dueForProbe(this.#skipped, performance.now())) {
+      if (other !== server) void this.#probe(other, credentials);
+    }
+    const answer = await this.#exchange(call, server, credentials, ms, limits);
+    const fresh = answer.response.headers.get("atoll-session");
+    // The session of a region that is behind or failing would only make the others wait.
+    if (fresh && !(answer.refusal && isPassing(answer.refusal))) {
+      this.session = merged(this.session, fresh);
+      this.#sessionByRegion[server.region] = merged(this.#sessionByRegion[server.region], fresh);
+    }
+    if (answer.refusal) throw answer.refusal;
+    return answer;
   }
 
-  async #attempt(call: Call, server: Server, ms: number): Promise<Answer> {
-    const { onMove, fetch: send, token, user } = this.#options;
-    const headers = new Headers({ "atoll-timeout": `${Math.floor(Math.min(WAIT_MS, ms / 2))}ms`, ...call.headers });
-    const session = onMove === "wait" ? this.session : this.#sessionByRegion[server.region];
-    if (session) headers.set("atoll-session", session);
-    if (token !== undefined) headers.set("authorization", authorization(user, typeof token === "string" ? token : await token()));
-    const query = call.query ? `?${new URLSearchParams(call.query)}` : "";
-    const abort = new AbortController();
-    const timer = setTimeout(() => abort.abort(), Math.min(ANSWER_MS, ms + 1000));
-    let response: Response, text: string;
+  async #authorization(limits: Limits): Promise<Record<string, string>> {
+    const { token, user } = this.#credentials;
+    if (token == null) return {};
+    const secret = typeof token === "function" ? await limits.race(token()) : token;
+    if (typeof secret !== "string") throw new TypeError("token must be a string, or a function that returns one");
+    return { authorization: header("token", authorization(user, secret), "Unauthorized") };
+  }
+
+  /** Makes one request, and records what the result shows about the server. */
+  async #exchange(call: Call, server: Server, credentials: Record<string, string>, ms: number, limits: Limits): Promise<Answer> {
+    const headers = new Headers({ "atoll-timeout": `${Math.floor(Math.min(WAIT_MS, ms / 2))}ms`, ...headersOf(call.options), ...credentials });
+    if (call.body !== undefined) headers.set("content-type", call.mediaType ?? JSON_TYPE);
+    const session = this.pool.onMove === "wait" ? this.session : this.#sessionByRegion[server.region];
+    if (session) headers.set("atoll-session", header("session", session, "InvalidToken"));
+    const [abort, started] = [new AbortController(), performance.now()];
+    // The call's own deadline must expire before this timer, which counts against the server.
+    const timer = setTimeout(() => abort.abort(), limits.remainingMs === Infinity ? Math.min(ANSWER_MS, ms + 1000) : ANSWER_MS);
     try {
-      response = await send(server.address + call.path + query, { method: call.method, headers, body: call.body as BodyInit, signal: abort.signal });
-      text = call.streams && response.ok ? "" : await response.text();
+      const answer = await limits.race(request(this.pool.fetch, call, server, headers, abort.signal));
+      this.#record(call, answer, started);
+      return answer;
     } catch (error) {
+      if (error instanceof AtollError) {
+        // The caller stopped waiting. A probe decides whether the server is at fault.
+        abort.abort();
+        void this.#probe(server, credentials);
+        throw call.writes ? new AtollError("OutcomeUnknown", `${server.address} may have applied the write: ${error.detail}`, {}, error) : error;
+      }
+      server.failedAt = server.leftAt = performance.now();
       const code = (error as { cause?: { code?: string } }).cause?.code ?? "";
       const reason = call.writes && !UNSENT.includes(code) ? "OutcomeUnknown" : "Unreachable";
       throw new AtollError(reason, `no response from ${server.address}: ${code || String(error)}`, {}, error);
     } finally {
       clearTimeout(timer);
     }
+  }
+
+  #record(call: Call, { response, server, refusal }: Answer, started: number): void {
     if (response.headers.has("atoll-follower")) server.leftAt = performance.now();
-    const refusal = response.ok ? undefined : refusalOf(response.status, text, call, server);
-    const fresh = response.headers.get("atoll-session");
-    // The session of a region that is behind or failing would only make the others wait.
-    if (fresh && !(refusal && isPassing(refusal))) {
-      this.session = merged(this.session, fresh);
-      this.#sessionByRegion[server.region] = merged(this.#sessionByRegion[server.region], fresh);
+    if (refusal && (isServerFailure(refusal) || (call === PROBE && refusal.reason === "UnexpectedAnswer"))) {
+      server.failedAt = server.leftAt = performance.now();
+      return;
     }
-    if (refusal) throw refusal;
-    return { response, text, server };
+    if (refusal?.reason === "SessionNotReached") this.skip(server);
+    else if ((this.#skipped.get(server) ?? NEVER) <= started) this.#skipped.delete(server);
+    if (server.failedAt <= started) server.failedAt = NEVER;
+  }
+
+  async #probe(server: Server, credentials: Record<string, string>): Promise<void> {
+    if (server.probedUntil > performance.now()) return;
+    server.probedUntil = performance.now() + ANSWER_MS;
+    // The exchange records a failure, and no caller is waiting for the error.
+    await this.#exchange(PROBE, server, credentials, PROBE_MS, new Limits({})).catch(() => {});
+    server.probedUntil = NEVER;
   }
 }
 
-/** A misspelt promise must not pass for one. */
-export function refuse(unknownOptions: string[]): void {
-  if (unknownOptions.length > 0) throw new TypeError(`unknown option: ${unknownOptions.join(", ")}`);
+async function request(send: typeof fetch, call: Call, server: Server, headers: Headers, signal: AbortSignal): Promise<Answer> {
+  const query = String(new URLSearchParams(call.query));
+  const response = await send(server.address + call.path + (query && `?${query}`), { method: call.method, headers, body: call.body as BodyInit, signal });
+  if (!response.ok && !(response.status === 300 && response.headers.has("atoll-context"))) {
+    const text = await response.text();
+    return { response, text, server, refusal: refusalOf(response.status, text, call, server) };
+  }
+  if (call.reads === "bytes") return { response, text: "", bytes: new Uint8Array(await response.arrayBuffer()), server };
+  return { response, text: call.reads === "stream" ? "" : await response.text(), server };
+}
+
+/** A healthy server reports the two exceptions when it cannot reach another region. */
+function isServerFailure({ reason, problem }: AtollError): boolean {
+  return [...ELSEWHERE, ...UNKNOWN].includes(reason) && problem.reason !== "SessionNotReached" && problem.reason !== "OutcomeUnknown";
 }
 
 function authorization(user: string | undefined, secret: string): string {

@@ -34,6 +34,19 @@ export interface Receipt {
   session: string;
   /** After an increment at a Counter's home: its new value. */
   value?: number;
+  /** The key that a batch's `create` generated. */
+  key?: string;
+  /** The key's new ETag, if the server reports one. */
+  etag?: string;
+  /** With a write concern beyond `region`: the regions known to have the write. */
+  seenBy?: string[];
+}
+
+/** Items from one snapshot. A page can be empty without being the last. */
+export interface Page<T = unknown> {
+  items: Item<T>[];
+  /** The `start` of the next page. Absent on the last page. */
+  next?: string;
 }
 
 /** One of several concurrent versions. */
@@ -76,21 +89,24 @@ export class Item<T = unknown> {
   readonly key: string;
   /** Empty unless the collection keeps concurrent versions, and there are some. */
   readonly siblings: Sibling<T>[];
-  /** Only `get` has one. */
+  /** Set only by `get` and `getMany`. */
   readonly etag?: string;
   readonly context?: string;
   /** Of a value that is bytes. */
   readonly mediaType?: string;
   readonly expiresAt?: Date;
+  /** Set if a listed Document is soft-deleted. */
+  declare readonly deleted?: true;
   readonly #value: T | undefined;
 
-  constructor(shown: Shown, context: string | null) {
+  constructor(shown: Shown, context: string | null, deleted = false) {
     this.key = shown.key;
     this.siblings = (shown.siblings ?? []).map((one) => ({ value: valueOf<T>(one), region: one.region, deleted: one.deleted ?? false, field: one.field }));
     this.etag = shown.etag;
     this.context = context ?? undefined;
     this.mediaType = shown.mediaType;
     this.expiresAt = shown.expiresAt === undefined ? undefined : new Date(shown.expiresAt);
+    if (deleted) this.deleted = true;
     this.#value = valueOf<T>(shown);
   }
 

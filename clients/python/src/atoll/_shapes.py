@@ -60,13 +60,15 @@ class Item:
     siblings: list[Sibling]
     """Empty unless the collection keeps concurrent versions, and there are some."""
     etag: str | None
-    """Only `get` has one."""
+    """Set only by `get` and `get_many`."""
     context: str | None
     media_type: str | None
     """Of a value that is bytes."""
     expires_at: datetime | None
     _value: Any = field(repr=False)
     _has_value: bool = field(repr=False)
+    deleted: bool = field(default=False, repr=False)
+    """Whether a listed Document is soft-deleted."""
 
     @property
     def value(self) -> Any:
@@ -76,7 +78,7 @@ class Item:
         return self._value
 
     @classmethod
-    def of(cls, shown: dict[str, Any], context: str | None) -> Self:
+    def of(cls, shown: dict[str, Any], context: str | None, deleted: bool = False) -> Self:
         siblings = shown.get("siblings", [])
         return cls(
             key=shown["key"],
@@ -87,7 +89,17 @@ class Item:
             expires_at=datetime.fromisoformat(shown["expiresAt"]) if "expiresAt" in shown else None,
             _value=value_of(shown),
             _has_value="value" in shown or "valueBase64" in shown,
+            deleted=deleted,
         )
+
+
+@dataclass(frozen=True)
+class Page:
+    """Items from one snapshot. A page can be empty without being the last."""
+
+    items: list[Item]
+    next: str | None
+    """The `start` of the next page, or `None` on the last page."""
 
 
 @dataclass(frozen=True)
@@ -113,3 +125,9 @@ class Receipt:
     """Covers the write."""
     value: int | None
     """After an increment at a Counter's home: its new value."""
+    key: str | None = field(default=None, compare=False)
+    """The key that a batch's `create` generated."""
+    etag: str | None = field(default=None, compare=False)
+    """The key's new ETag, if the server reports one."""
+    seen_by: list[str] | None = field(default=None, compare=False)
+    """With a write concern beyond `region`: the regions known to have the write."""

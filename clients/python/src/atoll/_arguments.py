@@ -1,0 +1,137 @@
+"""Converts arguments to the parts of a request. An argument that cannot be sent faithfully raises an exception."""
+
+import base64
+import json
+import re
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Any
+from urllib.parse import quote
+
+from ._errors import AtollError
+
+JSON = "application/json"
+BINARY = (bytes, bytearray, memoryview)
+HEADERS = {
+    "if_match": "if-match",
+    "if_none_match": "if-none-match",
+    "context": "atoll-context",
+    "expires_after": "atoll-expires-after",
+    "write_concern": "atoll-write-concern",
+    "idempotency_key": "idempotency-key",
+    "consistency": "atoll-consistency",
+    "traceparent": "traceparent",
+}
+FLAGS = {"count", "deleted", "follow", "reverse", "siblings", "values", "versions"}
+HEADER_VALUE = re.compile(r"[ -~]{1,16384}")
+
+
+def check_names(options: Mapping[str, Any], accepted: type) -> None:
+    if unknown := sorted(options.keys() - accepted.__annotations__.keys()):
+        raise TypeError(f"unknown option {unknown[0]!r}: use one of {', '.join(accepted.__annotations__)}")
+
+
+def check_present(options: Mapping[str, Any], *names: str) -> None:
+    """Omitting one of these would overwrite data that the caller has not read."""
+    for name in names:
+        if name in options and options[name] is None:
+            raise TypeError(f"{name} is None: take it from an item returned by `get` or `get_many`, or omit it to write unconditionally")
+
+
+def text(name: str, value: object) -> str:
+    """Accepts identifiers such as integers and UUIDs, but no value whose text would be accidental."""
+    if isinstance(value, str):
+        return value
+    if isinstance(value, datetime):
+        return value.isoformat()
+    has_text = isinstance(value, int | float) or type(value).__str__ is not object.__str__
+    if not has_text or isinstance(value, bool) or value != value:
+        raise TypeError(f"{name} must be a string, not {type(value).__name__}")
+    return str(value)
+
+
+def header(name: str, value: object, reason: str = "InvalidHeader") -> str:
+    """httpx reports an invalid header as a transport error, which would look like a failed server."""
+    if not HEADER_VALUE.fullmatch(result := text(name, value).strip()):
+        raise AtollError(reason, f"{name} must consist of 1 to 16,384 printable ASCII characters")
+    return result
+
+
+def headers_of(options: Mapping[str, Any]) -> dict[str, str]:
+    check_present(options, "if_match", "context")
+    return {HEADERS[name]: header(name, value) for name, value in options.items() if name in HEADERS and value is not None}
+
+
+def query_of(options: Mapping[str, Any]) -> dict[str, str]:
+    """Encodes every option that is not a header or a limit on the call."""
+    query = {}
+    for name, value in options.items():
+        if name in HEADERS or name in ("timeout", "cancel") or (value is None and name != "equals"):
+            continue
+        if name in FLAGS:
+            if flag(name, value):
+                query[name] = "true"
+        elif name in ("equals", "from_", "to"):
+            if not isinstance(value, str | int | float | None):
+                raise TypeError(f"{name} must be a string, a number, a boolean or None")
+            query[name.rstrip("_")] = encoded(value).decode()
+        else:
+            query[name] = value.decode() if isinstance(value, bytes) else text(name, value)
+    return query
+
+
+def flag(name: str, value: object) -> bool:
+    if value not in (True, False, None):
+        raise TypeError(f"{name} must be True or False, not {value!r}")
+    return bool(value)
+
+
+def limit_of(limit: int | None) -> float:
+    if limit is not None and (type(limit) is not int or limit < 0):
+        raise ValueError(f"limit must be a non-negative integer, not {limit!r}")
+    return float("inf") if limit is None else limit
+
+
+def seconds(name: str, value: object) -> float:
+    if isinstance(value, bool) or not isinstance(value, int | float) or not value >= 0:
+        raise ValueError(f"{name} must be a non-negative number of seconds, not {value!r}")
+    return value
+
+
+def encoded(value: Any) -> bytes:
+    return json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode()
+
+
+def content(value: Any, media_type: str | None) -> tuple[bytes, str]:
+    if isinstance(value, BINARY):
+        return bytes(value), header("media_type", media_type or "application/octet-stream")
+    if media_type and text("media_type", media_type).partition(";")[0].strip().lower() != JSON:
+        raise TypeError("media_type applies only to bytes: encode the value, or omit media_type to store JSON")
+    return encoded(value), JSON
+
+
+def batch_operation(operation: Mapping[str, Any]) -> dict[str, Any]:
+    """The server rejects unknown members, but would read a null `ifMatch` as no condition."""
+    check_present(operation, "ifMatch")
+    result = {**operation}
+    if isinstance(result.get("put"), BINARY) and "putBase64" not in result:
+        result["putBase64"] = base64.b64encode(bytes(result.pop("put"))).decode()
+    if isinstance(result.get("expiresAt"), datetime):
+        result["expiresAt"] = result["expiresAt"].isoformat()
+    return result
+
+
+def segment(name: str, value: str | bytes) -> str:
+    if not isinstance(value, str | bytes):
+        raise TypeError(f"{name} must be a string, not {type(value).__name__}")
+    if (quoted := quote(value, safe="")) in ("", ".", ".."):
+        raise AtollError("InvalidKey", "'', '.' and '..' are not valid in a URL path: use a batch to write the keys '.' and '..'")
+    return quoted
+
+
+def keys_path(collection: str) -> str:
+    return f"/v1/collections/{segment('collection', collection)}/keys"
+
+
+def key_path(collection: str, key: str) -> str:
+    return f"{keys_path(collection)}/{segment('key', key)}"

@@ -1,0 +1,142 @@
+"""Blocking and asyncio I/O behind one interface. Everything above this module is written once, as coroutines.
+
+The coroutines of `BlockingIo` never suspend, so `finish` runs them without an event loop.
+"""
+
+import asyncio
+import inspect
+import math
+import ssl
+import time
+from collections.abc import AsyncGenerator, Awaitable, Coroutine
+from typing import Any, TypeVar, cast
+
+import httpx
+
+from ._call import Call, Limits, timed_out
+from ._threads import Threads
+
+T = TypeVar("T")
+
+# With a connection limit, writes that wait for another region would block all other calls. httpx also scans a whole pool for each
+# request, so calls that may wait are kept apart from reads.
+POOL = httpx.Limits(max_connections=None, max_keepalive_connections=32)
+
+
+class BlockingIo:
+    def __init__(self, http: httpx.Client | None, trust: ssl.SSLContext | bool) -> None:
+        if isinstance(http, httpx.AsyncClient):
+            raise TypeError("http must be an httpx.Client: use atoll.AsyncClient with an httpx.AsyncClient")
+        self._owns_http = http is None
+        verify = trust if http else httpx.create_ssl_context(verify=trust)
+        self._reads, self._waits = (http or httpx.Client(verify=verify, limits=POOL) for _ in range(2))
+        self._threads = Threads()
+
+    async def send(self, call: Call, address: str, headers: dict[str, str], timeout: httpx.Timeout, limits: Limits) -> httpx.Response:
+        http = self._waits if call.may_wait else self._reads
+        request = http.build_request(call.method, address + call.path, params=call.query, headers=headers, content=call.body, timeout=timeout)
+
+        def exchange() -> httpx.Response:
+            response = http.send(request, stream=call.streams)
+            if not response.is_success:
+                response.read()
+            return response
+
+        return self._threads.interruptible(exchange, limits, discard=httpx.Response.close)
+
+    async def chunks(self, response: httpx.Response, limits: Limits) -> AsyncGenerator[bytes, None]:
+        """Reads and closes a streamed response. httpx closes the response itself at the end, and after an error."""
+        chunks = response.iter_bytes()
+        while (chunk := self._threads.interruptible(lambda: next(chunks, None), limits, discard=lambda _: response.close())) is not None:
+            try:
+                yield chunk
+            except GeneratorExit:
+                response.close()
+                raise
+
+    async def sleep(self, seconds: float, limits: Limits) -> None:
+        (limits.cancel.wait if limits.cancel else time.sleep)(seconds)
+
+    async def result(self, value: T | Awaitable[T], limits: Limits) -> T:
+        """The result of an application's callback."""
+        if inspect.isawaitable(value):
+            raise TypeError("Client cannot await a callback: use AsyncClient")
+        return value
+
+    def spawn(self, probe: Coroutine[Any, Any, None]) -> None:
+        self._threads.start(lambda: finish(probe))
+
+    async def close(self) -> None:
+        if self._owns_http:
+            self._threads.when_idle(self._reads.close)
+            self._threads.when_idle(self._waits.close)
+
+
+class AsyncIo:
+    def __init__(self, http: httpx.AsyncClient | None, trust: ssl.SSLContext | bool) -> None:
+        if isinstance(http, httpx.Client):
+            raise TypeError("http must be an httpx.AsyncClient: use atoll.Client with an httpx.Client")
+        self._owns_http = http is None
+        verify = trust if http else httpx.create_ssl_context(verify=trust)
+        self._reads, self._waits = (http or httpx.AsyncClient(verify=verify, limits=POOL) for _ in range(2))
+        self._probes: set[asyncio.Task[None]] = set()
+
+    async def send(self, call: Call, address: str, headers: dict[str, str], timeout: httpx.Timeout, limits: Limits) -> httpx.Response:
+        if limits.cancel:
+            raise TypeError("AsyncClient does not accept cancel: cancel the task instead")
+        http = self._waits if call.may_wait else self._reads
+        request = http.build_request(call.method, address + call.path, params=call.query, headers=headers, content=call.body, timeout=timeout)
+
+        async def exchange() -> httpx.Response:
+            response = await http.send(request, stream=call.streams)
+            if not response.is_success:
+                await response.aread()
+            return response
+
+        return await self.result(exchange(), limits)
+
+    async def chunks(self, response: httpx.Response, limits: Limits) -> AsyncGenerator[bytes, None]:
+        try:
+            async for chunk in response.aiter_bytes():
+                yield chunk
+        finally:
+            await response.aclose()
+
+    async def sleep(self, seconds: float, limits: Limits) -> None:
+        await asyncio.sleep(seconds)
+
+    async def result(self, value: T | Awaitable[T], limits: Limits) -> T:
+        if not inspect.isawaitable(value):
+            return value
+        timer = asyncio.timeout(None if limits.deadline == math.inf else limits.remaining)
+        try:
+            async with timer:
+                return cast(T, await value)
+        except TimeoutError:
+            if timer.expired():
+                raise timed_out() from None
+            raise
+
+    def spawn(self, probe: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.create_task(probe, name="atoll-probe")
+        self._probes.add(task)
+        task.add_done_callback(self._probes.discard)
+
+    async def close(self) -> None:
+        for task in self._probes:
+            task.cancel()
+        await asyncio.gather(*self._probes, return_exceptions=True)
+        if self._owns_http:
+            await self._reads.aclose()
+            await self._waits.aclose()
+
+
+Io = BlockingIo | AsyncIo
+
+
+def finish(operation: Awaitable[T]) -> T:
+    try:
+        operation.__await__().send(None)
+    except StopIteration as stop:
+        return cast(T, stop.value)
+    raise RuntimeError("a blocking call tried to suspend")

@@ -1,0 +1,67 @@
+// Reads of keys and listings.
+import { encoded, isJson, keyPath, keysPath, limitOf, queryOf } from "./arguments.js";
+import { Limits } from "./call.js";
+import type { GetOptions, ListOptions, Paging, ReadOptions, TextOptions } from "./options.js";
+import type { Regions } from "./regions.js";
+import { optional } from "./responses.js";
+import { Item, type Page, type Shown } from "./shapes.js";
+
+export const PAGE_SIZE = 1000;
+
+export type KeyPairs = readonly (readonly [collection: string, key: string])[];
+type Listing = ListOptions & Paging & { values?: boolean };
+
+export async function read<T>(regions: Regions, keys: KeyPairs, options: ReadOptions, limits?: Limits): Promise<(Item<T> | undefined)[]> {
+  if (!Array.isArray(keys) || !keys.every((pair) => Array.isArray(pair) && pair.length === 2)) throw new TypeError("keys must be [collection, key] pairs");
+  const body = encoded({ keys: keys.map(([collection, key]) => ({ collection, key })) });
+  const { response, text } = await regions.send({ method: "POST", path: "/v1/read", options, body }, limits);
+  return JSON.parse(text).items.map((shown: Shown) => (shown.found ? new Item<T>(shown, response.headers.get("atoll-context")) : undefined));
+}
+
+/** Reads with a GET, which has more options than /v1/read, and returns the metadata in headers. */
+export async function readKey<T>(regions: Regions, collection: string, key: string, options: GetOptions & TextOptions): Promise<Item<T> | undefined> {
+  const query = queryOf(options);
+  const answer = await optional(regions, { method: "GET", path: keyPath(collection, key), options, query, reads: "bytes" });
+  if (!answer) return undefined;
+  const { response, bytes } = answer;
+  const header = (name: string) => response.headers.get(name) ?? undefined;
+  const text = () => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  let shown: Partial<Shown>;
+  if (query.siblings || response.status === 300) {
+    const { siblings }: Required<Shown> = JSON.parse(text());
+    // The merged value of a Document or Map comes first.
+    const hasValue = siblings.length === 1 || siblings.some(({ field }) => field !== undefined);
+    shown = { ...(hasValue && siblings[0]), siblings };
+  } else if (isJson(header("content-type") ?? "")) {
+    shown = { value: JSON.parse(text()) };
+  } else {
+    shown = { value: "text" in query || "xml" in query ? text() : bytes, mediaType: header("content-type") };
+  }
+  return new Item<T>({ ...shown, key, etag: etagOf(response), expiresAt: header("atoll-expires-at") }, response.headers.get("atoll-context"));
+}
+
+export async function* listed<T>(regions: Regions, collection: string, { page, limit, ...options }: Listing): AsyncGenerator<Item<T>> {
+  const cancellation = new Limits({ signal: options.signal });
+  for (let remaining = limitOf(limit); remaining > 0; ) {
+    const { items, next } = await fetchPage<T>(regions, collection, { ...options, limit: Math.min(page ?? PAGE_SIZE, remaining) });
+    for (const item of items) {
+      cancellation.check();
+      yield item;
+    }
+    if (next === undefined) return;
+    options.start = next;
+    remaining -= items.length;
+  }
+}
+
+export async function fetchPage<T>(regions: Regions, collection: string, options: Omit<Listing, "page">): Promise<Page<T>> {
+  const { response, text } = await regions.send({ method: "GET", path: keysPath(collection), options, query: queryOf(options) });
+  const body: { items: Shown[]; deleted?: string[]; next?: string | null } = JSON.parse(text);
+  const [deleted, context] = [new Set(body.deleted), response.headers.get("atoll-context")];
+  return { items: body.items.map((shown) => new Item<T>(shown, context, deleted.has(shown.key))), next: body.next ?? undefined };
+}
+
+/** Without quotes, as in response bodies. */
+export function etagOf(response: Response): string | undefined {
+  return response.headers.get("etag")?.replace(/^W\/|"/g, "");
+}

@@ -1,0 +1,88 @@
+// Reads responses that can be absent, paginated or streamed.
+import { type Call, Limits } from "./call.js";
+import { AtollError } from "./errors.js";
+import type { Answer, Regions } from "./regions.js";
+
+const RECONNECT_MS = 200;
+/** A stream that has nothing to say sends an empty line every 20 s. */
+const SILENCE_MS = 45_000;
+
+export async function optional(regions: Regions, call: Call): Promise<Answer | undefined> {
+  try {
+    return await regions.send(call);
+  } catch (error) {
+    if (error instanceof AtollError && error.reason === "NotFound") return undefined;
+    throw error;
+  }
+}
+
+/** Yields each body, and passes `next` as the parameter `token`. Without `limits`, the timeout restarts for each page. */
+export async function* pages<T>(regions: Regions, call: Call, token: string, limits?: Limits): AsyncGenerator<T> {
+  const query = { ...call.query };
+  for (;;) {
+    const page = JSON.parse((await regions.send({ ...call, query }, limits)).text);
+    yield page;
+    if (typeof page.next !== "string") return;
+    query[token] = page.next;
+  }
+}
+
+/** Adds up one member of all pages. */
+export async function total(regions: Regions, call: Call, member: "count" | "deleted"): Promise<number> {
+  let sum = 0;
+  for await (const page of pages<Record<typeof member, number>>(regions, call, "start", new Limits(call.options))) sum += page[member];
+  return sum;
+}
+
+/**
+ * Yields up to `limit` lines of JSON. After a lost connection, continues from the last cursor, if the route has cursors.
+ * The signal ends the iteration without an error.
+ */
+export async function* stream<T>(regions: Regions, call: Call, limit: number): AsyncGenerator<T> {
+  const [query, { signal }] = [{ ...call.query }, call.options];
+  while (limit > 0 && !signal?.aborted) {
+    const answer = await regions.send({ ...call, query, reads: "stream" }).catch((error) => (signal?.aborted ? undefined : Promise.reject(error)));
+    if (!answer) return;
+    const cursor = answer.response.headers.get("atoll-cursor");
+    if (cursor) query.since = cursor;
+    const body = { isWhole: false };
+    for await (const line of lines(answer.response, body, signal)) {
+      const row = JSON.parse(line);
+      if (row.cursor) query.since = row.cursor;
+      yield row;
+      if (--limit === 0 || signal?.aborted) return;
+    }
+    if (signal?.aborted || (body.isWhole && !query.follow)) return;
+    regions.skip(answer.server);
+    await new Limits({ signal }).sleep(RECONNECT_MS);
+  }
+}
+
+/** The lines that are not empty, until the body ends, breaks off or falls silent. */
+async function* lines(response: Response, stream: { isWhole: boolean }, signal?: AbortSignal): AsyncGenerator<string> {
+  const [reader, decoder] = [response.body!.getReader(), new TextDecoder()];
+  let [rest, isStopped] = ["", false];
+  const stop = () => {
+    isStopped = true;
+    reader.cancel().catch(() => {});
+  };
+  signal?.addEventListener("abort", stop);
+  try {
+    while (!signal?.aborted) {
+      const silence = setTimeout(stop, SILENCE_MS);
+      const chunk = await reader.read().catch(() => undefined);
+      clearTimeout(silence);
+      if (!chunk || chunk.done) {
+        stream.isWhole = chunk !== undefined && !isStopped;
+        return;
+      }
+      const parts = decoder.decode(chunk.value, { stream: true }).split("\n");
+      parts[0] = rest + parts[0];
+      rest = parts.pop() ?? "";
+      yield* parts.filter(Boolean);
+    }
+  } finally {
+    signal?.removeEventListener("abort", stop);
+    stop();
+  }
+}

@@ -1,0 +1,88 @@
+"""Python behavior that the conformance protocol cannot express. The transport is a mock."""
+
+import asyncio
+import threading
+import unittest
+import uuid
+from unittest import mock
+
+import httpx
+from atoll import AsyncClient, Client
+
+REGIONS = ["http://127.0.0.1"]
+
+
+class Native(unittest.TestCase):
+    def setUp(self) -> None:
+        self.sent: list[httpx.Request] = []
+        self.transport = httpx.MockTransport(self.respond)
+        self.atoll = Client(REGIONS, http=httpx.Client(transport=self.transport))
+
+    def respond(self, request: httpx.Request) -> httpx.Response:
+        self.sent.append(request)
+        if request.url.path == "/v1/read":
+            return httpx.Response(200, json={"items": [{"found": False}]})
+        return httpx.Response(200, json={"session": "s", "items": [{"key": "a"}, {"key": "b"}]})
+
+    def test_identifiers_are_idempotency_keys_but_functions_are_not(self) -> None:
+        for key in (0, uuid.uuid4()):
+            self.atoll.put("c", "k", bytearray(b"\xff"), idempotency_key=key)
+            self.assertEqual((self.sent[-1].headers["idempotency-key"], self.sent[-1].content), (str(key), b"\xff"))
+        for key in (uuid.uuid4, float("nan")):
+            self.assertRaises(TypeError, self.atoll.put, "c", "k", 1, idempotency_key=key)
+
+    def test_a_blocking_iterator_outlives_an_event_loop(self) -> None:
+        keys = self.atoll.keys("c")
+
+        async def first() -> str:
+            return next(keys)
+
+        self.assertEqual([asyncio.run(first()), *keys], ["a", "b"])
+
+    def test_leaving_a_feed_closes_its_response(self) -> None:
+        line = b'{"collection": "c", "key": "k", "deleted": false, "region": "eu", "cursor": "1"}\n'
+        response = httpx.Response(200, content=iter([line[:9], line[9:], line]))
+        atoll = Client(REGIONS, http=httpx.Client(transport=httpx.MockTransport(lambda _: response)))
+        self.assertEqual(next(atoll.changes(follow=True)).key, "k")
+        self.assertTrue(response.is_closed)
+
+    def test_only_the_original_client_closes_the_connections(self) -> None:
+        with Client(REGIONS) as atoll:
+            atoll.with_session().close()
+            http = atoll._regions.pool.io._reads
+            self.assertFalse(http.is_closed)
+        self.assertTrue(http.is_closed)
+
+    def test_many_calls_that_wait_for_a_home_region_retry_less_often(self) -> None:
+        responses = iter([httpx.Response(503, json={"reason": "HomeAway", "detail": ""})] * 100 + [httpx.Response(200, json={})] * 100)
+        atoll = AsyncClient(REGIONS, timeout=600, http=httpx.AsyncClient(transport=httpx.MockTransport(lambda _: next(responses))))
+        pauses, all_paused = [], asyncio.Barrier(100)
+
+        async def sleep(seconds: float) -> None:
+            pauses.append(seconds)
+            await all_paused.wait()
+
+        async def run() -> None:
+            await asyncio.gather(*(atoll.with_session().delete("c", "k") for _ in range(100)))
+
+        with mock.patch("asyncio.sleep", sleep):
+            asyncio.run(run())
+        self.assertLessEqual(pauses[0], 0.05)
+        self.assertGreaterEqual(pauses[-1], 2.5)
+
+    def test_the_async_client_awaits_callbacks(self) -> None:
+        async def callback(*_: object) -> str:
+            await asyncio.sleep(0)
+            return "new"
+
+        async def run() -> None:
+            async with AsyncClient(REGIONS, http=httpx.AsyncClient(transport=self.transport), token=callback) as atoll:
+                self.assertEqual(await atoll.update("c", "k", callback), "new")
+                with self.assertRaises(TypeError):
+                    await atoll.get("c", "k", cancel=threading.Event())
+
+        asyncio.run(run())
+        self.assertEqual([request.headers["authorization"] for request in self.sent], ["Bearer new"] * 2)
+
+
+unittest.main()
