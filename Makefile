@@ -111,6 +111,7 @@ lane-computes:
 	nice -n 19 scripts/rust-tests.sh --doc || failed=1; \
 	nice -n 19 $(PLAIN_CARGO) test $(IN_BENCH) || failed=1; \
 	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --schedules $(SCHEDULES) || failed=1; \
+	nice -n 19 "$(CARGO_TARGET_DIR)/debug/atoll-sim" --whole --scenario features || failed=1; \
 	exit $$failed
 
 clients: build ## run the black-box tests in tests/; ONLY=couchdb|couchdb-sdks|yjs|redis|openapi|access|console|majority|sdk HISTORIES=…
@@ -120,10 +121,10 @@ sim: setup ## simulate N=… schedules, or replay one with SEED=…
 	$(CARGO_BUILD) --bin atoll-sim
 	"$(CARGO_TARGET_DIR)/debug/atoll-sim" $(if $(SEED),--seed $(SEED),--schedules $(or $(N),$(SCHEDULES))) $(SIM_ARGS)
 
-torture: setup ## kill, freeze and partition real nodes; MINUTES=3 SEED=… REGIONS=3 NODES=3
+torture: setup ## inject faults into real nodes; MINUTES=3 SEED=… FAULTS=name,… REGIONS=3 NODES=3
 	$(CARGO_BUILD) --bin atoll --bin atoll-torture
 	"$(CARGO_TARGET_DIR)/debug/atoll-torture" --program "$(CARGO_TARGET_DIR)/debug/atoll" --minutes $(or $(MINUTES),3) \
-		$(if $(SEED),--seed $(SEED)) --regions $(or $(REGIONS),3) --nodes $(or $(NODES),3) $(TORTURE_ARGS)
+		$(if $(SEED),--seed $(SEED)) --regions $(or $(REGIONS),3) --nodes $(or $(NODES),3) $(if $(FAULTS),--faults "$(FAULTS)") $(TORTURE_ARGS)
 
 # The docs are for people who work on Atoll: private items too, and links to them are fine.
 verify: setup ## check formatting, lints, docs, dependencies, licences and generated files; changes no source file
@@ -256,6 +257,7 @@ nightly: ## run the slow tests: upgrades, torture, telemetry, new simulation see
 nightly-sim:
 	$(MAKE) --no-print-directory sim N=20000 SIM_ARGS="--first-seed $$(date +%s)"
 	$(MAKE) --no-print-directory sim N=500 SIM_ARGS="--whole --first-seed $$(date +%s)"
+	$(MAKE) --no-print-directory sim N=500 SIM_ARGS="--whole --scenario features --first-seed $$(date +%s)"
 
 # e2e/stories/from_a_release.py upgrades from 0.2.0 and 0.3.0.
 nightly-e2e: build
