@@ -4,6 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use atoll_api::http::MemberState;
 use atoll_core::collection::Rules;
 use atoll_core::intent::Rejection;
@@ -11,11 +13,14 @@ use atoll_core::{CollectionSpec, DataType, Policy, RegionName, UpdateDelete};
 
 use crate::dropping::has_the_drops;
 use crate::node::LocalRegion;
-use crate::overview::regions_statuses;
+use crate::overview::{joining, regions_statuses};
 use atoll_node_raft::write_error::WriteError;
 
 /// Bounded, because a configured collection may have been dropped or removed through the API.
 const DECLARED_WITHIN: Duration = Duration::from_secs(3);
+/// Bounded, because the only active region may have failed after it admitted this one.
+const RESPONSE_WITHIN: Duration = Duration::from_secs(30);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Collections of other regions: name → its type, and who has it.
@@ -117,20 +122,55 @@ impl LocalRegion {
 /// Completes a joining region's collections before the region starts to serve. Collections with rules can be declared only after
 /// the feature level has replicated, which may be the last step of the join.
 pub(crate) async fn await_declarations(node: &LocalRegion) {
+    let began = Instant::now();
     let Ok(Some(configured)) = node.config.declared_collections() else {
-        if let Err(error) = node.declare_as_others(|_| true).await {
-            tracing::warn!(%error, "cannot declare the collections of the other regions");
-        }
-        return;
+        return Box::pin(copy_declarations(node, began)).await;
     };
     let specs: Vec<CollectionSpec> = configured.into_iter().map(Into::into).collect();
     let is_pending = |spec: &CollectionSpec| {
         !node.catalog().collections.contains_key(&spec.name) && node.check_knows(spec).is_ok()
     };
-    let until = tokio::time::Instant::now() + DECLARED_WITHIN;
-    while specs.iter().any(is_pending) && tokio::time::Instant::now() < until {
+    // Another task declares them, after it has asked for their types. Measure how long such a request takes.
+    let mut request_time = Duration::ZERO;
+    while specs.iter().any(is_pending) && may_wait(node, began) {
+        let asked = Instant::now();
+        let statuses = Box::pin(regions_statuses(node)).await;
+        if statuses.iter().any(joining::is_active) {
+            request_time = asked.elapsed();
+            break;
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+    let until = Instant::now() + DECLARED_WITHIN + request_time;
+    let awaits_first = || {
+        let catalog = node.catalog();
+        catalog.collections.is_empty()
+            && catalog.dropped.drops.0.is_empty()
+            && may_wait(node, began)
+    };
+    while specs.iter().any(is_pending) && (Instant::now() < until || awaits_first()) {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
+}
+
+/// Declares the collections of the active regions. A response from one region is enough.
+async fn copy_declarations(node: &LocalRegion, began: Instant) {
+    loop {
+        let error = match node.declare_as_others(|_| true).await {
+            Ok(true) => return,
+            Ok(false) => "no active region responds".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        if !may_wait(node, began) {
+            tracing::warn!(%error, "cannot declare the collections of the other regions");
+            return;
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    }
+}
+
+fn may_wait(node: &LocalRegion, began: Instant) -> bool {
+    began.elapsed() < RESPONSE_WITHIN && node.group.leads() && !joining::sources(node).is_empty()
 }
 
 fn other_type(spec: &CollectionSpec, elsewhere: &Elsewhere) -> Option<(DataType, RegionName)> {

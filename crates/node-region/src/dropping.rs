@@ -17,7 +17,7 @@ use atoll_store::records::slot_key;
 use atoll_store::region::{Outcome, Written};
 
 use crate::node::LocalRegion;
-use crate::overview::regions_statuses;
+use crate::overview::{joining, regions_statuses};
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 
@@ -94,13 +94,16 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         };
         // The operator declares only what has an object. A region with a file has what that says.
         let takes_all = has_joined && inner.config.collections.is_none();
+        let mut asks_again = false;
         if takes_all || catalog.dropped.drops.0.keys().any(is_late) {
             let taken = inner.declare_as_others(|name| takes_all || is_late(name));
-            if let Err(why) = Box::pin(taken).await {
-                chores::failed(why);
+            match Box::pin(taken).await {
+                Ok(true) => {}
+                Ok(false) => asks_again = takes_all && catalog.collections.is_empty(),
+                Err(why) => chores::failed(why),
             }
         }
-        (known, has_joined) = (Arc::clone(&catalog.dropped.drops), is_joining);
+        (known, has_joined) = (Arc::clone(&catalog.dropped.drops), is_joining || asks_again);
         let mut goes_on = catalog.dropped.clearing.is_some();
         while goes_on && inner.group.leads() {
             let step = inner.propose_upkeep(Upkeep::ClearDropped).await;
@@ -130,12 +133,13 @@ impl LocalRegion {
     }
 
     /// Declares collections as a region has them that knows of all their drops: one that hears of a drop late may have missed
-    /// the declaration that followed it.
+    /// the declaration that followed it. Returns whether an active region responded.
     pub(crate) async fn declare_as_others(
         &self,
         is_wanted: impl Fn(&CollectionName) -> bool,
-    ) -> Result<(), WriteError> {
+    ) -> Result<bool, WriteError> {
         let statuses = regions_statuses(self).await;
+        let has_response = statuses.iter().any(joining::is_active);
         let catalog = self.catalog();
         let mut collections = catalog.collections.clone();
         for (_, status) in statuses
@@ -149,9 +153,10 @@ impl LocalRegion {
             }
         }
         if collections.len() == catalog.collections.len() {
-            return Ok(());
+            return Ok(has_response);
         }
-        self.configure(collections.into_values().collect()).await
+        self.configure(collections.into_values().collect()).await?;
+        Ok(has_response)
     }
 }
 

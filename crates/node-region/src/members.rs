@@ -129,7 +129,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         let is_joining = || inner.catalog().regions.state(me) == Some(MemberState::Joining);
         if is_joining() {
             Box::pin(crate::collections::await_declarations(&inner)).await;
-            if !is_joining() || inner.published.is_recovering() {
+            if !is_joining() || !inner.group.leads() || inner.published.is_recovering() {
                 continue;
             }
         }

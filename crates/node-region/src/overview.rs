@@ -1,6 +1,7 @@
 //! The whole store, asked from here: all regions at once, within four seconds, at most once a second for all who want to
 //! know. What is wrong with it is decided by [`atoll_api::diagnosis`].
 
+pub(crate) mod joining;
 mod probe;
 
 use std::collections::BTreeMap;
@@ -150,7 +151,7 @@ fn put_nodes(region: &mut RegionOverview, list: NodeList) {
     region.changing = list.changing;
 }
 
-/// What the other regions say of themselves, those that answer soon.
+/// What the other regions say of themselves, those that answer soon. A joining region waits longer for one active region.
 pub(crate) async fn regions_statuses(inner: &LocalRegion) -> Vec<(RegionName, Status)> {
     let regions = inner.regions_to_ask();
     let others = regions
@@ -167,7 +168,12 @@ pub(crate) async fn regions_statuses(inner: &LocalRegion) -> Vec<(RegionName, St
         Some((region.clone(), speaks))
     });
     let asked = future::join_all(asked).await;
-    asked.into_iter().flatten().collect()
+    let mut responses: Vec<(RegionName, Status)> = asked.into_iter().flatten().collect();
+    if !responses.iter().any(joining::is_active) {
+        let late = Box::pin(joining::first_status(inner)).await;
+        responses.extend(late);
+    }
+    responses
 }
 
 impl LocalRegion {
@@ -301,7 +307,7 @@ async fn statuses(
     future::join_all(answers).await
 }
 
-async fn fetch<T: DeserializeOwned>(
+pub(crate) async fn fetch<T: DeserializeOwned>(
     client: &NodeClient,
     address: &str,
     path: &str,

@@ -34,6 +34,9 @@ impl LocalRegion {
         let mut status = StatusWithChores::new(self.status(), self.tasks.chores.status());
         status.access = Some(*self.published.users.status.borrow());
         status.majority = self.majority_status();
+        if status.status.leads != Some(true) {
+            status.majority = status.majority.map(crate::majority::unconfirmed);
+        }
         status.restore = self
             .group
             .levels()

@@ -2,18 +2,28 @@
 
 use axum::extract::Request;
 use http::StatusCode;
+use http::header::USER_AGENT;
 
 use atoll_api::diagnosis;
 use atoll_api::http::LinkList;
 use atoll_api::http::{Overview, Status};
 use atoll_core::permission::Rights;
 use atoll_node_http::Refused;
+use atoll_node_region::majority::status_for_client;
 
 use super::{Answer, V1, query, reply};
 
 pub(crate) async fn status(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    let mut answer = http.node().status_with_chores();
+    let is_from_node = request
+        .headers()
+        .get(USER_AGENT)
+        .is_some_and(|agent| agent.as_bytes().starts_with(b"atoll-node/"));
+    let mut answer = if is_from_node {
+        http.node().status_with_chores()
+    } else {
+        Box::pin(status_for_client(http.node())).await
+    };
     if let Some(rights) = bounds(&http)? {
         narrow(&mut answer.status, &rights);
     }

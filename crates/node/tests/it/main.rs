@@ -9,6 +9,7 @@ mod followers;
 mod http;
 mod joining;
 mod listeners;
+mod majority_status;
 mod nodes;
 mod one_region;
 mod region_of_three;
