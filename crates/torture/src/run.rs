@@ -191,7 +191,6 @@ async fn torture(
     tokio::time::sleep_until(floor.started + first).await;
     floor.throttled.store(true, Ordering::Relaxed);
     journal.require("recovery", floor.cluster.heal().await);
-    journal.require("recovery", partial::available(floor).await);
     let scenarios = partial::plan(seed, &options.faults, second);
     let played = Box::pin(partial::play(floor, journal, seed, &scenarios)).await;
     floor.stop.store(true, Ordering::Relaxed);

@@ -34,9 +34,20 @@ pub(crate) async fn require_authentication(cluster: &Cluster) -> anyhow::Result<
         );
     }
     calls.push(Call::new(Method::PUT, "/v1/access").json(&json!({"closed": true})));
-    calls.push(Call::new(Method::DELETE, path(REMOVED)));
     for call in calls {
         patiently(async || call.fetch(&cluster.nodes[0]).await).await?;
     }
+    patiently(async || {
+        let reply = Call::new(Method::DELETE, path(REMOVED))
+            .send(&cluster.nodes[0])
+            .await;
+        // A retry finds that the user is gone.
+        anyhow::ensure!(
+            matches!(reply.status, Some(200 | 404)),
+            "cannot remove a user: {reply:?}"
+        );
+        Ok(())
+    })
+    .await?;
     settle(cluster).await.map(drop)
 }

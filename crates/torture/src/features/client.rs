@@ -1,7 +1,6 @@
 //! The client of one workload in one region. It sends one request at a time, and records every attempt.
 
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use atoll_dice::Dice;
 use http::Method;
@@ -56,7 +55,7 @@ impl FeatureClient {
                     attempts,
                 });
             }
-            tokio::time::sleep((self.floor.pause * PAUSE_FACTOR).min(Duration::from_secs(1))).await;
+            tokio::time::sleep(self.floor.pause * PAUSE_FACTOR).await;
         }
     }
 

@@ -14,6 +14,7 @@ use crate::clients::Floor;
 use crate::cluster::FAILOVER_AFTER;
 use crate::collections::PROBES;
 use crate::features::Workload;
+use crate::journal::Journal;
 use crate::shape::{Shape, region_name};
 
 /// Three failover periods, plus time to send the next probe and to answer it.
@@ -66,31 +67,34 @@ pub(super) async fn watch(floor: &Floor, length: Duration) -> BTreeMap<Probe, Ti
 }
 
 /// Waits until every kind of write has succeeded on every node.
-pub(crate) async fn available(floor: &Floor) -> anyhow::Result<()> {
-    let deadline = Instant::now() + RECOVER_WITHIN;
-    for place in 0..floor.cluster.shape.nodes {
-        let mut pending = Probe::all(floor.cluster.shape);
-        while !pending.is_empty() {
-            let next = Instant::now() + PROBE_EVERY / 2;
-            let running = JoinSet::from_iter(
-                pending
-                    .drain(..)
-                    .map(|probe| probe.send(floor.clone(), place)),
-            );
-            let mut errors = Vec::new();
-            for (probe, result) in running.join_all().await {
-                if let Err(error) = result {
-                    pending.push(probe);
-                    errors.push(error);
-                }
-            }
-            if !errors.is_empty() && Instant::now() > deadline {
-                bail!("writes still fail after {RECOVER_WITHIN:?} without a fault: {errors:#?}");
-            }
-            sleep_until(next).await;
+pub(super) async fn available(floor: &Floor, journal: &Journal) -> anyhow::Result<()> {
+    let (shape, started) = (floor.cluster.shape, Instant::now());
+    let on_node = |place| {
+        Probe::all(shape)
+            .into_iter()
+            .map(move |probe| (probe, place))
+    };
+    let mut pending = Vec::from_iter((0..shape.nodes).flat_map(on_node));
+    loop {
+        let running = JoinSet::from_iter(pending.into_iter().map(|(probe, place)| {
+            let sending = probe.send(floor.clone(), place);
+            async move { sending.await.1.err().map(|error| ((probe, place), error)) }
+        }));
+        let (failed, errors): (Vec<_>, Vec<_>) =
+            running.join_all().await.into_iter().flatten().unzip();
+        let Some(example) = errors.first() else {
+            return Ok(());
+        };
+        if started.elapsed() > RECOVER_WITHIN {
+            bail!("writes still fail after {RECOVER_WITHIN:?} without a fault: {errors:#?}");
         }
+        journal.note(&format!(
+            "waiting for {} probes, such as {example}",
+            errors.len()
+        ));
+        pending = failed;
+        tokio::time::sleep(2 * PROBE_EVERY).await;
     }
-    Ok(())
 }
 
 impl Probe {
@@ -124,7 +128,7 @@ impl Probe {
                 let add = |amount| {
                     Call::add(
                         Workload::Stock.collection(),
-                        &format!("{key}-{now}"),
+                        &format!("{key}-{round}-{now}"),
                         amount,
                     )
                 };

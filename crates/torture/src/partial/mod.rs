@@ -16,7 +16,7 @@ use http::Method;
 use tokio::task::JoinSet;
 
 use self::inject::Injected;
-pub(crate) use self::liveness::available;
+use self::liveness::available;
 use self::overload::Terms;
 use self::scenario::Incident;
 pub(crate) use self::scenario::{Scenario, plan};
@@ -53,8 +53,8 @@ pub(crate) async fn play(
         let declared =
             patiently(async || Ok(cluster.nodes[0].client.put_topology(&mesh).await?)).await;
         journal.require("recovery", declared.context("cannot declare a full mesh"));
-        journal.require("recovery", available(floor).await);
     }
+    journal.require("recovery", available(floor, journal).await);
     for (number, &scenario) in scenarios.iter().enumerate() {
         let leader = journal
             .require("recovery", consensus_leader(cluster).await)
@@ -90,7 +90,7 @@ pub(crate) async fn play(
         }
         let recovery = async {
             inject::heal(floor, incident).await?;
-            available(floor).await
+            available(floor, journal).await
         };
         if journal
             .require("recovery", recovery.await.context(incident))

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 use crate::cluster::Cluster;
 use crate::shape::region_name;
 
-const THREADS_PER_CORE: usize = 8;
+const THREADS_PER_CORE: usize = 4;
 const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 const CONSENSUS: &str = "cross-region consensus";
 
