@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 use atoll_sim::campaign::{Campaign, Failed, Progress, Simulate, run};
 use atoll_sim::together::{self, Fault, Kind, Pairs};
-use atoll_sim::whole::{self, Mischief, Scenario, Schedule, process};
+use atoll_sim::whole::{self, Mischief, Scenario, Schedule, features, process};
 use atoll_sim::{Report, simulate};
-use clap::Parser;
+use clap::{Parser, ValueEnum};
 
 /// Plays seeded schedules of faults against Atoll's core, replication and store, and some against whole nodes,
 /// and checks that regions converge, that nothing acknowledged is lost and that nothing deleted comes back.
@@ -28,9 +28,11 @@ struct Arguments {
     /// A fault put in by hand, to see it caught
     #[arg(long, hide = true, requires = "whole")]
     mischief: Option<String>,
-    /// Another kind of schedule: in `absence`, logs end and regions are let go and come back
+    /// Another kind of schedule: `absence` evicts regions, and `features` combines features during partial failures
     #[arg(long, requires = "whole")]
     scenario: Option<String>,
+    #[command(flatten)]
+    features: features::Options,
     /// Print everything that happens in it
     #[arg(long, requires = "seed")]
     trace: bool,
@@ -57,10 +59,23 @@ const ALL_MEET_IN: u64 = 500;
 
 fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
-    match arguments.seed {
+    let selects_features = arguments.scenario.as_deref() == Some("features");
+    anyhow::ensure!(
+        selects_features || arguments.features == features::Options::default(),
+        "--fault and --defect require --scenario features"
+    );
+    let recorded = arguments
+        .features
+        .defect
+        .filter(|_| arguments.schedules.is_none());
+    match arguments.seed.or(recorded.map(features::Defect::seed)) {
         Some(seed) if arguments.whole => replay_whole(seed, &arguments),
         Some(seed) if arguments.together => Ok(replay(together::simulate, seed, arguments.trace)),
         Some(seed) => Ok(replay(simulate, seed, arguments.trace)),
+        None if selects_features => play_features(
+            &arguments,
+            arguments.schedules.unwrap_or(features::COVERING_SCHEDULES),
+        ),
         None if arguments.whole => play_whole(
             &arguments,
             arguments.scenario.as_deref().unwrap_or("seeded"),
@@ -91,7 +106,10 @@ fn replay_whole(seed: u64, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     let mischief = arguments.mischief.as_deref();
     let schedule = Schedule {
         seed,
-        scenario: Scenario::named(scenario).context("no such scenario")?,
+        scenario: match Scenario::named(scenario).context("no such scenario")? {
+            Scenario::Features(_) => Scenario::Features(arguments.features),
+            other => other,
+        },
         mischief: mischief
             .map(|word| Mischief::named(word).context("no such mischief"))
             .transpose()?,
@@ -114,6 +132,18 @@ fn replay_whole(seed: u64, arguments: &Arguments) -> anyhow::Result<ExitCode> {
     say(&whole_summary(&played.report));
     say(&format!("trace {:016x}", played.hash));
     Ok(ExitCode::SUCCESS)
+}
+
+fn play_features(arguments: &Arguments, schedules: u64) -> anyhow::Result<ExitCode> {
+    let features::Options { fault, defect } = arguments.features;
+    let mut selection = "features".to_owned();
+    for (flag, value) in [
+        ("fault", fault.and_then(|one| one.to_possible_value())),
+        ("defect", defect.and_then(|one| one.to_possible_value())),
+    ] {
+        selection.extend(value.map(|value| format!(" --{flag} {}", value.get_name())));
+    }
+    play_whole(arguments, &selection, schedules)
 }
 
 /// Plays schedules of whole nodes.
@@ -140,6 +170,15 @@ fn play_whole(arguments: &Arguments, scenario: &str, schedules: u64) -> anyhow::
                 "{schedules} schedules of whole nodes ({scenario}) in {seconds:.1} s, 0 violations"
             ));
             say(&whole_summary(&report));
+            if scenario == "features" && schedules >= features::COVERING_SCHEDULES {
+                let missing = report.coverage.missing();
+                anyhow::ensure!(
+                    missing.is_empty(),
+                    "never exercised: {}",
+                    missing.join(", ")
+                );
+                say("every fault, feature and audit was exercised");
+            }
             ExitCode::SUCCESS
         }
         Err(Failed { seed, violation }) => {
@@ -175,7 +214,14 @@ fn whole_summary(report: &whole::Report) -> String {
         even_cuts,
         recovered,
         returned,
+        coverage,
     } = report;
+    if *coverage != features::Coverage::default() {
+        return format!(
+            "{} simulated seconds: {operations} requests ({acknowledged} writes acknowledged, {retries} retries, {unknown} unknown outcomes)",
+            simulated_ms / 1000
+        );
+    }
     format!(
         "{} simulated seconds: {operations} requests ({acknowledged} writes acknowledged, {retries} asked \
          again, {unknown} never answered), {kills} kills\n({kills_at_writes} in the middle of a write), \

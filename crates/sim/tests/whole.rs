@@ -132,3 +132,75 @@ fn regions_come_back_from_every_kind_of_absence() {
         assert_eq!(played.violation, None, "seed {seed}");
     }
 }
+
+/// Regression tests for partial failures. Each fault affects the region that leads cross-region consensus.
+mod features {
+    use super::play;
+
+    fn check(fault: &str, seed: u64) {
+        let played = play(seed, &["--scenario", "features", "--fault", fault]);
+        assert_eq!(played.violation, None);
+        assert!(played.report.acknowledged > 10, "{:?}", played.report);
+    }
+
+    #[test]
+    fn consensus_continues_when_its_leader_loses_raft_quorum() {
+        check("quorum-loss", 2);
+    }
+
+    #[test]
+    fn consensus_continues_when_its_leader_restarts_without_the_collection() {
+        check("old-configuration", 3);
+    }
+
+    #[test]
+    fn a_region_with_hung_disks_is_replaced_as_leader_and_reported() {
+        check("hung-disk", 4);
+    }
+
+    #[test]
+    fn raft_leadership_leaves_a_node_with_a_hung_disk() {
+        check("hung-leader-disk", 5);
+    }
+
+    #[test]
+    fn doctor_does_not_call_an_unreachable_store_healthy() {
+        check("total-outage", 6);
+    }
+
+    #[test]
+    fn home_majority_and_escrow_requests_are_relayed() {
+        check("pair-partition", 7);
+        check("one-way-partition", 8);
+    }
+
+    #[test]
+    fn doctor_reports_that_backups_stopped_with_the_evicted_region() {
+        check("backup-region-loss", 9);
+    }
+
+    #[test]
+    fn a_joining_region_returns_only_temporary_errors() {
+        check("disk-loss", 10);
+    }
+
+    #[test]
+    fn verification_succeeds_after_a_rejoin_if_temporary_errors_are_retried() {
+        check("eviction", 16);
+    }
+
+    #[test]
+    fn a_forced_removal_does_not_understate_the_loss() {
+        check("forced-removal", 12);
+    }
+
+    /// These seeds restore from the archive, which uses real files and threads.
+    #[test]
+    fn a_seed_gives_the_same_trace_twice() {
+        for seed in [1, 28] {
+            let [one, other] = [(); 2].map(|()| play(seed, &["--scenario", "features"]));
+            assert_eq!(one.violation, None);
+            assert_eq!(one, other);
+        }
+    }
+}

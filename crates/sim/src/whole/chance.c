@@ -32,11 +32,13 @@ static int is_seeded(void) {
 }
 
 int clock_gettime(clockid_t clock, struct timespec *into) {
-    static uint64_t looks;
+    /* Per thread, so that helper threads do not move the clock of the simulation. The monotonic clock starts at zero,
+     * so that deadlines which reach the kernel have already passed. */
+    static _Thread_local uint64_t looks;
     if (!is_seeded() || (clock != CLOCK_MONOTONIC && clock != CLOCK_REALTIME))
         return (int)syscall(SYS_clock_gettime, clock, into);
     looks++;
-    into->tv_sec = (clock == CLOCK_REALTIME ? 1767225600 : 1000) + (time_t)(looks / 1000000);
+    into->tv_sec = (clock == CLOCK_REALTIME ? 1767225600 : 0) + (time_t)(looks / 1000000);
     into->tv_nsec = (long)(looks % 1000000 * 1000);
     return 0;
 }

@@ -11,7 +11,6 @@ use atoll_store::log::LogReader;
 use atoll_store::query;
 use atoll_store::records::slot_key;
 
-use super::machine::Machine;
 use crate::Violation;
 use crate::snapshot::Snapshot;
 
@@ -35,8 +34,13 @@ pub(super) struct NodeEnd {
 }
 
 impl NodeEnd {
-    pub(super) fn read(machine: &Machine, node: &Node, nth: usize) -> Result<NodeEnd, Violation> {
-        let disk = machine.disk();
+    pub(super) fn read(
+        name: &str,
+        region: usize,
+        disk: Arc<dyn Engine>,
+        node: &Node,
+        nth: usize,
+    ) -> Result<NodeEnd, Violation> {
         let mut entries = Vec::new();
         let mut bad = None;
         let mut keys = BTreeSet::new();
@@ -89,8 +93,8 @@ impl NodeEnd {
             })
         })?;
         Ok(NodeEnd {
-            name: machine.name.clone(),
-            region: machine.region,
+            name: name.to_owned(),
+            region,
             entries,
             shown,
             disk,

@@ -12,6 +12,7 @@
 //!   [`departures`]: what is asked of the [`administrator`]
 //! - [`clients`] write the [`history`]; [`end`] is what nodes hold when all is quiet
 //! - [`absence`]: another kind of schedule, in which logs end and regions come back; its clients are [`writers`]
+//! - [`features`]: a third kind, in which features meet on the same keys during partial failures
 //! - [`process`]: each schedule in a process of its own, so that a seed means the same run every time
 
 mod absence;
@@ -22,6 +23,7 @@ mod departures;
 mod disk;
 mod end;
 mod faults;
+pub mod features;
 mod history;
 mod invariants;
 mod machine;
@@ -80,6 +82,8 @@ pub struct Report {
     pub recovered: u64,
     /// Entries that they returned.
     pub returned: u64,
+    /// What the `features` scenario has exercised.
+    pub coverage: features::Coverage,
 }
 
 impl Report {
@@ -104,7 +108,9 @@ impl Report {
             even_cuts,
             recovered,
             returned,
+            coverage,
         } = other;
+        self.coverage.merge(coverage);
         self.schedules += schedules;
         self.simulated_ms += simulated_ms;
         self.operations += operations;

@@ -93,12 +93,13 @@ pub fn play_apart(
 }
 
 /// Plays so many schedules, `threads` at a time; `tell` gets what happened so far after each.
+/// `selection` is the scenario, followed by its options.
 ///
 /// # Errors
 /// The violation with the smallest seed among those found by then; or why a process could not be had.
 pub fn play_many(
     program: &Path,
-    scenario: &str,
+    selection: &str,
     seeds: Range<u64>,
     threads: usize,
     mut tell: impl FnMut(&Report),
@@ -114,14 +115,8 @@ pub fn play_many(
                     if seed >= end {
                         return;
                     }
-                    let arguments = [
-                        "--whole",
-                        "--scenario",
-                        scenario,
-                        "--seed",
-                        &seed.to_string(),
-                    ]
-                    .map(str::to_owned);
+                    let arguments = format!("--whole --scenario {selection} --seed {seed}");
+                    let arguments = Vec::from_iter(arguments.split(' ').map(str::to_owned));
                     let played = play_apart(program, &arguments, seed, |_| {});
                     if sender.send((seed, played)).is_err() {
                         return;

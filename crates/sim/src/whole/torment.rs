@@ -22,7 +22,7 @@ use super::network::Card;
 use super::power::Power;
 use super::rolling::Rolling;
 use super::store::{Plan, REGIONS, address};
-use super::{Played, Report};
+use super::{Played, Report, features};
 use crate::Violation;
 use crate::dice::Dice;
 
@@ -81,6 +81,8 @@ pub enum Scenario {
     IsolatedLeader,
     /// Regions are away for longer than the log is kept, or lose their data.
     Absence,
+    /// Features meet on the same keys during partial failures.
+    Features(features::Options),
 }
 
 impl Scenario {
@@ -89,6 +91,7 @@ impl Scenario {
     pub fn named(word: &str) -> Option<Scenario> {
         match word {
             "absence" => Some(Scenario::Absence),
+            "features" => Some(Scenario::Features(features::Options::default())),
             "seeded" => Some(Scenario::Seeded),
             "restarted-leader" => Some(Scenario::RestartedLeader),
             "isolated-leader" => Some(Scenario::IsolatedLeader),
@@ -132,7 +135,7 @@ pub(super) struct Torment<'a> {
 }
 
 /// What a panic said: the runtime keeps it to itself.
-static PANICKED: Mutex<Option<String>> = Mutex::new(None);
+pub(super) static PANICKED: Mutex<Option<String>> = Mutex::new(None);
 
 /// Plays a schedule.
 pub(super) fn play(schedule: Schedule) -> Played {
@@ -142,6 +145,9 @@ pub(super) fn play(schedule: Schedule) -> Played {
     }));
     let mut dice = Dice::new(schedule.seed);
     let plan = match schedule.scenario {
+        Scenario::Features(options) => {
+            return features::play(schedule.seed, options, schedule.is_shown);
+        }
         Scenario::Absence => Plan::for_absence(&mut dice),
         Scenario::Seeded => Plan::draw(&mut dice),
         Scenario::RestartedLeader | Scenario::IsolatedLeader => Plan::region_of_three(),
@@ -241,7 +247,7 @@ impl<'a> Torment<'a> {
         let storm = self.sim.elapsed() + self.dice.ms(STORM_MS.0, STORM_MS.1);
         while self.sim.elapsed() < storm {
             match self.scenario {
-                Scenario::Seeded | Scenario::Absence => self.harm()?,
+                Scenario::Seeded | Scenario::Absence | Scenario::Features(_) => self.harm()?,
                 Scenario::RestartedLeader => self.kill_leaders_shortly(),
                 Scenario::IsolatedLeader => self.isolate_leaders_shortly(),
             }
@@ -436,7 +442,13 @@ impl<'a> Torment<'a> {
             let node = machine
                 .node()
                 .ok_or_else(|| Violation::broken("a node is gone"))?;
-            ends.push(NodeEnd::read(machine, &node, nth)?);
+            ends.push(NodeEnd::read(
+                &machine.name,
+                machine.region,
+                machine.disk(),
+                &node,
+                nth,
+            )?);
         }
         Ok(ends)
     }

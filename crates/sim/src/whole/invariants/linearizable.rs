@@ -19,12 +19,12 @@ const NAME: &str = "linearizable";
 const PLACES_MAX: usize = 2_000_000;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Step {
-    began: Moment,
-    ended: Moment,
+pub(in crate::whole) struct Step {
+    pub(in crate::whole) began: Moment,
+    pub(in crate::whole) ended: Moment,
     /// The value written, or the value read.
-    write: Option<u64>,
-    read: Option<Option<u64>>,
+    pub(in crate::whole) write: Option<u64>,
+    pub(in crate::whole) read: Option<Option<u64>>,
 }
 
 /// Checks every key.
@@ -33,11 +33,16 @@ pub(in crate::whole) fn check(history: &History) -> Result<(), Violation> {
     keys.sort_unstable();
     keys.dedup();
     for key in keys {
-        let steps = steps(history, key);
-        if !can_be_ordered(&steps)? {
-            let what = format!("{key}: no order explains {}", shown(&steps));
-            return Err(Violation::new(NAME, what));
-        }
+        check_steps(key, &steps(history, key))?;
+    }
+    Ok(())
+}
+
+/// Checks the steps of one key, which are sorted by their start.
+pub(in crate::whole) fn check_steps(key: &str, steps: &[Step]) -> Result<(), Violation> {
+    if !can_be_ordered(steps)? {
+        let what = format!("{key}: no order explains {}", shown(steps));
+        return Err(Violation::new(NAME, what));
     }
     Ok(())
 }

@@ -1,0 +1,107 @@
+//! Known defects of the product. Ordinary schedules avoid the combinations that trigger them.
+//!
+//! `--defect NAME` enables one combination, and selects a fault and collections that provoke the defect. After a fix,
+//! add the defect to [`FIXED`], which enables the combination in all schedules.
+
+use clap::ValueEnum;
+
+use super::collection::{Change, Collection, Kind, Placement};
+use super::faults::Fault;
+
+pub(super) const FIXED: &[Defect] = &[];
+
+/// A known defect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Defect {
+    /// The first copy of a write that was retried in another region undoes a later delete
+    RetryThenDelete,
+    /// An increment is lost if a drop voids the first copy, and the retry goes to another region
+    RetryAcrossDrop,
+    /// A retried drop ignores its idempotency key, and erases later writes
+    RetriedDrop,
+    /// Setting a stock applies twice if the request is retried in another region
+    RetriedStockReset,
+    /// A node that starts with its clock ahead discards unexpired values
+    ExpiryWithWrongClock,
+    /// A drop bypasses consensus, and erases later `Majority` writes
+    MajorityDrop,
+    /// A consensus leader with an old configuration file does not enforce `unique`
+    OutdatedRules,
+    /// An expired `Majority` key keeps its unique value while a region is unreachable
+    ExpiredUniqueValue,
+    /// New stock cannot be sold while the first region is unreachable
+    RestockWithoutFirstRegion,
+    /// Concurrent orders are all rejected, although the stock suffices for one
+    CompetingOrders,
+    /// Queueing delay on incoming links is mistaken for clock skew
+    DelayAsClockSkew,
+    /// A consensus leader behind a slow link blocks the healthy regions
+    SlowLeader,
+    /// Concurrent fractional increments in Redis overwrite each other
+    FractionalIncrements,
+    /// The expiry of a Redis key affects a later key of the same name
+    RedisKeyLifetimes,
+    /// A script's `DEL` of a home or `Majority` key succeeds on a stale copy, without effect
+    ScriptOnStaleCopy,
+    /// The change feed reports a key as deleted although the delete lost a conflict
+    LosingDeleteInFeed,
+    /// A deleted value of a Document returns, and hides a concurrent PUT
+    DeletedFieldReturns,
+}
+
+impl Defect {
+    /// The first seed that showed the defect, and the fault and the collections of that schedule.
+    pub(super) fn reproduction(self) -> (u64, Fault, Collection) {
+        let plain = |kind| Collection {
+            kind,
+            ..Collection::default()
+        };
+        let deleting = |kind| Collection {
+            has_deletes: true,
+            ..plain(kind)
+        };
+        let majority = |base| Collection {
+            placement: Placement::Majority,
+            ..base
+        };
+        let truncated = |kind| Collection {
+            change: Some(Change::Truncate),
+            ..plain(kind)
+        };
+        let expiring = |kind, ms| Collection {
+            ttl_ms: Some(ms),
+            ..plain(kind)
+        };
+        let unique = Collection {
+            is_unique: true,
+            ..plain(Kind::Document)
+        };
+        match self {
+            Defect::RetryThenDelete => (1, Fault::Partition, deleting(Kind::Set)),
+            Defect::RetryAcrossDrop => (1, Fault::Partition, truncated(Kind::Counter)),
+            Defect::RetriedDrop => (1, Fault::Partition, truncated(Kind::Set)),
+            Defect::RetriedStockReset => (1, Fault::Partition, plain(Kind::Stock)),
+            Defect::ExpiryWithWrongClock => (1, Fault::WrongClock, expiring(Kind::Set, 600_000)),
+            Defect::MajorityDrop => (1, Fault::Partition, majority(truncated(Kind::Set))),
+            Defect::OutdatedRules => (1, Fault::OldConfiguration, majority(unique)),
+            Defect::ExpiredUniqueValue => (1, Fault::Partition, unique),
+            Defect::RestockWithoutFirstRegion => (1, Fault::Partition, plain(Kind::Stock)),
+            Defect::CompetingOrders => (1, Fault::Partition, plain(Kind::Stock)),
+            Defect::DelayAsClockSkew => (1, Fault::SlowLink, plain(Kind::Register)),
+            Defect::SlowLeader => (1, Fault::SlowLink, majority(plain(Kind::Register))),
+            Defect::FractionalIncrements => (1, Fault::Partition, plain(Kind::RedisCounter)),
+            Defect::RedisKeyLifetimes => (1, Fault::Partition, expiring(Kind::RedisSet, 2000)),
+            Defect::ScriptOnStaleCopy => {
+                (1, Fault::Partition, majority(deleting(Kind::RedisString)))
+            }
+            Defect::LosingDeleteInFeed => (1, Fault::Partition, deleting(Kind::Register)),
+            Defect::DeletedFieldReturns => (1, Fault::Partition, deleting(Kind::Document)),
+        }
+    }
+
+    /// The seed that reproduced the defect when it was recorded.
+    #[must_use]
+    pub fn seed(self) -> u64 {
+        self.reproduction().0
+    }
+}

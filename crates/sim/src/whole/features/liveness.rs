@@ -1,0 +1,283 @@
+//! Healthy regions that suffice for a request complete the request within a bound, during the fault.
+//!
+//! Probes have their own collections, so every schedule probes every kind of coordination.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use atoll_api::http::header;
+use serde_json::{Value, json};
+use tokio::task::JoinSet;
+
+use super::defects::Defect;
+use super::faults::Fault;
+use super::http::{Request, key_path};
+use super::plan::{AP, EU, FAILOVER_AFTER_MS, REGIONS, US};
+use super::runtime::{now_ms, sleep_ms};
+use super::world::{Checked, RECOVERY_MS, World, ensure};
+
+pub(super) const BOUND_MS: u64 = 3 * FAILOVER_AFTER_MS;
+/// Each region's escrow share of the probed stock.
+const SHARE: usize = 10;
+
+pub(super) fn collections() -> [Value; 4] {
+    [
+        json!({"name": "local", "type": "Register"}),
+        json!({"name": "majority", "type": "Document", "writes": {"at": "Majority"}, "fields": [{"path": "/seat", "unique": true}]}),
+        json!({"name": "home", "type": "Register", "writes": {"at": "Home", "home": {"by": "Prefix"}}}),
+        json!({"name": "stock", "type": "Counter", "min": 0}),
+    ]
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Probe {
+    Local,
+    Majority,
+    Home(usize),
+    /// Sells the shares of all healthy regions, once.
+    Escrow,
+}
+
+impl Probe {
+    fn request(self, world: &World, region: usize) -> Request {
+        let (name, value) = (REGIONS[region], json!({"probe": world.unique_id()}));
+        let request = match self {
+            Probe::Local => Request::put(&key_path("local", name), &value),
+            Probe::Majority => Request::put(&key_path("majority", name), &value),
+            Probe::Home(home) => Request::put(
+                &key_path("home", &format!("{}-{name}", REGIONS[home])),
+                &value,
+            ),
+            Probe::Escrow => adjust(
+                "probe",
+                &json!({"decrement": SHARE * world.plan.fault.healthy_regions().len()}),
+            ),
+        };
+        request.idempotent(world)
+    }
+
+    fn invariant(self) -> &'static str {
+        match self {
+            Probe::Local => "local-liveness",
+            Probe::Majority => "majority-liveness",
+            Probe::Home(_) => "home-liveness",
+            Probe::Escrow => "escrow-liveness",
+        }
+    }
+}
+
+/// Requests that repeat for as long as the fault lasts.
+#[derive(Default)]
+pub(super) struct Probes {
+    tasks: JoinSet<()>,
+    /// Probes whose latest request missed the bound, whether or not their region is healthy.
+    failing: Rc<RefCell<BTreeMap<(usize, Probe), String>>>,
+}
+
+impl Probes {
+    pub(super) fn start(world: &Rc<World>) -> Probes {
+        let (mut probes, healthy) = (Probes::default(), world.plan.fault.healthy_regions());
+        if healthy.is_empty() {
+            return probes;
+        }
+        let everywhere =
+            [EU, US, AP].map(|region| [(region, Probe::Local), (region, Probe::Majority)]);
+        let homes =
+            [(US, EU), (EU, US), (AP, US)].map(|(region, home)| (region, Probe::Home(home)));
+        for (region, probe) in everywhere
+            .into_iter()
+            .flatten()
+            .chain(homes)
+            .chain([(US, Probe::Escrow)])
+        {
+            let is_required =
+                healthy.contains(&region) && (probe != Probe::Home(EU) || healthy.contains(&EU));
+            let (world, failing) = (Rc::clone(world), Rc::clone(&probes.failing));
+            probes.tasks.spawn_local(async move {
+                loop {
+                    let checked = complete(
+                        &world,
+                        region,
+                        probe.request(&world, region),
+                        probe.invariant(),
+                    )
+                    .await;
+                    match &checked {
+                        Ok(()) => failing.borrow_mut().remove(&(region, probe)),
+                        Err(violation) => failing
+                            .borrow_mut()
+                            .insert((region, probe), violation.what.clone()),
+                    };
+                    if is_required {
+                        world.record(checked);
+                    }
+                    if probe == Probe::Escrow {
+                        return;
+                    }
+                    sleep_ms(world.between(500, 1500)).await;
+                }
+            });
+        }
+        probes
+    }
+
+    /// Describes a request that keeps failing.
+    pub(super) fn failing(&self) -> Option<String> {
+        self.failing.borrow().values().next().cloned()
+    }
+
+    pub(super) fn stop(mut self) {
+        self.tasks.abort_all();
+    }
+}
+
+/// Retries after any error, until the bound. Attempts go to the region's nodes in turn.
+pub(super) async fn complete(
+    world: &World,
+    region: usize,
+    request: Request,
+    invariant: &'static str,
+) -> Checked {
+    let (deadline_ms, hosts) = (
+        now_ms() + BOUND_MS,
+        Vec::from_iter(world.store.hosts_in(region)),
+    );
+    // A sale asks the other regions one after the other.
+    let request = request.timeout_ms(if invariant == Probe::Escrow.invariant() {
+        3000
+    } else {
+        1000
+    });
+    for host in hosts.iter().cycle().skip(world.pick(0..hosts.len())) {
+        let response = request.send_to(world, host).await;
+        ensure(now_ms() <= deadline_ms, invariant, || {
+            format!(
+                "{}: {request} did not complete within {BOUND_MS} ms: {response}",
+                REGIONS[region]
+            )
+        })?;
+        if response.is_success() {
+            break;
+        }
+        sleep_ms(250).await;
+    }
+    Ok(())
+}
+
+fn adjust(key: &str, operation: &Value) -> Request {
+    Request::post(&(key_path("stock", key) + "/ops"), operation)
+}
+
+pub(super) async fn prepare(world: &World) -> Checked {
+    for probe in [Probe::Majority, Probe::Home(EU)] {
+        probe.request(world, US).require(world, US).await?;
+    }
+    adjust("probe", &json!({"increment": 3 * SHARE}))
+        .require(world, US)
+        .await?;
+    world.settle().await?;
+    let status = Request::get("/v1/status").require(world, US).await?.json();
+    let (leader, planned) = (
+        &status["majority"]["leader"],
+        REGIONS[world.plan.first_region],
+    );
+    ensure(leader == planned, "setup", || {
+        format!("{leader} leads consensus instead of {planned}")
+    })
+}
+
+/// A joining region returns only temporary errors, until it accepts writes.
+pub(super) async fn check_joining(world: &World, region: usize) -> Checked {
+    let deadline_ms = now_ms() + RECOVERY_MS;
+    let request = adjust("joined", &json!({"increment": 1})).timeout_ms(500);
+    loop {
+        let response = request.send(world, region).await;
+        if response.is_success() {
+            return Ok(());
+        }
+        ensure(
+            response.is_temporary() && now_ms() < deadline_ms,
+            "joining-is-temporary",
+            || format!("{} is joining: {request} -> {response}", REGIONS[region]),
+        )?;
+        sleep_ms(30).await;
+    }
+}
+
+/// New stock and expired reservations become available without the partitioned region.
+pub(super) async fn check_orders_during_fault(world: &World) -> Checked {
+    let applies = |defect| world.plan.fault == Fault::Partition && world.plan.allows(defect);
+    if applies(Defect::RestockWithoutFirstRegion) {
+        adjust("new", &json!({"increment": 9}))
+            .idempotent(world)
+            .require(world, US)
+            .await?;
+        complete(
+            world,
+            US,
+            adjust("new", &json!({"decrement": 1})),
+            "escrow-liveness",
+        )
+        .await?;
+    }
+    if applies(Defect::ExpiredUniqueValue) {
+        let reserve = |key| Request::put(&key_path("majority", key), &json!({"seat": 1}));
+        reserve("first")
+            .header(header::EXPIRES_AFTER, "1s")
+            .require(world, US)
+            .await?;
+        // Garbage collection begins ten seconds after the expiry.
+        sleep_ms(11_000).await;
+        complete(world, US, reserve("second"), "majority-liveness").await?;
+    }
+    if applies(Defect::RetriedStockReset) {
+        let reset = adjust("reset", &json!({"reset": true, "increment": 100})).idempotent(world);
+        adjust("reset", &json!({"increment": 60}))
+            .require(world, US)
+            .await?;
+        reset.require(world, US).await?;
+        reset.require(world, EU).await?;
+        adjust("reset", &json!({"decrement": 30}))
+            .send(world, EU)
+            .await;
+    }
+    Ok(())
+}
+
+/// Every region serves every kind of request again.
+pub(super) async fn check_recovered(world: &World) -> Checked {
+    let regions = world.store.regions();
+    for &region in &regions {
+        for probe in [Probe::Local, Probe::Majority, Probe::Home(regions[0])] {
+            probe.request(world, region).require(world, region).await?;
+        }
+    }
+    if world.plan.fault == Fault::Partition && world.plan.allows(Defect::RetriedStockReset) {
+        let stock = Request::get(&key_path("stock", "reset"))
+            .require(world, US)
+            .await?
+            .json();
+        ensure(stock == 70 || stock == 100, "stock-adds-up", || {
+            format!("the stock was set to 100 once, at most 30 were sold, and {stock} remain")
+        })?;
+    }
+    if world.plan.fault == Fault::Partition && world.plan.allows(Defect::CompetingOrders) {
+        adjust("last", &json!({"increment": 9}))
+            .require(world, US)
+            .await?;
+        world.settle().await?;
+        let order = adjust("last", &json!({"decrement": 7})).timeout_ms(2000);
+        let (eu, us, ap) = tokio::join!(
+            order.retry(world, EU),
+            order.retry(world, US),
+            order.retry(world, AP)
+        );
+        ensure(
+            eu.is_success() || us.is_success() || ap.is_success(),
+            "escrow-liveness",
+            || format!("9 are in stock, and three orders of 7 all failed: {us}"),
+        )?;
+    }
+    Ok(())
+}

@@ -1,0 +1,163 @@
+//! Constructed histories that the model must accept or reject.
+
+use atoll_core::ReplicaId;
+
+use super::Action::{AdjustStock, Create, Delete, Drop, ReadStock, Remove, Restore, Write};
+use super::*;
+
+fn read(items: &[u64]) -> Action {
+    Action::Read(items.iter().copied().collect())
+}
+
+/// One action a second. Each has seen all earlier ones, except for the `concurrent` pair.
+fn history(actions: &[Action], concurrent: Option<(u64, u64)>) -> History {
+    let operation = |(place, action): (u64, &Action)| {
+        let vector = |end: u64| {
+            (0..end)
+                .filter(|other| concurrent != Some((*other, place)))
+                .map(|other| (ReplicaId(other + 1), 1))
+                .collect()
+        };
+        let began_ms = (place + 1) * 1000;
+        Operation {
+            collection: 0,
+            key: Some(0),
+            action: action.clone(),
+            began_ms,
+            seen: vector(place),
+            is_ordered: false,
+            completion: Some(Completion {
+                at_ms: began_ms + 10,
+                vector: vector(place + 1),
+                dot: Some(Dot::new(ReplicaId(place + 1), 1)),
+            }),
+        }
+    };
+    History {
+        operations: (0..).zip(actions).map(operation).collect(),
+        barriers: Vec::new(),
+    }
+}
+
+fn verdict(kind: Kind, ttl_ms: Option<u64>, history: &History) -> &'static str {
+    let checked = history.check(
+        &Collection {
+            kind,
+            ttl_ms,
+            ..Collection::default()
+        },
+        0,
+    );
+    checked.map_or_else(|violation| violation.invariant, |()| "ok")
+}
+
+#[test]
+fn sequential_operations_have_one_result() {
+    for (kind, actions, expected) in [
+        (Kind::Set, [Write(1), Write(2), read(&[1, 2])], "ok"),
+        (Kind::Set, [Write(1), Write(2), read(&[2])], "no-loss"),
+        (
+            Kind::Set,
+            [Write(1), Remove(1), read(&[1])],
+            "no-resurrection",
+        ),
+        (Kind::Set, [Write(1), read(&[1, 2]), Write(2)], "no-phantom"),
+        (Kind::Set, [Drop, Write(1), read(&[])], "no-loss"),
+        (
+            Kind::Register,
+            [Write(1), Write(2), read(&[1])],
+            "no-resurrection",
+        ),
+        (Kind::Register, [Write(1), Delete, Create(2)], "ok"),
+        (Kind::Register, [Delete, Write(1), Create(2)], "no-loss"),
+        (
+            Kind::Stock,
+            [AdjustStock(5), AdjustStock(-2), ReadStock(3)],
+            "ok",
+        ),
+        (
+            Kind::Stock,
+            [AdjustStock(5), AdjustStock(-2), ReadStock(1)],
+            "stock-adds-up",
+        ),
+        (
+            Kind::Stock,
+            [AdjustStock(5), AdjustStock(-6), ReadStock(-1)],
+            "never-below-zero",
+        ),
+    ] {
+        assert_eq!(
+            verdict(kind, None, &history(&actions, None)),
+            expected,
+            "{actions:?}"
+        );
+    }
+}
+
+#[test]
+fn a_write_survives_a_concurrent_delete_but_not_a_concurrent_drop() {
+    for (actions, expected) in [
+        ([Write(1), Delete, read(&[1])], "ok"),
+        ([Write(1), Delete, read(&[])], "no-loss"),
+        ([Drop, Write(1), read(&[])], "ok"),
+        ([Drop, Write(1), read(&[1])], "no-resurrection"),
+    ] {
+        assert_eq!(
+            verdict(Kind::Set, None, &history(&actions, Some((0, 1)))),
+            expected,
+            "{actions:?}"
+        );
+    }
+}
+
+#[test]
+fn an_earlier_write_may_win_only_if_writes_are_not_ordered() {
+    let mut history = history(&[Write(1), Write(2), read(&[1])], Some((0, 1)));
+    assert_eq!(verdict(Kind::Register, None, &history), "ok");
+    assert_eq!(
+        history.unreplaced(&Collection::default(), 0),
+        Items::from([1, 2])
+    );
+    history
+        .operations
+        .iter_mut()
+        .for_each(|one| one.is_ordered = true);
+    assert_eq!(verdict(Kind::Register, None, &history), "no-resurrection");
+}
+
+#[test]
+fn an_unacknowledged_write_may_appear_late_but_must_then_stay() {
+    for (actions, expected) in [
+        ([Write(1), read(&[]), read(&[1])], "ok"),
+        ([Write(1), read(&[1]), read(&[])], "no-loss"),
+    ] {
+        let mut history = history(&actions, None);
+        history.operations[0].completion = None;
+        assert_eq!(verdict(Kind::Set, None, &history), expected);
+    }
+}
+
+#[test]
+fn a_key_lives_until_its_last_renewal_expires() {
+    for (actions, expected) in [
+        ([Write(1), read(&[1]), read(&[])], "ok"),
+        ([Write(1), read(&[]), read(&[])], "no-loss"),
+        ([Write(1), read(&[1]), read(&[1])], "expiry"),
+        ([Write(1), Write(2), read(&[1, 2])], "ok"),
+        ([Write(1), Write(2), read(&[2])], "no-loss"),
+    ] {
+        assert_eq!(
+            verdict(Kind::Set, Some(1500), &history(&actions, None)),
+            expected,
+            "{actions:?}"
+        );
+    }
+}
+
+#[test]
+fn a_restore_recreates_only_what_the_backup_has() {
+    for (backup_ms, expected) in [(1500, "ok"), (500, "no-resurrection")] {
+        let history = history(&[Write(1), Delete, Restore { backup_ms }, read(&[1])], None);
+        assert_eq!(verdict(Kind::Register, None, &history), expected);
+    }
+}
