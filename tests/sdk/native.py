@@ -1,13 +1,15 @@
 """Python behavior that the conformance protocol cannot express. The transport is a mock."""
 
 import asyncio
+import inspect
 import threading
 import unittest
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import httpx
-from atoll import AsyncClient, Client
+from atoll import AsyncClient, Client, Item
 
 REGIONS = ["http://127.0.0.1"]
 
@@ -69,6 +71,53 @@ class Native(unittest.TestCase):
             asyncio.run(run())
         self.assertLessEqual(pauses[0], 0.05)
         self.assertGreaterEqual(pauses[-1], 2.5)
+
+    def test_a_plain_client_retries_promptly_however_many_calls_wait(self) -> None:
+        responses = iter([httpx.Response(503, json={"reason": "HomeAway", "detail": ""})] * 4 + [httpx.Response(200, json={})] * 4)
+        atoll = Client(REGIONS, timeout=600, http=httpx.Client(transport=httpx.MockTransport(lambda _: next(responses))))
+        all_paused = threading.Barrier(4, timeout=60)
+        with mock.patch("time.sleep", side_effect=lambda _: all_paused.wait()) as sleep, ThreadPoolExecutor(4) as threads:
+            list(threads.map(atoll.delete, "cccc", "abcd"))
+        self.assertLessEqual(max(call.args[0] for call in sleep.call_args_list), 0.05)
+
+    def test_resolve_uses_the_get_and_put_of_a_subclass(self) -> None:
+        class Tenant(Client):
+            def get(self, collection, key):
+                return Item.of({"key": key, "siblings": [{"value": 1, "region": "eu"}]}, "seen")
+
+            def put(self, collection, key, value, **options):
+                return super().put(collection, f"t-{key}", value, **options)
+
+        Tenant(REGIONS, http=httpx.Client(transport=self.transport)).resolve("c", "k", len)
+        self.assertEqual([(one.url.path, one.headers["atoll-context"]) for one in self.sent], [("/v1/collections/c/keys/t-k", "seen")])
+
+    def test_a_mock_of_the_blocking_client_is_not_asynchronous(self) -> None:
+        self.assertFalse(inspect.iscoroutinefunction(inspect.unwrap(Client.get)))
+        for double in (mock.Mock(spec=Client), mock.create_autospec(Client, instance=True)):
+            self.assertIs(double.get("c", "k"), double.get.return_value)
+
+    def test_a_call_succeeds_when_its_probe_cannot_start(self) -> None:
+        transport = httpx.MockTransport(lambda request: httpx.Response(502) if request.url.port else self.respond(request))
+        atoll = Client(["http://127.0.0.1:1", *REGIONS], return_after=0, http=httpx.Client(transport=transport))
+        with mock.patch("threading.Thread.start", side_effect=RuntimeError) as start:
+            self.assertEqual(atoll.put("c", "k", 1).session, "s")
+        start.assert_called_once()
+
+    def test_a_loop_that_ends_during_a_call_leaves_no_task(self) -> None:
+        started = asyncio.Event()
+
+        async def hold(_: httpx.Request) -> None:
+            started.set()
+            await asyncio.Future()
+
+        async def run() -> asyncio.Task:
+            task = asyncio.create_task(atoll.get("c", "k"))
+            await started.wait()
+            return task
+
+        atoll = AsyncClient(REGIONS, http=httpx.AsyncClient(transport=httpx.MockTransport(hold)))
+        with mock.patch("asyncio.BaseEventLoop.time", return_value=0):
+            self.assertEqual(asyncio.all_tasks(asyncio.run(run()).get_loop()), set())
 
     def test_the_async_client_awaits_callbacks(self) -> None:
         async def callback(*_: object) -> str:

@@ -21,13 +21,13 @@ function mocked(options = {}) {
 
 test("values that JSON would corrupt are rejected", async () => {
   const { sent, atoll } = mocked();
-  const values = [NaN, -Infinity, new Date(NaN), new Map([[1, 2]]), new Set([1]), new ArrayBuffer(1), new Blob(["a"]), Promise.resolve(), [undefined], 1n, Symbol()];
+  const values = [NaN, -Infinity, new Date(NaN), new Map([[1, 2]]), new Set([1]), new ArrayBuffer(1), new Blob(["a"]), Promise.resolve(), [() => {}], 1n, Symbol()];
   for (const value of values) {
     await assert.rejects(atoll.patch("c", "k", { value }), TypeError);
     await assert.rejects(atoll.batch([{ collection: "c", key: "k", patch: { value } }]), TypeError);
   }
-  await atoll.put("c", 7, { at: new Date(0), omitted: undefined, empty: {} }, { context: undefined });
-  assert.deepEqual(sent, ['{"at":"1970-01-01T00:00:00.000Z","empty":{}}']);
+  await atoll.put("c", 7, { at: new Date(0), omitted: undefined, empty: {}, list: [undefined] }, { context: undefined });
+  assert.deepEqual(sent, ['{"at":"1970-01-01T00:00:00.000Z","empty":{},"list":[null]}']);
 });
 
 test("an undefined key, value, condition or filter is rejected", async () => {
@@ -53,6 +53,24 @@ test("a call that ends before its request sends nothing, and leaves no listener"
   await assert.rejects(atoll.put("c", "k", 1, { timeoutMs: 1, signal }), { reason: "Timeout" });
   await assert.rejects(atoll.put("c", "k", 1, { signal: AbortSignal.abort("gone") }), { reason: "Cancelled", cause: "gone" });
   assert.deepEqual([sent, getEventListeners(signal, "abort")], [[], []]);
+});
+
+test("resolve uses the get and put of a subclass", async () => {
+  const sent = [];
+  const fetch = async (url, { body, headers }) => {
+    sent.push(url.endsWith("/read") ? JSON.parse(body).keys[0].key : [url.split("/").at(-1), headers.get("atoll-context")]);
+    return new Response('{"items": [{"found": true, "siblings": [{"value": 1}]}]}', { headers: { "atoll-context": "seen" } });
+  };
+  class Tenant extends Client {
+    get(collection, key) {
+      return super.get(collection, `t-${key}`);
+    }
+    put(collection, key, ...rest) {
+      return super.put(collection, `t-${key}`, ...rest);
+    }
+  }
+  await new Tenant(["http://127.0.0.1"], { fetch }).resolve("c", "k", () => 1);
+  assert.deepEqual(sent, ["t-k", ["t-k", "seen"], "t-k"]);
 });
 
 test("the Python tests pass", () => promisify(execFile)(PYTHON, [here("native.py")], { env: {}, timeout: 120_000 }));

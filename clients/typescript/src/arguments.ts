@@ -14,6 +14,7 @@ const HEADERS = new Map([
   ["traceparent", "traceparent"],
 ]);
 const FLAGS = ["count", "deleted", "follow", "reverse", "siblings", "values", "versions"];
+const NO_ETAG = "ifMatch has no value: take it from an item returned by `get` or `getMany`, or omit it to write unconditionally";
 
 /** Unlike `instanceof`, this also recognizes values from another realm, such as a test sandbox. */
 const kindOf = (value: unknown) => Object.prototype.toString.call(value).slice(8, -1);
@@ -25,10 +26,9 @@ export function checkNames(options: object, ...accepted: (string | string[])[]):
   if (unknown.length > 0) throw new TypeError(`unknown option: ${unknown.join(", ")}. Use one of ${names.join(", ")}`);
 }
 
-function checkCondition(options: object): void {
-  if ("ifMatch" in options && options.ifMatch == null) {
-    throw new TypeError(`ifMatch is ${options.ifMatch}: take it from an item returned by \`get\` or \`getMany\`, or omit it to write unconditionally`);
-  }
+/** The error that the server would return. */
+function rejection(reason: string, detail: string): AtollError {
+  return new AtollError(reason, detail, { status: reason === "Unauthorized" ? 401 : 400, reason, detail });
 }
 
 /** Accepts identifiers such as numbers and objects with their own `toString`, but no value whose text would be accidental. */
@@ -43,13 +43,14 @@ function text(name: string, value: unknown): string {
 /** `fetch` reports some invalid headers as network errors, which would look like a failed server. */
 export function header(name: string, value: unknown, reason = "InvalidHeader"): string {
   const result = text(name, value).trim();
-  if (!/^[ -~]{1,16384}$/.test(result)) throw new AtollError(reason, `${name} must consist of 1 to 16,384 printable ASCII characters`);
+  if (!/^[ -~]{1,16384}$/.test(result)) throw rejection(reason, `${name} must consist of 1 to 16,384 printable ASCII characters`);
   return result;
 }
 
 export function headersOf(options: object): Record<string, string> {
-  checkCondition(options);
-  if ("context" in options && options.context === null) throw new TypeError("context is null: pass an item's context, or omit it");
+  if ("ifMatch" in options && options.ifMatch === undefined) throw new TypeError(NO_ETAG);
+  if ("ifMatch" in options && options.ifMatch === null) throw rejection("InvalidHeader", NO_ETAG);
+  if ("context" in options && options.context === null) throw rejection("InvalidToken", "context is null: pass an item's context, or omit it");
   const given = Object.entries(options).filter(([name, value]) => HEADERS.has(name) && value != null);
   return Object.fromEntries(given.map(([name, value]) => [HEADERS.get(name), header(name, value)]));
 }
@@ -72,7 +73,7 @@ export function queryOf(options: object): Record<string, string> {
 }
 
 export function flag(name: string, value: unknown): boolean {
-  if (value != null && typeof value !== "boolean" && value !== 0 && value !== 1) throw new TypeError(`${name} must be true or false`);
+  if (value != null && ![true, false, 1, 0, "true", ""].some((accepted) => accepted === value)) throw new TypeError(`${name} must be true or false`);
   return Boolean(value);
 }
 
@@ -83,8 +84,8 @@ export function limitOf(limit: number | undefined): number {
 
 export function milliseconds(name: string, value: unknown): number {
   const ms = typeof value === "string" && value.trim() ? Number(value) : value;
-  if (typeof ms !== "number" || !(ms >= 0)) throw new TypeError(`${name} must be a non-negative number of milliseconds, not ${value}`);
-  return ms;
+  if (typeof ms !== "number" || Number.isNaN(ms)) throw new TypeError(`${name} must be a number of milliseconds, not ${value}`);
+  return Math.max(ms, 0);
 }
 
 /** Like `JSON.stringify`, but rejects what that would turn into `null` or `{}`. In a patch, `null` deletes a field. */
@@ -102,7 +103,7 @@ export function encoded(root: unknown): string {
 }
 
 function isLostInJson(value: unknown, isElement: boolean): boolean {
-  if (value === undefined || typeof value === "function") return isElement;
+  if (typeof value === "function") return isElement;
   if (typeof value === "number" || value instanceof Number) return !Number.isFinite(Number(value));
   if (typeof value !== "object" || value === null) return typeof value === "symbol";
   return ArrayBuffer.isView(value) || (!["Object", "Array", "String", "Boolean"].includes(kindOf(value)) && Object.keys(value).length === 0);
@@ -127,7 +128,7 @@ export function isJson(mediaType: string): boolean {
 
 /** The server rejects unknown members, but would read a null or missing `ifMatch` as no condition. */
 export function batchOperation(operation: BatchOperation): object {
-  checkCondition(operation);
+  if ("ifMatch" in operation && operation.ifMatch == null && operation.ifNoneMatch == null) throw new TypeError(NO_ETAG);
   if (Object.values(operation).some((member) => typeof member === "function")) throw new TypeError("a member of a batch operation is a function");
   if ("create" in operation && bytesOf(operation.create)) throw new TypeError('create accepts only JSON: use put with ifNoneMatch: "*"');
   const bytes = "put" in operation && !("putBase64" in operation) && bytesOf(operation.put);

@@ -91,7 +91,7 @@ export class Backoff {
 
   /** For an outage of another region, which can hold up many calls while this region serves the rest. */
   async pauseWithOthers(paused: Set<Backoff>): Promise<void> {
-    await this.pause(Math.min(PAUSE_PER_CALL_MS * paused.add(this).size, PAUSE_MAX_MS));
+    await this.pause(Math.min(PAUSE_PER_CALL_MS * paused.add(this).size, PAUSE_MAX_MS, this.remainingMs / 2));
     paused.delete(this);
   }
 

@@ -1,5 +1,5 @@
 // The public methods.
-import { checkNames, content, encoded, keyPath, keysPath, limitOf, queryOf, segment } from "./arguments.js";
+import { bytesOf, checkNames, content, encoded, keyPath, keysPath, limitOf, queryOf, segment } from "./arguments.js";
 import type { Advice, Conflict, ConflictsOptions, Question, SettleOptions, Settled } from "./ledger.js";
 import { conflicts, lookUp, settle } from "./ledger.js";
 import type { BatchOperation, BulkOptions, CallOptions, FindOptions, GetOptions, ListOptions, Paging, ReadOptions, Scalar, TextOptions, UpdateOptions } from "./options.js";
@@ -8,7 +8,7 @@ import { type KeyPairs, PAGE_SIZE, fetchPage, listed, read, readKey } from "./re
 import { type Credentials, type Options, Regions } from "./regions.js";
 import { optional, stream, total } from "./responses.js";
 import { type Change, type ChangesOptions, type Item, type Page, type Receipt, type Shown, type WriteOptions, changeOf } from "./shapes.js";
-import { type Chooser, type Updater, batchCall, idempotent, resolve, update, write } from "./writes.js";
+import { type Chooser, type Updater, batchCall, idempotent, resolve, resolveThrough, update, write } from "./writes.js";
 
 /** One store. */
 export class Client {
@@ -48,11 +48,11 @@ export class Client {
     return (await readKey<T>(this.#regions, collection, key, options))?.value;
   }
 
-  /** `value` is JSON or, for a Register, bytes of `mediaType`: an `ArrayBuffer` or a view of one. */
+  /** `value` is JSON or, for a Register, bytes of `mediaType`: an `ArrayBuffer` or a view of one. JSON is always stored as `application/json`. */
   async put(collection: string, key: string, value: unknown, options: WriteOptions & CallOptions & { mediaType?: string } = {}): Promise<Receipt> {
     checkNames(options, WRITE, "mediaType");
     const { mediaType, ...rest } = options;
-    return write(this.#regions, { method: "PUT", path: keyPath(collection, key), options: rest, ...content(value, mediaType) });
+    return write(this.#regions, { method: "PUT", path: keyPath(collection, key), options: rest, ...content(value, bytesOf(value) && mediaType) });
   }
 
   /** Changes these fields of a Document; `null` removes one. */
@@ -98,6 +98,7 @@ export class Client {
 
   /** Replaces a Register's siblings, if there are any, with `choose(siblings)`, and reads the key again. */
   async resolve<T = unknown>(collection: string, key: string, choose: Chooser<T>, options: UpdateOptions = {}): Promise<Item<T> | undefined> {
+    if (this.get !== originalGet || this.put !== originalPut) return resolveThrough(this, collection, key, choose, options);
     return resolve(this.#regions, collection, key, choose, options);
   }
 
@@ -135,7 +136,8 @@ export class Client {
   async *changes<T = unknown>(options: ChangesOptions & ReadOptions & Pick<Paging, "limit"> = {}): AsyncGenerator<Change<T>> {
     checkNames(options, CHANGES);
     const limit = limitOf(options.limit);
-    const query = queryOf({ ...options, since: options.since || null, collection: options.collection || null, limit: limit <= PAGE_SIZE ? limit : null });
+    const filters = { since: options.since || null, collection: options.collection || null, prefix: options.prefix || null };
+    const query = queryOf({ ...options, ...filters, limit: limit <= PAGE_SIZE ? limit : null });
     for await (const line of stream<Shown & Change>(this.#regions, { method: "GET", path: "/v1/changes", options, query }, limit)) yield changeOf<T>(line);
   }
 
@@ -165,3 +167,5 @@ export class Client {
     return JSON.parse((await this.#regions.send({ method: "GET", path: "/v1/advice", options, query: queryOf(options) })).text);
   }
 }
+
+const { get: originalGet, put: originalPut } = Client.prototype;

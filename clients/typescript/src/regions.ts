@@ -61,6 +61,8 @@ export class Regions {
   readonly #credentials: Credentials;
   readonly #sessionByRegion: (string | undefined)[];
   readonly #skipped: Skipped = new Map();
+  /** Longer pauses delay recovery, so only `withSession` enables them. */
+  readonly #spreadsRetries: boolean;
 
   static of(regions: readonly (string | readonly string[])[], options: Options): Regions {
     checkNames(options, "session", "onMove", "timeoutMs", "returnAfterMs", "fetch", "token", "user");
@@ -73,10 +75,11 @@ export class Regions {
     return new Regions({ servers, onMove, timeoutMs, fetch: send, paused: new Set() }, options.session, options);
   }
 
-  private constructor(pool: Pool, session: string | null | undefined, { token, user }: Credentials) {
+  private constructor(pool: Pool, session: string | null | undefined, { token, user }: Credentials, { spreadsRetries = false } = {}) {
     if (user != null && token == null) throw new TypeError("user is set without a password: pass the password as token");
     if (session && typeof session !== "string") throw new TypeError("session must be a string");
     this.pool = pool;
+    this.#spreadsRetries = spreadsRetries;
     this.#credentials = { token, user: user ?? undefined };
     this.session = session ?? undefined;
     this.#sessionByRegion = [this.session];
@@ -84,9 +87,9 @@ export class Regions {
 
   withSession(session: string | null | undefined, credentials: Credentials): Regions {
     checkNames(credentials, "token", "user");
-    if (Object.keys(credentials).length === 0) return new Regions(this.pool, session, this.#credentials);
+    if (Object.keys(credentials).length === 0) return new Regions(this.pool, session, this.#credentials, { spreadsRetries: true });
     if (!credentials.token) throw new TypeError("token is missing: omit token and user to use the client's own credentials");
-    return new Regions(this.pool, session, credentials);
+    return new Regions(this.pool, session, credentials, { spreadsRetries: true });
   }
 
   /** Retries until there is a response, a permanent error, or no time left. */
@@ -99,8 +102,7 @@ export class Regions {
     do {
       try {
         const answer = await this.#attempt(call, server, Math.max(backoff.remainingMs, 100), limits);
-        // The session stays with the server that has its latest write.
-        for (const [other, at] of skipped) if (other !== server && other.failedAt === NEVER) this.#skipped.set(other, at);
+        this.#stayAt(server, skipped);
         return answer;
       } catch (refusal) {
         if (!(refusal instanceof AtollError)) throw refusal;
@@ -111,8 +113,9 @@ export class Regions {
       if (!LATER.includes(error.reason)) skipped.set(server, performance.now());
       tried.add(server);
       server = this.pool.servers.choose(new Map([...this.#skipped, ...skipped]), call.repeat === "same region" ? unknownAt?.region : undefined);
-      if (tried.has(server)) await (error.reason === "HomeAway" ? backoff.pauseWithOthers(this.pool.paused) : backoff.pause());
+      if (tried.has(server)) await (this.#spreadsRetries && error.reason === "HomeAway" ? backoff.pauseWithOthers(this.pool.paused) : backoff.pause());
     } while (backoff.remainingMs > 0);
+    if (!isPassing(error)) this.#stayAt(server, skipped);
     if (unknownAt && !["WriteConcernTimeout", "OutcomeUnknown"].includes(error.reason)) {
       throw new AtollError("OutcomeUnknown", `${unknownAt.address} may have applied the write. Last error: ${error.message}`, {}, error);
     }
@@ -122,6 +125,11 @@ export class Regions {
   /** Makes this session prefer other servers. */
   skip(server: Server): void {
     this.#skipped.set(server, performance.now());
+  }
+
+  /** The session stays with the server that has its latest write, also after an error such as `WriteConcernTimeout`. */
+  #stayAt(server: Server, skipped: Skipped): void {
+    for (const [other, at] of skipped) if (other !== server && other.failedAt === NEVER) this.#skipped.set(other, at);
   }
 
   async #attempt(call: Call, server: Server, ms: number, limits: Limits): Promise<Answer> {

@@ -1,6 +1,7 @@
 // Writes, and the read-modify-write helpers.
 import { batchOperation, bytesOf, checkNames, encoded } from "./arguments.js";
 import { Backoff, type Call, Limits } from "./call.js";
+import type { Client } from "./client.js";
 import { AtollError } from "./errors.js";
 import { type BatchOperation, UPDATE, type UpdateOptions, WRITE } from "./options.js";
 import { etagOf, read } from "./reads.js";
@@ -49,11 +50,28 @@ export async function resolve<T>(regions: Regions, collection: string, key: stri
   const { limits, get, replace } = editor<T>(regions, collection, key, options);
   const item = await get();
   if (!item?.siblings.length) return item;
-  if (item.siblings.some(({ field }) => field !== undefined)) {
-    throw new AtollError("Siblings", `fields of ${JSON.stringify(key)} have concurrent versions: write each field with the item's context`);
-  }
-  await replace(item, await limits.race(choose(item.siblings)), { context: item.context });
+  await replace(item, await limits.race(choose(wholeSiblings(item))), { context: item.context });
   return get();
+}
+
+/** An override of `get` or `put` can rename keys or encrypt values, so it must not be bypassed. `put` accepts only a relative expiry. */
+export async function resolveThrough<T>(client: Client, collection: string, key: string, choose: Chooser<T>, options: UpdateOptions): Promise<Item<T> | undefined> {
+  checkNames(options, UPDATE);
+  const { consistency, writeConcern, expiresAfter, ...call } = options;
+  const get = () => (Object.keys(options).length > 0 ? client.get<T>(collection, key, { ...call, consistency }) : client.get<T>(collection, key));
+  const item = await get();
+  if (!item?.siblings.length) return item;
+  const value = await choose(wholeSiblings(item));
+  const kept = item.expiresAt ? `${Math.max(item.expiresAt.getTime() - Date.now(), 1)}ms` : "never";
+  await client.put(collection, key, value, { ...call, writeConcern, context: item.context, expiresAfter: expiresAfter ?? kept });
+  return get();
+}
+
+function wholeSiblings<T>(item: Item<T>): Sibling<T>[] {
+  if (item.siblings.some(({ field }) => field !== undefined)) {
+    throw new AtollError("Siblings", `fields of ${JSON.stringify(item.key)} have concurrent versions: write each field with the item's context`);
+  }
+  return item.siblings;
 }
 
 /** Reads and replaces one key under one deadline, keeping the key's media type and expiry. */

@@ -50,22 +50,31 @@ export default {
     assert.equal(await atoll("value", ["votes", key], { consistency: null }), 13);
     await atoll("put", ["pages", key, "free"]);
     const [{ etag }] = await atoll("items", ["pages"], { prefix: key, start: null, end: null, page: null, limit: null, reverse: null });
-    await rejects(atoll("put", ["pages", key, "sold"], { ifMatch: etag }), "InvalidArgument");
+    await rejects(atoll("put", ["pages", key, "sold"], { ifMatch: etag }), "InvalidHeader");
     await rejects(atoll("batch", [[{ collection: "pages", key, put: "sold", ifMatch: etag }]]), "InvalidArgument");
     assert.equal(await atoll("value", ["pages", key]), "free");
+  },
+
+  async "arguments that worked in 0.3.0 are accepted"({ atoll, open, key }) {
+    const createOnly = [{ collection: "pages", key, put: 1, ifMatch: null, ifNoneMatch: "*" }];
+    await atoll("batch", [createOnly]);
+    await rejects(atoll("batch", [createOnly]), "PreconditionFailed");
+    await atoll("put", ["pages", key, "<p>"], { mediaType: "text/html" });
+    assert.equal(await open([eu], { returnAfterMs: -1 })("value", ["pages", key]), "<p>");
+    assert.equal((await atoll("changes", [], { prefix: key, values: "true", follow: "" })).at(-1).item.value, "<p>");
   },
 
   async "an argument that cannot be obeyed is rejected"({ atoll, key }) {
     await atoll("put", ["pages", key, "kept"]);
     const calls = [
       ["put", ["pages", null, 1]],
-      ["put", ["pages", key, "<p>"], { mediaType: "text/html" }],
-      ["put", ["pages", key, 1], { context: null }],
+      ["create", ["pages", "<p>"], { mediaType: "text/html" }],
+      ["put", ["pages", key, 1], { context: null }, "InvalidToken"],
       ["put", ["pages", key, 1], { idempotencyKey: {} }],
       ["put", ["pages", key, 1], { idempotencyKey: false }],
       ["put", ["pages", key, 1], { idempotencyKey: "a\nb" }, "InvalidHeader"],
       ["put", ["pages", key, 1], { ifMatch: "" }, "InvalidHeader"],
-      ["put", ["pages", key, 1], { timeoutMs: -1 }],
+      ["put", ["pages", key, 1], { timeoutMs: -1 }, "Timeout"],
       ["put", ["pages", key, 1], { timeoutMs: 0 }, "Timeout"],
       ["put", ["pages", key, { nested: { bytes: [1] } }]],
       ["batch", [[{ collection: "pages", key, put: 1, if_match: "*" }]], {}, "InvalidValue"],

@@ -44,7 +44,7 @@ export default {
       await goesOn("put", ["pages", `${key}?`, "away"]);
       way.isDown = false;
       assert.equal(await waits("value", ["pages", key]), "waits");
-      await until("it is back", async () => (await goesOn("get", ["pages", `${key}!`])) !== null, 10);
+      await until("it is back", async () => (await goesOn("get", ["pages", `${key}!`])) !== null);
     });
     way.isDown = true;
     assert.equal(await waits("value", ["pages", key]), "waits");
@@ -55,12 +55,15 @@ export default {
 
   async "writes find the leader among a region's nodes, and stay there"({ open, key, t }) {
     const nodes = Object.values(three.servers);
-    const leading = await Promise.all(nodes.map(async (node) => (await (await fetch(`${node}/v1/status`)).json()).leads));
-    const leader = nodes[leading.indexOf(true)];
-    const ways = await Promise.all([...nodes.filter((node) => node !== leader), leader].map((node) => relay(t, node)));
-    const atoll = open([ways.map(({ address }) => address)]);
-    for (let n = 0; n < 6; n++) await atoll("put", ["pages", key, n]);
-    assert.deepEqual(ways.map(({ requests }) => requests), [1, 1, 4]);
+    // An election during an attempt changes the counts.
+    await until("the writes stay at the leader", async () => {
+      const leading = await Promise.all(nodes.map(async (node) => (await (await fetch(`${node}/v1/status`)).json()).leads));
+      const leader = nodes[leading.indexOf(true)];
+      const ways = await Promise.all([...nodes.filter((node) => node !== leader), leader].map((node) => relay(t, node)));
+      const atoll = open([ways.map(({ address }) => address)]);
+      for (let n = 0; n < 6; n++) await atoll("put", ["pages", key, n]);
+      assert.deepEqual(ways.map(({ requests }) => requests), [1, 1, 4]);
+    });
   },
 
   async "changes go on in another region, also before the first has come"({ open, key, t }) {
@@ -76,6 +79,16 @@ export default {
       await put(2);
     });
     assert.deepEqual(keys(await followed), [`${key}1`, `${key}2`]);
+  },
+
+  async "a session stays where its write missed the write concern"({ open, key, t }) {
+    const [first, second] = [await relay(t, eu), await relay(t, us)];
+    const atoll = open([first.address, second.address], { onMove: "continue", returnAfterMs: 600_000 });
+    first.intercept = () => "OutcomeUnknown";
+    second.intercept = ({ method }) => method === "PUT" && "WriteConcernTimeout";
+    await rejects(atoll("put", ["pages", key, 1]), "WriteConcernTimeout");
+    await atoll("get", ["pages", key]);
+    assert.equal(first.requests, 1);
   },
 
   async "a batch that generates a key is retried only in its region"({ open, t }) {

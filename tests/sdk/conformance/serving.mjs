@@ -14,7 +14,8 @@ export default {
     const [first, second] = [await relay(t, eu), await relay(t, us)];
     const atoll = open([first.address, second.address]);
     const read = () => reasonOf(atoll("get", ["pages", key], { timeoutMs: 100 }));
-    first.intercept = (request) => !isProbe(request) && "hold";
+    // The relay responds to probes itself, so that a slow node cannot fail one.
+    first.intercept = (request) => (isProbe(request) ? "NotFound" : "hold");
     await until("a write times out after it was sent", async () => (await reasonOf(atoll("put", ["pages", key, 1], { timeoutMs: 100 }))) === "OutcomeUnknown");
     assert.deepEqual([await read(), second.requests], ["Timeout", 0]);
     first.intercept = (request) => (isProbe(request) ? "NoLeader" : "hold");

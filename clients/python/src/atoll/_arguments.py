@@ -24,6 +24,7 @@ HEADERS = {
 }
 FLAGS = {"count", "deleted", "follow", "reverse", "siblings", "values", "versions"}
 HEADER_VALUE = re.compile(r"[ -~]{1,16384}")
+MISSING = "is None: take it from an item returned by `get` or `get_many`, or omit it to write unconditionally"
 
 
 def check_names(options: Mapping[str, Any], accepted: type) -> None:
@@ -31,11 +32,9 @@ def check_names(options: Mapping[str, Any], accepted: type) -> None:
         raise TypeError(f"unknown option {unknown[0]!r}: use one of {', '.join(accepted.__annotations__)}")
 
 
-def check_present(options: Mapping[str, Any], *names: str) -> None:
-    """Omitting one of these would overwrite data that the caller has not read."""
-    for name in names:
-        if name in options and options[name] is None:
-            raise TypeError(f"{name} is None: take it from an item returned by `get` or `get_many`, or omit it to write unconditionally")
+def rejection(reason: str, detail: str) -> AtollError:
+    """The error that the server would return."""
+    return AtollError(reason, detail, {"status": 401 if reason == "Unauthorized" else 400, "reason": reason, "detail": detail})
 
 
 def text(name: str, value: object) -> str:
@@ -53,12 +52,15 @@ def text(name: str, value: object) -> str:
 def header(name: str, value: object, reason: str = "InvalidHeader") -> str:
     """httpx reports an invalid header as a transport error, which would look like a failed server."""
     if not HEADER_VALUE.fullmatch(result := text(name, value).strip()):
-        raise AtollError(reason, f"{name} must consist of 1 to 16,384 printable ASCII characters")
+        raise rejection(reason, f"{name} must consist of 1 to 16,384 printable ASCII characters")
     return result
 
 
 def headers_of(options: Mapping[str, Any]) -> dict[str, str]:
-    check_present(options, "if_match", "context")
+    # Omitting one of these would overwrite data that the caller has not read.
+    for name, reason in (("if_match", "InvalidHeader"), ("context", "InvalidToken")):
+        if options.get(name, "") is None:
+            raise rejection(reason, f"{name} {MISSING}")
     return {HEADERS[name]: header(name, value) for name, value in options.items() if name in HEADERS and value is not None}
 
 
@@ -81,7 +83,7 @@ def query_of(options: Mapping[str, Any]) -> dict[str, str]:
 
 
 def flag(name: str, value: object) -> bool:
-    if value not in (True, False, None):
+    if value not in (True, False, None, "true", ""):
         raise TypeError(f"{name} must be True or False, not {value!r}")
     return bool(value)
 
@@ -93,9 +95,9 @@ def limit_of(limit: int | None) -> float:
 
 
 def seconds(name: str, value: object) -> float:
-    if isinstance(value, bool) or not isinstance(value, int | float) or not value >= 0:
-        raise ValueError(f"{name} must be a non-negative number of seconds, not {value!r}")
-    return value
+    if isinstance(value, bool) or not isinstance(value, int | float) or value != value:
+        raise ValueError(f"{name} must be a number of seconds, not {value!r}")
+    return max(value, 0)
 
 
 def encoded(value: Any) -> bytes:
@@ -112,7 +114,8 @@ def content(value: Any, media_type: str | None) -> tuple[bytes, str]:
 
 def batch_operation(operation: Mapping[str, Any]) -> dict[str, Any]:
     """The server rejects unknown members, but would read a null `ifMatch` as no condition."""
-    check_present(operation, "ifMatch")
+    if operation.get("ifMatch", "") is None and operation.get("ifNoneMatch") is None:
+        raise TypeError(f"ifMatch {MISSING}")
     result = {**operation}
     if isinstance(result.get("put"), BINARY) and "putBase64" not in result:
         result["putBase64"] = base64.b64encode(bytes(result.pop("put"))).decode()

@@ -1,34 +1,44 @@
 """The blocking client."""
 
 import functools
+import inspect
 import sys
+import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, ParamSpec, Self, TypeAlias, TypeVar, Unpack
 
 import httpx
 
 from . import _ledger, _reads, _writes
+from ._arguments import check_names
 from ._base import BaseClient
 from ._io import BlockingIo, finish
+from ._options import ReadOptions, UpdateOptions, WriteCallOptions
 from ._regions import Regions
+from ._shapes import Item, Sibling
 
 P = ParamSpec("P")
 T = TypeVar("T")
+# A call must match both members, and an override only one. A new option therefore does not invalidate existing subclasses.
+Method: TypeAlias = Callable[Concatenate[Any, P], T] | Callable[..., T]
 
 
-def method(operation: Callable[Concatenate[Regions, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], T]:
+def method(operation: Callable[Concatenate[Regions, P], Awaitable[T]]) -> Method[P, T]:
+    return blocking(operation, finish)
+
+
+def iterator(operation: Callable[Concatenate[Regions, P], AsyncGenerator[T, None]]) -> Method[P, Iterator[T]]:
+    return blocking(operation, iterate)
+
+
+def blocking(operation: Callable[..., Any], run: Callable[[Any], Any]) -> Callable[..., Any]:
     @functools.wraps(operation)
-    def call(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return finish(operation(self._regions, *args, **kwargs))
+    def call(self: "Client", /, *args: Any, **kwargs: Any) -> Any:
+        return run(operation(self._regions, *args, **kwargs))
 
-    return call
-
-
-def iterator(operation: Callable[Concatenate[Regions, P], AsyncGenerator[T, None]]) -> Callable[Concatenate[Any, P], Iterator[T]]:
-    @functools.wraps(operation)
-    def call(self: "Client", /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
-        return iterate(operation(self._regions, *args, **kwargs))
-
+    # `Mock(spec=Client)` follows `__wrapped__`, and would make the method asynchronous.
+    del call.__wrapped__
+    vars(call)["__signature__"] = inspect.signature(operation)
     return call
 
 
@@ -47,6 +57,10 @@ def iterate(source: AsyncGenerator[T, None]) -> Iterator[T]:
             yield item
     finally:
         finish(source.aclose())
+
+
+def overridable(function: Callable[Concatenate[Any, P], T]) -> Method[P, T]:
+    return function
 
 
 class Client(BaseClient[httpx.Client]):
@@ -81,10 +95,29 @@ class Client(BaseClient[httpx.Client]):
     delete_prefix = method(_writes.delete_prefix)
     batch = method(_writes.batch)
     update = method(_writes.update)
-    resolve = method(_writes.resolve)
 
     conflicts = iterator(_ledger.conflicts)
     conflict = method(_ledger.conflict)
     question = method(_ledger.question)
     settle = method(_ledger.settle)
     advice = method(_ledger.advice)
+
+    @overridable
+    def resolve(self, collection: str, key: str, choose: Callable[[list[Sibling]], Any], **options: Unpack[UpdateOptions]) -> Item | None:
+        """Replaces a Register's siblings, if there are any, with `choose(siblings)`, and reads the key again."""
+        if all(getattr(getattr(self, name), "__func__", None) is original for name, original in ORIGINALS.items()):
+            return finish(_writes.resolve(self._regions, collection, key, choose, **options))
+        # An override can rename keys or encrypt values, so it must not be bypassed. `put` accepts only a relative expiry.
+        check_names(options, UpdateOptions)
+        reading, writing = _writes.only(options, ReadOptions), _writes.only(options, WriteCallOptions)
+        item = self.get(collection, key, **reading)
+        if item is None or not item.siblings:
+            return item
+        value = choose(_writes.whole_siblings(item))
+        if writing.get("expires_after") is None:
+            writing["expires_after"] = f"{max(int(1000 * (item.expires_at.timestamp() - time.time())), 1)}ms" if item.expires_at else "never"
+        self.put(collection, key, value, context=item.context or "", **writing)
+        return self.get(collection, key, **reading)
+
+
+ORIGINALS = {"get": Client.get, "put": Client.put}

@@ -8,7 +8,8 @@ import inspect
 import math
 import ssl
 import time
-from collections.abc import AsyncGenerator, Awaitable, Coroutine
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
+from contextlib import suppress
 from typing import Any, TypeVar, cast
 
 import httpx
@@ -17,10 +18,12 @@ from ._call import Call, Limits, timed_out
 from ._threads import Threads
 
 T = TypeVar("T")
+Probe = Callable[[], Coroutine[Any, Any, None]]
 
 # With a connection limit, writes that wait for another region would block all other calls. httpx also scans a whole pool for each
 # request, so calls that may wait are kept apart from reads.
 POOL = httpx.Limits(max_connections=None, max_keepalive_connections=32)
+PROBE_DELAY_SECONDS = 0.1
 
 
 class BlockingIo:
@@ -63,8 +66,10 @@ class BlockingIo:
             raise TypeError("Client cannot await a callback: use AsyncClient")
         return value
 
-    def spawn(self, probe: Coroutine[Any, Any, None]) -> None:
-        self._threads.start(lambda: finish(probe))
+    def spawn(self, probe: Probe) -> None:
+        # No thread can start at interpreter shutdown or at a process limit. The call itself does not need one.
+        with suppress(RuntimeError):
+            self._threads.start(lambda: finish(probe()))
 
     async def close(self) -> None:
         if self._owns_http:
@@ -80,6 +85,7 @@ class AsyncIo:
         verify = trust if http else httpx.create_ssl_context(verify=trust)
         self._reads, self._waits = (http or httpx.AsyncClient(verify=verify, limits=POOL) for _ in range(2))
         self._probes: set[asyncio.Task[None]] = set()
+        self._is_closed = False
 
     async def send(self, call: Call, address: str, headers: dict[str, str], timeout: httpx.Timeout, limits: Limits) -> httpx.Response:
         if limits.cancel:
@@ -117,12 +123,19 @@ class AsyncIo:
                 raise timed_out() from None
             raise
 
-    def spawn(self, probe: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(probe, name="atoll-probe")
+    def spawn(self, probe: Probe) -> None:
+        # A loop that is shutting down cancels its calls. It then discards timers, but would leave a new task pending.
+        asyncio.get_running_loop().call_later(PROBE_DELAY_SECONDS, self._start, probe)
+
+    def _start(self, probe: Probe) -> None:
+        if self._is_closed:
+            return
+        task = asyncio.create_task(probe(), name="atoll-probe")
         self._probes.add(task)
         task.add_done_callback(self._probes.discard)
 
     async def close(self) -> None:
+        self._is_closed = True
         for task in self._probes:
             task.cancel()
         await asyncio.gather(*self._probes, return_exceptions=True)

@@ -90,7 +90,7 @@ async def changes(
 ) -> AsyncGenerator[Change, None]:
     """Iterates over the changes after a cursor, a session or `now`. After a lost connection, changes can repeat but are never missed."""
     check_names(options, ReadOptions)
-    query = query_of({"since": since or None, "collection": collection or None, "prefix": prefix, "values": values, "follow": follow})
+    query = query_of({"since": since or None, "collection": collection or None, "prefix": prefix or None, "values": values, "follow": follow})
     if limit_of(limit) <= PAGE_SIZE:
         query["limit"] = str(limit)
     async with aclosing(stream(regions, Call("GET", "/v1/changes", options, query, streams=True), limit_of(limit))) as lines:

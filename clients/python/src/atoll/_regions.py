@@ -18,7 +18,7 @@ from ._arguments import check_names, header, seconds
 from ._call import Call, Limits
 from ._credentials import authorization
 from ._errors import AtollError
-from ._io import Io
+from ._io import AsyncIo, Io
 from ._servers import NEVER, Server, Servers, Skipped
 from ._session import merged
 
@@ -42,6 +42,7 @@ ANSWER_SECONDS = 12.0
 # A stream that has nothing to say sends an empty line every 20 s.
 SILENCE_SECONDS = 45.0
 # Hundreds of calls that each retry every second would occupy the process, so pauses grow with the number of paused calls.
+# This delays recovery, so it applies only to `AsyncClient` and `with_session`.
 PAUSE_PER_CALL_SECONDS = 0.05
 PAUSE_MAX_SECONDS = 8.0
 PROBE_SECONDS = 3.0
@@ -87,7 +88,7 @@ class Backoff:
         """For an outage of another region, which can hold up many calls while this region serves the rest."""
         self._pool.paused.add(self)
         try:
-            await self.pause(min(PAUSE_PER_CALL_SECONDS * len(self._pool.paused), PAUSE_MAX_SECONDS))
+            await self.pause(min(PAUSE_PER_CALL_SECONDS * len(self._pool.paused), PAUSE_MAX_SECONDS, self.remaining / 2))
         finally:
             self._pool.paused.discard(self)
 
@@ -97,23 +98,24 @@ class Backoff:
 
 
 class Regions:
-    def __init__(self, pool: Pool, session: str | None, token: Token | None, user: str | None) -> None:
+    def __init__(self, pool: Pool, session: str | None, token: Token | None, user: str | None, *, spreads_retries: bool = False) -> None:
         if user is not None and token is None:
             raise ValueError("user is set without a password: pass the password as token")
         if not isinstance(session, str | None):
             raise TypeError("session must be a string")
         self.pool, self.session, self._token, self._user = pool, session, token, user
         self._session_by_region = {0: session} if session else {}
+        self._spreads_retries = spreads_retries or isinstance(pool.io, AsyncIo)
         self._skipped: Skipped = {}
         self._lock = threading.Lock()
 
     def with_session(self, session: str | None, credentials: Credentials) -> "Regions":
         check_names(credentials, Credentials)
         if not credentials:
-            return Regions(self.pool, session, self._token, self._user)
+            return Regions(self.pool, session, self._token, self._user, spreads_retries=True)
         if not credentials.get("token"):
             raise TypeError("token is missing: omit token and user to use the client's own credentials")
-        return Regions(self.pool, session, credentials["token"], credentials.get("user"))
+        return Regions(self.pool, session, credentials["token"], credentials.get("user"), spreads_retries=True)
 
     async def send(self, call: Call, limits: Limits | None = None) -> httpx.Response:
         return (await self.route(call, limits or Limits.of(call.options)))[0]
@@ -131,8 +133,7 @@ class Regions:
             except AtollError as rejection:
                 error = rejection
             else:
-                # The session stays with the server that has its latest write.
-                self._skipped.update({other: at for other, at in skipped.items() if other is not server and other.failed_at == NEVER})
+                self._stay_at(server, skipped)
                 return response, server
             if call.writes and error.reason in UNKNOWN:
                 unknown_at = server
@@ -143,9 +144,11 @@ class Regions:
             tried.add(server)
             server = self.pool.servers.choose(self._skipped | skipped, unknown_at.region if unknown_at and call.repeat == "same region" else None)
             if server in tried:
-                await (backoff.pause_with_others() if error.reason == "HomeAway" else backoff.pause())
+                await (backoff.pause_with_others() if self._spreads_retries and error.reason == "HomeAway" else backoff.pause())
             if not backoff.remaining:
                 break
+        if error.reason not in TEMPORARY:
+            self._stay_at(server, skipped)
         if unknown_at and error.reason not in ("WriteConcernTimeout", "OutcomeUnknown"):
             raise AtollError("OutcomeUnknown", f"{unknown_at.address} may have applied the write. Last error: {error}") from error
         raise error
@@ -153,6 +156,10 @@ class Regions:
     def skip(self, server: Server) -> None:
         """Makes this session prefer other servers."""
         self._skipped[server] = time.monotonic()
+
+    def _stay_at(self, server: Server, skipped: Skipped) -> None:
+        """The session stays with the server that has its latest write, also after an error such as `WriteConcernTimeout`."""
+        self._skipped.update({other: at for other, at in skipped.items() if other is not server and other.failed_at == NEVER})
 
     async def _attempt(self, call: Call, server: Server, seconds: float, limits: Limits) -> httpx.Response:
         credentials = await self._authorization(limits)
@@ -227,7 +234,7 @@ class Regions:
     def _start_probe(self, server: Server, credentials: dict[str, str]) -> None:
         headers = self._headers(PROBE, server, PROBE_SECONDS) | credentials
         if self.pool.servers.reserve_probe(server, time.monotonic(), ANSWER_SECONDS):
-            self.pool.io.spawn(self._probe(server, headers))
+            self.pool.io.spawn(lambda: self._probe(server, headers))
 
     async def _probe(self, server: Server, headers: dict[str, str]) -> None:
         try:

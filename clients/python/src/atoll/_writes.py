@@ -18,8 +18,8 @@ from ._shapes import Item, Operation, Receipt, Sibling
 async def put(
     regions: Regions, /, collection: str, key: str, value: Any, *, media_type: str | None = None, **options: Unpack[WriteCallOptions]
 ) -> Receipt:
-    """`value` is JSON, or bytes of `media_type` for a Register."""
-    body, media_type = content(value, media_type)
+    """`value` is JSON, or bytes of `media_type` for a Register. JSON is always stored as `application/json`."""
+    body, media_type = content(value, media_type if isinstance(value, BINARY) else None)
     return await write(regions, Call("PUT", key_path(collection, key), options, body=body, media_type=media_type))
 
 
@@ -89,12 +89,16 @@ async def resolve(
     (item,) = await read(regions, [(collection, key)], only(options, ReadOptions), limits)
     if item is None or not item.siblings:
         return item
-    if any(sibling.field is not None for sibling in item.siblings):
-        raise AtollError("Siblings", f"fields of {key!r} have concurrent versions: write each field with the item's context")
-    value = await regions.pool.io.result(choose(item.siblings), limits)
+    value = await regions.pool.io.result(choose(whole_siblings(item)), limits)
     operation = {"collection": collection, "key": key, **replacement(item, value, options), "context": item.context}
     await write(regions, batch_call([operation], only(options, WriteCallOptions)), limits)
     return (await read(regions, [(collection, key)], only(options, ReadOptions), limits))[0]
+
+
+def whole_siblings(item: Item) -> list[Sibling]:
+    if any(sibling.field is not None for sibling in item.siblings):
+        raise AtollError("Siblings", f"fields of {item.key!r} have concurrent versions: write each field with the item's context")
+    return item.siblings
 
 
 def replacement(item: Item | None, value: Any, options: UpdateOptions) -> dict[str, Any]:
