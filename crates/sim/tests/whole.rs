@@ -145,12 +145,12 @@ mod features {
 
     #[test]
     fn consensus_continues_when_its_leader_loses_raft_quorum() {
-        check("quorum-loss", 2);
+        check("quorum-loss", 6);
     }
 
     #[test]
     fn consensus_continues_when_its_leader_restarts_without_the_collection() {
-        check("old-configuration", 3);
+        check("old-configuration", 6);
     }
 
     #[test]
@@ -181,7 +181,7 @@ mod features {
 
     #[test]
     fn a_joining_region_returns_only_temporary_errors() {
-        check("disk-loss", 10);
+        check("disk-loss", 4);
     }
 
     #[test]

@@ -252,7 +252,7 @@ impl Client<'_> {
         if world.one_in(8) {
             request = request.header(header::WRITE_CONCERN, world.pick(["majority", "all"]));
         }
-        let (mut may_be_applied, mut has_moved) = (false, false);
+        let (mut may_be_applied, mut is_repeated, mut has_moved) = (false, false, false);
         for _ in 0..if retries { ATTEMPTS } else { 1 } {
             let response = request.send(world, region).await;
             self.check_error(collection, &operation, region, &response);
@@ -274,6 +274,7 @@ impl Client<'_> {
                 break;
             }
             world.report.borrow_mut().retries += 1;
+            is_repeated = may_be_applied;
             sleep_ms(world.between(10, 200)).await;
             if retries_elsewhere || !may_be_applied {
                 let next = world.pick(world.store.regions());
@@ -294,7 +295,13 @@ impl Client<'_> {
             || !retries
             || !has_moved && collection.fixed_placement() == Some(Placement::Anywhere);
         if let Some(end) = &mut operation.completion {
-            end.dot = end.dot.filter(|_| has_one_copy);
+            if !has_one_copy {
+                end.dot = None;
+                if is_repeated {
+                    // Another copy may have seen more than the one that was acknowledged.
+                    end.vector.merge(&world.store.ever_applied());
+                }
+            }
             if has_moved {
                 world.cover(Feature::RetryInAnotherRegion);
             }

@@ -51,6 +51,7 @@ pub(super) struct Collection {
     pub(super) number: usize,
     pub(super) kind: Kind,
     pub(super) placement: Placement,
+    /// The collection's `expiresAfter`. For `Mixed`, clients set this TTL with every write.
     pub(super) ttl_ms: Option<u64>,
     pub(super) is_unique: bool,
     pub(super) keeps_siblings: bool,
@@ -179,7 +180,9 @@ impl Collection {
             ("min", (self.kind == Kind::Stock).then(|| json!(0))),
             (
                 "expiresAfter",
-                self.ttl_ms.map(|ms| json!(format!("{ms}ms"))),
+                self.ttl_ms
+                    .filter(|_| !self.kind.is_mixed())
+                    .map(|ms| json!(format!("{ms}ms"))),
             ),
             ("fields", (self.kind == Kind::Document).then_some(index)),
             (

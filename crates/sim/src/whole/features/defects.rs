@@ -37,6 +37,10 @@ pub enum Defect {
     DelayAsClockSkew,
     /// A consensus leader behind a slow link blocks the healthy regions
     SlowLeader,
+    /// `doctor` has no finding while requests time out behind a slow link
+    UndiagnosedSlowLink,
+    /// A Redis write to a Counter, Set or Map does not restart the collection's `expiresAfter`
+    RedisDoesNotRenew,
     /// Concurrent fractional increments in Redis overwrite each other
     FractionalIncrements,
     /// The expiry of a Redis key affects a later key of the same name
@@ -77,25 +81,27 @@ impl Defect {
             ..plain(Kind::Document)
         };
         match self {
-            Defect::RetryThenDelete => (1, Fault::Partition, deleting(Kind::Set)),
-            Defect::RetryAcrossDrop => (1, Fault::Partition, truncated(Kind::Counter)),
-            Defect::RetriedDrop => (1, Fault::Partition, truncated(Kind::Set)),
-            Defect::RetriedStockReset => (1, Fault::Partition, plain(Kind::Stock)),
-            Defect::ExpiryWithWrongClock => (1, Fault::WrongClock, expiring(Kind::Set, 600_000)),
-            Defect::MajorityDrop => (1, Fault::Partition, majority(truncated(Kind::Set))),
-            Defect::OutdatedRules => (1, Fault::OldConfiguration, majority(unique)),
-            Defect::ExpiredUniqueValue => (1, Fault::Partition, unique),
-            Defect::RestockWithoutFirstRegion => (1, Fault::Partition, plain(Kind::Stock)),
-            Defect::CompetingOrders => (1, Fault::Partition, plain(Kind::Stock)),
-            Defect::DelayAsClockSkew => (1, Fault::SlowLink, plain(Kind::Register)),
-            Defect::SlowLeader => (1, Fault::SlowLink, majority(plain(Kind::Register))),
-            Defect::FractionalIncrements => (1, Fault::Partition, plain(Kind::RedisCounter)),
-            Defect::RedisKeyLifetimes => (1, Fault::Partition, expiring(Kind::RedisSet, 2000)),
+            Defect::RetryThenDelete => (3, Fault::Partition, deleting(Kind::Set)),
+            Defect::RetryAcrossDrop => (3, Fault::Partition, truncated(Kind::Counter)),
+            Defect::RetriedDrop => (3, Fault::Partition, truncated(Kind::Set)),
+            Defect::RetriedStockReset => (3, Fault::Partition, plain(Kind::Stock)),
+            Defect::ExpiryWithWrongClock => (3, Fault::WrongClock, expiring(Kind::Set, 600_000)),
+            Defect::MajorityDrop => (3, Fault::Partition, majority(truncated(Kind::Set))),
+            Defect::OutdatedRules => (3, Fault::OldConfiguration, majority(unique)),
+            Defect::ExpiredUniqueValue => (3, Fault::Partition, unique),
+            Defect::RestockWithoutFirstRegion => (3, Fault::Partition, plain(Kind::Stock)),
+            Defect::CompetingOrders => (3, Fault::Partition, plain(Kind::Stock)),
+            Defect::DelayAsClockSkew => (3, Fault::SlowLink, plain(Kind::Register)),
+            Defect::SlowLeader => (3, Fault::SlowLink, majority(plain(Kind::Register))),
+            Defect::UndiagnosedSlowLink => (3, Fault::SlowLink, plain(Kind::Register)),
+            Defect::RedisDoesNotRenew => (3, Fault::Partition, expiring(Kind::Counter, 2000)),
+            Defect::FractionalIncrements => (3, Fault::Partition, plain(Kind::RedisCounter)),
+            Defect::RedisKeyLifetimes => (3, Fault::Partition, expiring(Kind::RedisSet, 2000)),
             Defect::ScriptOnStaleCopy => {
-                (1, Fault::Partition, majority(deleting(Kind::RedisString)))
+                (3, Fault::Partition, majority(deleting(Kind::RedisString)))
             }
-            Defect::LosingDeleteInFeed => (1, Fault::Partition, deleting(Kind::Register)),
-            Defect::DeletedFieldReturns => (1, Fault::Partition, deleting(Kind::Document)),
+            Defect::LosingDeleteInFeed => (3, Fault::Partition, deleting(Kind::Register)),
+            Defect::DeletedFieldReturns => (3, Fault::Partition, deleting(Kind::Document)),
         }
     }
 

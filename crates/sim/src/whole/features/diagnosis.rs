@@ -5,6 +5,7 @@ use atoll_api::http::{Finding, Overview, RegionOverview};
 use atoll_core::VersionVector;
 use serde_json::json;
 
+use super::defects::Defect;
 use super::faults::Fault;
 use super::host::Syncs;
 use super::http::{Request, Response};
@@ -77,11 +78,17 @@ async fn check_findings(world: &World, failing: Option<String>) -> Checked {
     )?;
     let symptom = match fault {
         Fault::HungDisk | Fault::HungLeaderDisk => Some("a disk in eu hangs".into()),
+        Fault::SlowLink if !world.plan.allows(Defect::UndiagnosedSlowLink) => None,
         _ => failing.filter(|_| world.store.regions().contains(&EU)),
     };
     if let Some(symptom) = symptom {
+        // The subject of this finding is a collection, and its evidence lists the regions by definition.
+        let differing = findings
+            .iter()
+            .filter(|one| fault == Fault::OldConfiguration && one.name == "CollectionsDiffer");
         let mut words = headlines
             .iter()
+            .chain(differing.flat_map(|one| &one.evidence))
             .flat_map(|line| line.split(|c: char| !c.is_alphabetic()));
         ensure(
             words.any(|word| word == "eu"),

@@ -158,10 +158,11 @@ async fn begin(world: &World) -> Checked {
         Fault::OneWayPartition => network.set(world.pick([(EU, US), (US, EU)]), cut),
         Fault::SlowLink => congest(world).await,
         Fault::QuorumLoss => {
-            let survivor = if world.one_in(2) {
-                store.leader(EU)
-            } else {
+            // A surviving leader keeps its links open, which is the harder case.
+            let survivor = if world.one_in(4) {
                 world.pick(store.hosts_in(EU))
+            } else {
+                store.leader(EU)
             };
             store
                 .hosts_in(EU)
@@ -276,7 +277,8 @@ async fn crash_repeatedly(world: &World, cut: Condition) {
 /// Writes faster than the links transmit, so that their queues grow to several seconds.
 async fn congest(world: &World) {
     let slow = Condition::Slow { bytes_per_ms: 32 };
-    let is_incoming = world.plan.allows(Defect::DelayAsClockSkew) && world.one_in(2);
+    let is_incoming = world.plan.provokes(Defect::DelayAsClockSkew)
+        || world.plan.allows(Defect::DelayAsClockSkew) && world.one_in(2);
     for other in [US, AP] {
         world.store.network.set(
             if is_incoming {
@@ -304,7 +306,9 @@ async fn congest(world: &World) {
 
 fn old_definitions(world: &World) -> Vec<Value> {
     let mut definitions = world.store.definitions.borrow().clone();
-    if world.plan.allows(Defect::OutdatedRules) && world.one_in(2) {
+    if world.plan.provokes(Defect::OutdatedRules)
+        || world.plan.allows(Defect::OutdatedRules) && world.one_in(2)
+    {
         for definition in definitions.iter_mut().filter_map(Value::as_object_mut) {
             definition.remove("fields");
         }

@@ -93,16 +93,18 @@ impl Probes {
         {
             let is_required =
                 healthy.contains(&region) && (probe != Probe::Home(EU) || healthy.contains(&EU));
+            let timeout_ms = match probe {
+                // With the default timeout, a request that is merely slow does not count as failing.
+                _ if !is_required => 5000,
+                // A sale asks the other regions one after the other.
+                Probe::Escrow => 3000,
+                Probe::Local | Probe::Majority | Probe::Home(_) => 1000,
+            };
             let (world, failing) = (Rc::clone(world), Rc::clone(&probes.failing));
             probes.tasks.spawn_local(async move {
                 loop {
-                    let checked = complete(
-                        &world,
-                        region,
-                        probe.request(&world, region),
-                        probe.invariant(),
-                    )
-                    .await;
+                    let request = probe.request(&world, region).timeout_ms(timeout_ms);
+                    let checked = complete(&world, region, request, probe.invariant()).await;
                     match &checked {
                         Ok(()) => failing.borrow_mut().remove(&(region, probe)),
                         Err(violation) => failing
@@ -143,12 +145,6 @@ pub(super) async fn complete(
         now_ms() + BOUND_MS,
         Vec::from_iter(world.store.hosts_in(region)),
     );
-    // A sale asks the other regions one after the other.
-    let request = request.timeout_ms(if invariant == Probe::Escrow.invariant() {
-        3000
-    } else {
-        1000
-    });
     for host in hosts.iter().cycle().skip(world.pick(0..hosts.len())) {
         let response = request.send_to(world, host).await;
         ensure(now_ms() <= deadline_ms, invariant, || {
@@ -232,15 +228,16 @@ pub(super) async fn check_orders_during_fault(world: &World) -> Checked {
         complete(world, US, reserve("second"), "majority-liveness").await?;
     }
     if applies(Defect::RetriedStockReset) {
-        let reset = adjust("reset", &json!({"reset": true, "increment": 100})).idempotent(world);
-        adjust("reset", &json!({"increment": 60}))
-            .require(world, US)
-            .await?;
-        reset.require(world, US).await?;
-        reset.require(world, EU).await?;
-        adjust("reset", &json!({"decrement": 30}))
-            .send(world, EU)
-            .await;
+        // The two sides see different values, because of the probe's sale.
+        let reset =
+            adjust("probe", &json!({"reset": true, "increment": 3 * SHARE + 1})).idempotent(world);
+        for region in [EU, US] {
+            reset.send(world, region).await;
+            sleep_ms(1000).await;
+            adjust("probe", &json!({"decrement": SHARE}))
+                .send(world, region)
+                .await;
+        }
     }
     Ok(())
 }
@@ -253,31 +250,35 @@ pub(super) async fn check_recovered(world: &World) -> Checked {
             probe.request(world, region).require(world, region).await?;
         }
     }
-    if world.plan.fault == Fault::Partition && world.plan.allows(Defect::RetriedStockReset) {
-        let stock = Request::get(&key_path("stock", "reset"))
-            .require(world, US)
-            .await?
-            .json();
-        ensure(stock == 70 || stock == 100, "stock-adds-up", || {
-            format!("the stock was set to 100 once, at most 30 were sold, and {stock} remain")
-        })?;
-    }
+    let stock = Request::get(&key_path("stock", "probe"))
+        .require(world, US)
+        .await?
+        .json();
+    ensure(stock.is_u64(), "never-below-zero", || {
+        format!("the probed stock is {stock}")
+    })?;
     if world.plan.fault == Fault::Partition && world.plan.allows(Defect::CompetingOrders) {
-        adjust("last", &json!({"increment": 9}))
-            .require(world, US)
-            .await?;
-        world.settle().await?;
-        let order = adjust("last", &json!({"decrement": 7})).timeout_ms(2000);
-        let (eu, us, ap) = tokio::join!(
-            order.retry(world, EU),
-            order.retry(world, US),
-            order.retry(world, AP)
-        );
-        ensure(
-            eu.is_success() || us.is_success() || ap.is_success(),
-            "escrow-liveness",
-            || format!("9 are in stock, and three orders of 7 all failed: {us}"),
-        )?;
+        for round in 0..30 {
+            check_competing_orders(world, &format!("show-{round}")).await?;
+        }
     }
     Ok(())
+}
+
+async fn check_competing_orders(world: &World, key: &str) -> Checked {
+    adjust(key, &json!({"increment": 9}))
+        .require(world, US)
+        .await?;
+    world.settle().await?;
+    let order = adjust(key, &json!({"decrement": 7})).timeout_ms(1000);
+    let (eu, us, ap) = tokio::join!(
+        order.retry(world, EU),
+        order.retry(world, US),
+        order.retry(world, AP)
+    );
+    ensure(
+        eu.is_success() || us.is_success() || ap.is_success(),
+        "escrow-liveness",
+        || format!("9 are in stock, and three orders of 7 all failed: {us}"),
+    )
 }

@@ -142,7 +142,8 @@ async fn script(world: &Rc<World>) -> Checked {
         administrator::change_collections(world, backup_ms)
     );
     injected?;
-    sleep_ms(2000).await;
+    // Later writes exercise the recovery, but can also overwrite a wrong merge before anyone reads it.
+    sleep_ms(world.pick([0, 2000])).await;
     workload.stop().await;
 
     administrator::finish_declarations(world).await?;

@@ -58,7 +58,9 @@ impl Plan {
             audit: in_turn(seed),
             collections: Vec::new(),
         };
-        if fault == Fault::SlowLink && !plan.allows(Defect::SlowLeader) {
+        if fault == Fault::SlowLink && !plan.allows(Defect::SlowLeader)
+            || plan.provokes(Defect::RetriedStockReset)
+        {
             plan.first_region = US;
         }
         for number in 0..COLLECTIONS {
@@ -75,7 +77,18 @@ impl Plan {
     }
 
     pub(super) fn allows(&self, defect: Defect) -> bool {
-        self.defect == Some(defect) || FIXED.contains(&defect)
+        self.provokes(defect) || FIXED.contains(&defect)
+    }
+
+    pub(super) fn provokes(&self, defect: Defect) -> bool {
+        self.defect == Some(defect)
+    }
+
+    pub(super) fn writes_with_redis(&self, collection: &Collection) -> bool {
+        collection.ttl_ms.is_none()
+            || collection.kind.is_mixed()
+            || collection.kind.is_single_valued()
+            || self.allows(Defect::RedisDoesNotRenew)
     }
 
     fn without_defects(&self, mut collection: Collection) -> Collection {

@@ -48,16 +48,22 @@ impl<'a> Connection<'a> {
         Some(connection)
     }
 
-    /// Sends an inline command.
+    /// Sends inline commands that are separated by `; `. Returns the first failure, or the last reply.
     pub(super) async fn call(&mut self, command: &str) -> Reply {
-        let reply = match self
-            .stream
-            .write_all(format!("{command}\r\n").as_bytes())
-            .await
-        {
-            Ok(()) => self.receive().await,
-            Err(_) => Reply::Lost,
-        };
+        let mut reply = Reply::Lost;
+        for line in command.split("; ") {
+            reply = match self
+                .stream
+                .write_all(format!("{line}\r\n").as_bytes())
+                .await
+            {
+                Ok(()) => self.receive().await,
+                Err(_) => Reply::Lost,
+            };
+            if !matches!(reply, Reply::Value(_)) {
+                break;
+            }
+        }
         self.world.report.borrow_mut().operations += 1;
         self.world
             .log(&format!("{}: {command} -> {reply:?}", self.host));

@@ -40,6 +40,7 @@ pub(super) fn http_write(
                 Kind::Counter => ops(json!({"increment": 1_u64 << item})),
                 Kind::Set => ops(json!({"add": [value]})),
                 Kind::Map => ops(json!({"put": {value: "x"}})),
+                Kind::RedisString if collection.ttl_ms.is_some() => return None,
                 Kind::RedisString => Request::put(&path, &json!({"string": value})),
                 Kind::Revisions => Request::put(
                     &format!("/couch/{name}/{key_name}/{value}"),
@@ -101,8 +102,13 @@ pub(super) fn redis_command(
     if !kind.supports_redis() || collection.keeps_siblings && matches!(action, Action::Read(_)) {
         return None;
     }
+    if matches!(action, Action::Write(_) | Action::Create(_))
+        && !world.plan.writes_with_redis(collection)
+    {
+        return None;
+    }
     let is_set = matches!(kind, Kind::Set | Kind::RedisSet);
-    Some(match *action {
+    let command = match *action {
         Action::Write(item)
             if kind == Kind::RedisCounter && world.plan.allows(Defect::FractionalIncrements) =>
         {
@@ -133,7 +139,16 @@ pub(super) fn redis_command(
         | Action::Restore { .. }
         | Action::AdjustStock(_)
         | Action::ReadStock(_) => return None,
-    })
+    };
+    Some(
+        match (action, collection.ttl_ms.filter(|_| kind.is_mixed())) {
+            (Action::Write(_) | Action::Create(_), Some(ms)) if kind == Kind::RedisString => {
+                format!("{command} PX {ms}")
+            }
+            (Action::Write(_), Some(ms)) => format!("MULTI; {command}; PEXPIRE {name} {ms}; EXEC"),
+            _ => command,
+        },
+    )
 }
 
 /// What a successful read has returned. The body of an absent key is empty.

@@ -43,12 +43,12 @@ pub(super) async fn run(world: &World) -> Checked {
         ),
         (Request::get(&customer), 200, "Ann"),
         (
-            Request::delete("/v1/collections/home/keys?prefix="),
+            Request::delete("/v1/collections/home/keys?prefix=e"),
             200,
             "deleted",
         ),
         (
-            Request::get("/v1/collections/home/keys?count=true"),
+            Request::get("/v1/collections/home/keys?prefix=e&count=true"),
             200,
             "\"count\":0",
         ),

@@ -7,7 +7,7 @@ use atoll_store::records::slot_key;
 use serde_json::{Value, json};
 
 use super::super::http::{Request, key_path};
-use super::super::world::{Checked, World, ensure};
+use super::super::world::{Checked, World, ensure, wait_until_none};
 use super::expect;
 
 pub(super) async fn run(world: &World) -> Checked {
@@ -30,6 +30,17 @@ pub(super) async fn run(world: &World) -> Checked {
     })?;
     disk.commit(&batch)?;
     compare(world).await?;
+    // The affected region repairs its copy in the background.
+    let repairs = || {
+        world
+            .store
+            .leader(host.region)
+            .inspect(|node| Some(node.status().compared?.repaired))
+    };
+    wait_until_none(&|| {
+        (repairs().flatten() < Some(1)).then(|| format!("{} is not repaired", host.name))
+    })
+    .await?;
     let read = Request::get(&path)
         .header("atoll-consistency", "any")
         .require(world, host.region)
