@@ -197,7 +197,7 @@ mod features {
     /// These seeds restore from the archive, which uses real files and threads.
     #[test]
     fn a_seed_gives_the_same_trace_twice() {
-        for seed in [1, 28] {
+        for seed in [1, 14] {
             let [one, other] = [(); 2].map(|()| play(seed, &["--scenario", "features"]));
             assert_eq!(one.violation, None);
             assert_eq!(one, other);

@@ -96,6 +96,7 @@ pub(super) async fn run_job(world: &World, region: usize, path: &str, job: &Valu
         let response = request.require(world, region).await?;
         let state = response.text("state");
         if state != "Running" || now_ms() > deadline_ms {
+            world.log(&format!("the job is {state}"));
             return ensure(state == "Complete", "request-succeeds", || {
                 format!("{request} -> {response}")
             });

@@ -172,7 +172,7 @@ impl Client<'_> {
             10..12 if collection.has_deletes && has_elements => {
                 Action::Remove(items_used.saturating_sub(world.between(0, 3)))
             }
-            10..12 if world.plan.patches_other_fields(collection) => Action::Touch,
+            10..12 if kind == Kind::Document => Action::Touch,
             _ if kind.is_counter() && *items_used == COUNTER_BITS => Action::Read(Items::new()),
             choice => {
                 *items_used += 1;

@@ -37,8 +37,6 @@ pub enum Defect {
     DelayAsClockSkew,
     /// A consensus leader behind a slow link blocks the healthy regions
     SlowLeader,
-    /// `doctor` has no finding while requests time out behind a slow link
-    UndiagnosedSlowLink,
     /// A Redis write to a Counter, Set or Map does not restart the collection's `expiresAfter`
     RedisDoesNotRenew,
     /// Concurrent fractional increments in Redis overwrite each other
@@ -54,7 +52,7 @@ pub enum Defect {
 }
 
 impl Defect {
-    /// The first seed that showed the defect, and the fault and the collections of that schedule.
+    /// A seed that showed the defect, and the fault and the collections of that schedule.
     pub(super) fn reproduction(self) -> (u64, Fault, Collection) {
         let plain = |kind| Collection {
             kind,
@@ -81,19 +79,18 @@ impl Defect {
             ..plain(Kind::Document)
         };
         match self {
-            Defect::RetryThenDelete => (3, Fault::Partition, deleting(Kind::Set)),
+            Defect::RetryThenDelete => (4, Fault::Partition, deleting(Kind::Set)),
             Defect::RetryAcrossDrop => (3, Fault::Partition, truncated(Kind::Counter)),
             Defect::RetriedDrop => (3, Fault::Partition, truncated(Kind::Set)),
             Defect::RetriedStockReset => (3, Fault::Partition, plain(Kind::Stock)),
-            Defect::ExpiryWithWrongClock => (3, Fault::WrongClock, expiring(Kind::Set, 600_000)),
+            Defect::ExpiryWithWrongClock => (4, Fault::WrongClock, expiring(Kind::Set, 600_000)),
             Defect::MajorityDrop => (3, Fault::Partition, majority(truncated(Kind::Set))),
-            Defect::OutdatedRules => (3, Fault::OldConfiguration, majority(unique)),
+            Defect::OutdatedRules => (5, Fault::OldConfiguration, majority(unique)),
             Defect::ExpiredUniqueValue => (3, Fault::Partition, unique),
             Defect::RestockWithoutFirstRegion => (3, Fault::Partition, plain(Kind::Stock)),
             Defect::CompetingOrders => (3, Fault::Partition, plain(Kind::Stock)),
             Defect::DelayAsClockSkew => (3, Fault::SlowLink, plain(Kind::Register)),
             Defect::SlowLeader => (3, Fault::SlowLink, majority(plain(Kind::Register))),
-            Defect::UndiagnosedSlowLink => (3, Fault::SlowLink, plain(Kind::Register)),
             Defect::RedisDoesNotRenew => (3, Fault::Partition, expiring(Kind::Counter, 2000)),
             Defect::FractionalIncrements => (3, Fault::Partition, plain(Kind::RedisCounter)),
             Defect::RedisKeyLifetimes => (3, Fault::Partition, expiring(Kind::RedisSet, 2000)),
@@ -101,7 +98,7 @@ impl Defect {
                 (3, Fault::Partition, majority(deleting(Kind::RedisString)))
             }
             Defect::LosingDeleteInFeed => (3, Fault::Partition, deleting(Kind::Register)),
-            Defect::DeletedFieldReturns => (3, Fault::Partition, deleting(Kind::Document)),
+            Defect::DeletedFieldReturns => (14, Fault::Partition, deleting(Kind::Document)),
         }
     }
 

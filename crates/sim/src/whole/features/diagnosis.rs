@@ -5,7 +5,6 @@ use atoll_api::http::{Finding, Overview, RegionOverview};
 use atoll_core::VersionVector;
 use serde_json::json;
 
-use super::defects::Defect;
 use super::faults::Fault;
 use super::host::Syncs;
 use super::http::{Request, Response};
@@ -78,7 +77,6 @@ async fn check_findings(world: &World, failing: Option<String>) -> Checked {
     )?;
     let symptom = match fault {
         Fault::HungDisk | Fault::HungLeaderDisk => Some("a disk in eu hangs".into()),
-        Fault::SlowLink if !world.plan.allows(Defect::UndiagnosedSlowLink) => None,
         _ => failing.filter(|_| world.store.regions().contains(&EU)),
     };
     if let Some(symptom) = symptom {

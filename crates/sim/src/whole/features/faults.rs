@@ -276,30 +276,35 @@ async fn crash_repeatedly(world: &World, cut: Condition) {
 
 /// Writes faster than the links transmit, so that their queues grow to several seconds.
 async fn congest(world: &World) {
-    let slow = Condition::Slow { bytes_per_ms: 32 };
-    let is_incoming = world.plan.provokes(Defect::DelayAsClockSkew)
-        || world.plan.allows(Defect::DelayAsClockSkew) && world.one_in(2);
+    let (plan, store) = (&world.plan, &world.store);
+    if plan.provokes(Defect::DelayAsClockSkew)
+        || plan.allows(Defect::DelayAsClockSkew) && world.one_in(2)
+    {
+        for other in [US, AP] {
+            store.network.set(
+                (other, EU),
+                Condition::Congested {
+                    queue_ms: world.between(700, 1400),
+                },
+            );
+        }
+        // After a restart, every clock sample has waited in the queue.
+        return store.restart(EU, &|_| {});
+    }
     for other in [US, AP] {
-        world.store.network.set(
-            if is_incoming {
-                (other, EU)
-            } else {
-                (EU, other)
-            },
-            slow,
-        );
+        store
+            .network
+            .set((EU, other), Condition::Slow { bytes_per_ms: 32 });
     }
     for _ in 0..16 {
-        for &region in if is_incoming { &[US, AP][..] } else { &[EU] } {
-            let noise = Vec::from_iter((0..24_000).map(|_| rand::random::<u8>()));
-            let request = Request::new(
-                http::Method::PUT,
-                &key_path("local", "bulk"),
-                "application/octet-stream",
-                noise.into(),
-            );
-            request.send(world, region).await;
-        }
+        let noise = Vec::from_iter((0..24_000).map(|_| rand::random::<u8>()));
+        let request = Request::new(
+            http::Method::PUT,
+            &key_path("local", "bulk"),
+            "application/octet-stream",
+            noise.into(),
+        );
+        request.send(world, EU).await;
         sleep_ms(300).await;
     }
 }

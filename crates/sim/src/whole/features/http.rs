@@ -134,8 +134,17 @@ impl Request {
                 }
             }
             world.report.borrow_mut().operations += 1;
-            // These bodies have measurements of the real process.
-            let line = match ["/metrics", "/v1/status", "/v1/overview"].contains(&path.as_str()) {
+            // These bodies measure the real process or the real archive, and so differ between runs.
+            let varying = [
+                "/metrics",
+                "/v1/status",
+                "/v1/overview",
+                "/v1/admin/backups",
+                "/v1/admin/restores",
+            ];
+            let line = match response.is_success()
+                && varying.iter().any(|route| path.starts_with(route))
+            {
                 true => format!("{}: {self} -> {}", host.name, response.status),
                 false => format!("{}: {self} -> {response}", host.name),
             };

@@ -33,6 +33,10 @@ pub(super) enum Condition {
     Slow {
         bytes_per_ms: u64,
     },
+    /// Other traffic keeps a queue of this length.
+    Congested {
+        queue_ms: u64,
+    },
 }
 
 /// Source and target region.
@@ -93,7 +97,7 @@ impl Network {
             match link.condition {
                 Condition::Blackhole => continue,
                 Condition::Rejecting => rejecting.push(*route),
-                Condition::Healthy | Condition::Slow { .. } => {}
+                Condition::Healthy | Condition::Slow { .. } | Condition::Congested { .. } => {}
             }
             while link
                 .queue
@@ -228,6 +232,9 @@ impl Socket {
         if let (Condition::Slow { bytes_per_ms }, Payload::Data(bytes)) = (link.condition, &payload)
         {
             link.busy_until_us += bytes.len() as u64 * 1000 / bytes_per_ms;
+        }
+        if let Condition::Congested { queue_ms } = link.condition {
+            link.busy_until_us = (now_ms() + queue_ms) * 1000;
         }
         let latency_ms = match self.route {
             (from, to) if from == to => 0,

@@ -92,6 +92,13 @@ impl Plan {
     }
 
     fn without_defects(&self, mut collection: Collection) -> Collection {
+        if collection.kind == Kind::Document
+            && !self.is_ordered(&collection)
+            && !self.allows(Defect::DeletedFieldReturns)
+        {
+            // A write to an expired Document deletes it first.
+            (collection.has_deletes, collection.ttl_ms) = (false, None);
+        }
         if self.fault == Fault::WrongClock && !self.allows(Defect::ExpiryWithWrongClock)
             || collection.kind.is_mixed()
                 && !self.is_ordered(&collection)
@@ -135,14 +142,6 @@ impl Plan {
         self.is_ordered(collection)
             || (!removes || self.allows(Defect::RetryThenDelete))
                 && (!collection.is_dropped() || self.allows(Defect::RetryAcrossDrop))
-    }
-
-    /// Whether clients PATCH a Document without changing the field that the model follows.
-    pub(super) fn patches_other_fields(&self, collection: &Collection) -> bool {
-        collection.kind == Kind::Document
-            && (self.is_ordered(collection)
-                || !collection.has_deletes && collection.ttl_ms.is_none()
-                || self.allows(Defect::DeletedFieldReturns))
     }
 
     pub(super) fn has_archive(&self) -> bool {

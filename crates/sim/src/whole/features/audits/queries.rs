@@ -54,7 +54,7 @@ pub(super) async fn run(world: &World) -> Checked {
         ),
         (Request::get("/metrics"), 200, "atoll_"),
         (Request::get("/v1/regions"), 200, "Active"),
-        (Request::get("/v1/topology"), 200, "AllToAll"),
+        (Request::get("/v1/topology"), 200, "endpoints"),
     ];
     expect_all(world, steps).await?;
     follow_changes(world).await?;

@@ -181,11 +181,13 @@ fn latest_expiry_ms(key: &KeyHistory<'_>, write: &Operation) -> u64 {
     let Some(ttl_ms) = key.collection.ttl_ms else {
         return u64::MAX;
     };
-    let mut latest_ms = 0;
+    // In Redis, an expiry belongs to one lifetime of the key.
+    let is_concurrent = |other| !key.collection.kind.is_mixed() && !key.precedes(write, other);
+    let mut latest_ms = write.ended_ms();
     loop {
-        let renewals = key.all().filter(|one| {
-            may_renew(one) && (one.began_ms <= latest_ms || !key.precedes(write, one))
-        });
+        let renewals = key
+            .all()
+            .filter(|one| may_renew(one) && (one.began_ms <= latest_ms || is_concurrent(*one)));
         match renewals
             .map(|one| one.ended_ms().saturating_add(ttl_ms + SKEW_MS))
             .max()
