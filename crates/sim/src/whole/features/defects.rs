@@ -89,7 +89,7 @@ impl Defect {
             Defect::ExpiredUniqueValue => (3, Fault::Partition, unique),
             Defect::RestockWithoutFirstRegion => (3, Fault::Partition, plain(Kind::Stock)),
             Defect::CompetingOrders => (3, Fault::Partition, plain(Kind::Stock)),
-            Defect::DelayAsClockSkew => (3, Fault::SlowLink, plain(Kind::Register)),
+            Defect::DelayAsClockSkew => (9, Fault::SlowLink, plain(Kind::Register)),
             Defect::SlowLeader => (3, Fault::SlowLink, majority(plain(Kind::Register))),
             Defect::RedisDoesNotRenew => (3, Fault::Partition, expiring(Kind::Counter, 2000)),
             Defect::FractionalIncrements => (3, Fault::Partition, plain(Kind::RedisCounter)),
