@@ -154,7 +154,12 @@ impl LocalRegion {
         let outcome = Box::pin(attempt).await;
         self.with_written(url, |written| {
             let (writer, made) = outcome.inspect_err(|failure| {
-                if written.problem.replace(failure.detail.clone()).is_none() {
+                if written.problem.replace(failure.detail.clone()).is_some() {
+                    return;
+                }
+                if failure.reason == Reason::NoLeader {
+                    tracing::warn!(archive = %url, why = failure.detail, "archiving was interrupted");
+                } else {
                     tracing::error!(archive = %url, why = failure.detail, "the archive cannot be written");
                 }
             })?;
