@@ -51,7 +51,7 @@ fn sessions_notice_answers_that_did_not_wait() {
         "--mischief",
         "stale-sessions",
     ];
-    check(&stale, 1, "sessions-hold");
+    check(&stale, 5, "sessions-hold");
 }
 
 #[test]
@@ -62,7 +62,7 @@ fn linearizable_notices_leader_reads_of_any_node() {
         "--mischief",
         "stale-leaders",
     ];
-    check(&stale, 28, "linearizable");
+    check(&stale, 29, "linearizable");
 }
 
 /// Caught: sessions answered as the node that is asked stands, by the test above.
