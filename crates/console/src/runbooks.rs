@@ -22,6 +22,7 @@ const PAGES: &[(&str, &str)] = pages![
     "DifferenceRepaired",
     "DiskFilling",
     "DiskFullSoon",
+    "DiskSlow",
     "DiskStalled",
     "EntryQuarantined",
     "FeatureLevelBlocked",

@@ -20,6 +20,10 @@ pub const STALLED_AFTER: Duration = Duration::from_secs(5);
 const TICK: Duration = Duration::from_millis(250);
 /// Two ticks, because a sync can begin just before the first.
 const SLOW_AFTER: Duration = Duration::from_millis(500);
+/// A write waits for several syncs, so requests begin to time out at this latency.
+const HIGH_LATENCY: Duration = Duration::from_secs(1);
+/// Fewer consecutive syncs with a high latency are not reported.
+const HIGH_LATENCY_SYNCS: u32 = 3;
 const PROBE_AFTER: Duration = Duration::from_secs(3);
 const WORKER_WAIT: Duration = Duration::from_millis(2);
 
@@ -44,6 +48,8 @@ struct Syncs {
     busy_since: Option<Instant>,
     last_completed: Duration,
     last_latency: Duration,
+    /// How many consecutive syncs, up to the last one, had a high latency.
+    high_latency_syncs: u32,
     stalled_since: Option<Duration>,
 }
 
@@ -147,6 +153,12 @@ impl DiskHealth {
         self.syncs().last_latency.min(STALLED_AFTER)
     }
 
+    /// How long the last sync took, if several consecutive syncs were slow enough for requests to time out.
+    pub fn sustained_high_latency(&self) -> Option<Duration> {
+        let syncs = self.syncs();
+        (syncs.high_latency_syncs >= HIGH_LATENCY_SYNCS).then_some(syncs.last_latency)
+    }
+
     /// Waits until only an extra sync can reveal a stall, or the end of one.
     pub async fn probe_due(&self) {
         while !self.syncs().needs_probe() {
@@ -230,6 +242,11 @@ impl Drop for Outstanding<'_> {
             }
             if self.is_complete {
                 (syncs.last_completed, syncs.last_latency) = (syncs.now, self.timer.elapsed());
+                syncs.high_latency_syncs = if syncs.last_latency >= HIGH_LATENCY {
+                    syncs.high_latency_syncs.saturating_add(1)
+                } else {
+                    0
+                };
                 if syncs.now - self.began < STALLED_AFTER {
                     syncs.stalled_since = None;
                 }
@@ -263,6 +280,17 @@ mod tests {
             sync.complete(());
             assert_eq!(disk.stalled_for().is_some(), is_stalled);
             assert_eq!(disk.is_slow(), is_stalled);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn high_latency_is_reported_from_the_third_slow_sync_until_a_fast_one() {
+        let disk = disk(Work::Threads);
+        for (seconds, is_reported) in [(2, false), (1, false), (2, true), (0, false), (2, false)] {
+            let sync = disk.begin();
+            sleep(Duration::from_secs(seconds)).await;
+            sync.complete(());
+            assert_eq!(disk.sustained_high_latency().is_some(), is_reported);
         }
     }
 

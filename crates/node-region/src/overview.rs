@@ -91,6 +91,7 @@ impl LocalRegion {
                 [
                     diagnosis::contested_users(one),
                     diagnosis::stalled_consensus(one),
+                    diagnosis::slow_disk(one),
                     diagnosis::failing_chores(one),
                 ]
                 .concat()

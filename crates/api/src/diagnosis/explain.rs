@@ -116,6 +116,7 @@ impl Found {
             | HomeAway
             | ChoreFailing
             | Kind::HealthUnknown
+            | Kind::DiskSlow
             | Kind::ConsensusStalled
             | Kind::NoMajority
             | Kind::UsersDiffer => false,

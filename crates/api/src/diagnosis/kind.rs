@@ -68,6 +68,8 @@ kinds! {
     RegionsCutOff,
     /// A region takes no writes for another reason.
     WritesStopped,
+    /// A node's disk completes syncs so slowly that writes can time out.
+    DiskSlow,
     /// A region is reachable, but cannot take part in cross-region consensus.
     ConsensusStalled,
     /// A link stopped at an entry that cannot be read.

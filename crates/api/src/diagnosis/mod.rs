@@ -13,6 +13,7 @@ mod members;
 mod nodes;
 mod regions;
 mod roles;
+mod slow_disks;
 #[cfg(test)]
 mod tests;
 mod unknown;
@@ -24,6 +25,7 @@ use crate::http::{Finding, Overview, StatusWithChores};
 pub use self::consensus::stalled_consensus;
 pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
+pub use self::slow_disks::slow_disk;
 pub use self::unknown::{findings_or_unknown, is_unidentified, unreported};
 pub use self::views::{has_new_node, is_cut_off_from_more, may_be_of_a_start, together};
 use self::world::World;
@@ -94,6 +96,7 @@ pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     found.extend(nodes::look(&world));
     found.extend(links::look(&world));
     found.extend(consensus::look(&world, &overview.findings));
+    found.extend(slow_disks::look(overview));
     found.extend(collections::look(&world));
     found.extend(unknown::look(overview, &world));
     roles::add_consequences(&world, &mut found);

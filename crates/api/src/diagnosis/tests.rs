@@ -153,6 +153,20 @@ fn a_stalled_voter_is_named_once_and_cannot_blame_the_others() {
 }
 
 #[test]
+fn a_slow_disk_is_reported_with_its_latency() {
+    let mut overview = store();
+    let own = overview.regions[0].status.clone().unwrap();
+    let mut node = StatusWithChores::new(own, Vec::new());
+    assert!(slow_disk(&node).is_empty());
+    node.slow_sync_seconds = Some(2.5);
+    overview.findings = slow_disk(&node);
+    let findings = diagnose(&overview);
+    assert_eq!(findings, overview.findings);
+    assert_eq!(findings[0].name, "DiskSlow");
+    assert_eq!(findings[0].evidence, ["the last sync took 2.5 s"]);
+}
+
+#[test]
 fn a_region_without_a_majority_collection_is_named() {
     let mut overview = store();
     for name in ["us", "ap"] {

@@ -23,6 +23,13 @@ pub struct StatusWithChores {
     /// The restore that initialized the store. Only the region that read the archive reports this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restore: Option<crate::manifest::ArchiveRestore>,
+    /// How long the last disk sync took; absent unless syncs are persistently slow.
+    #[serde(
+        rename = "slowSyncSeconds",
+        default,
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub slow_sync_seconds: Option<f64>,
 }
 
 /// One task of a node.
@@ -53,6 +60,7 @@ impl StatusWithChores {
             access: None,
             majority: None,
             restore: None,
+            slow_sync_seconds: None,
         }
     }
 }

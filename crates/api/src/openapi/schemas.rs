@@ -378,6 +378,7 @@ fn status() -> Shape {
                     ],
                 )),
             ),
+            ("slowSyncSeconds", number()),
         ],
     )
 }

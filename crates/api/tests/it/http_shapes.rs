@@ -619,6 +619,7 @@ fn every_shape_is_on_the_wire_as_promised() {
     whole.restore = Some(read(
         &json!({"archive": "s3://b/shop", "pointInTime": TIME, "completedAt": TIME}),
     ));
+    whole.slow_sync_seconds = Some(1.5);
     check("Status", &whole);
     let key = KeyRef {
         collection: "pages".into(),
