@@ -33,8 +33,16 @@ async fn doctor(world: &World, region: usize) -> Checked<Vec<Finding>> {
             ..Overview::default()
         }
     };
-    let mut findings = diagnosis::together(vec![view], &[name], &[]).findings;
-    findings.retain(|finding| !ABOUT_DATA.contains(&finding.name.as_str()));
+    let mut overview = diagnosis::together(vec![view], &[name], &[]);
+    overview
+        .findings
+        .retain(|finding| !ABOUT_DATA.contains(&finding.name.as_str()));
+    // Behind a slow link, `doctor` may know only that the region's status is missing. Other faults need a specific finding.
+    let findings = if world.plan.fault == Fault::SlowLink {
+        diagnosis::findings_or_unknown(&overview)
+    } else {
+        overview.findings
+    };
     world.log(&format!("doctor finds {:?}", headlines(&findings)));
     Ok(findings)
 }

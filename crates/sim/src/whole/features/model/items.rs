@@ -76,12 +76,28 @@ fn check_returned(key: &KeyHistory<'_>, read: &Operation, item: u64) -> Checked 
             }
             _ => false,
         };
-        let is_removed = (is_voided || has_seen(key, removal, item)) && !key.all().any(revives);
+        let is_removed = (is_voided || has_seen(key, removal, item))
+            && !key.all().any(revives)
+            && !may_miss_renewal(key, write, removal);
         ensure(!is_removed, "no-resurrection", || {
             format!("{name}: {read} has {write}, despite {removal}")
         })?;
     }
     Ok(())
+}
+
+/// A removal that finds the key expired writes nothing, so a concurrent renewal brings the item back.
+fn may_miss_renewal(key: &KeyHistory<'_>, write: &Operation, removal: &Operation) -> bool {
+    matches!(removal.action, Action::Delete | Action::Remove(_))
+        && !removal.is_ordered
+        && removal
+            .completion
+            .as_ref()
+            .is_some_and(|end| end.dot.is_none())
+        && may_have_expired(key, write, removal)
+        && key.all().any(|other| {
+            !std::ptr::eq(other, removal) && may_renew(other) && are_concurrent(key, other, removal)
+        })
 }
 
 fn are_concurrent(key: &KeyHistory<'_>, one: &Operation, other: &Operation) -> bool {

@@ -155,6 +155,17 @@ fn a_key_lives_until_its_last_renewal_expires() {
 }
 
 #[test]
+fn a_delete_may_have_no_effect_only_on_an_expired_key() {
+    let mut history = history(&[Write(1), Write(2), Delete, read(&[1, 2])], Some((1, 2)));
+    assert_eq!(verdict(Kind::Set, Some(2000), &history), "no-resurrection");
+    if let Some(end) = &mut history.operations[2].completion {
+        end.dot = None;
+    }
+    assert_eq!(verdict(Kind::Set, Some(2000), &history), "ok");
+    assert_eq!(verdict(Kind::Set, Some(9000), &history), "no-resurrection");
+}
+
+#[test]
 fn a_restore_recreates_only_what_the_backup_has() {
     for (backup_ms, expected) in [(1500, "ok"), (500, "no-resurrection")] {
         let history = history(&[Write(1), Delete, Restore { backup_ms }, read(&[1])], None);
