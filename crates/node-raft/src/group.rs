@@ -174,8 +174,11 @@ impl Group {
                         changed = changes.changed() => if changed.is_err() { return },
                         Ok(()) = stall.changed() => {}
                     }
-                    // A replaced leader remains the leader in Raft's metrics until the new vote is on its disk.
-                    let is_deposed = stall.borrow().is_some() && vote_sync.is_running();
+                    // A replaced leader remains the leader in Raft's metrics until the new vote is on its disk. A stalled node
+                    // rejects messages, and may never see that vote.
+                    let is_stalled = stall.borrow().is_some();
+                    let is_deposed =
+                        is_stalled && (vote_sync.is_running() || lacks_quorum(&watched, me));
                     let now = leads(&watched) && !is_deposed;
                     lead.send_if_modified(|known| std::mem::replace(known, now) != now);
                     if lead.is_closed() {
@@ -261,7 +264,8 @@ impl Group {
         let membership = metrics.membership_config.membership();
         let voters: Vec<u64> = membership.voter_ids().collect();
         let standing = |(id, member): (&u64, &RegionNode)| {
-            let part = if metrics.current_leader == Some(*id) {
+            let is_deposed = *id == self.me && self.is_deposed();
+            let part = if metrics.current_leader == Some(*id) && !is_deposed {
                 Part::Leader
             } else if voters.contains(id) {
                 Part::Follower
@@ -394,12 +398,7 @@ impl Group {
 
     /// Whether this node leads, and no majority has answered it for so long that another one may lead.
     pub fn is_cut_off(&self) -> bool {
-        if alone(&self.raft, self.me) {
-            return false;
-        }
-        let metrics = self.raft.metrics();
-        let confirmed = metrics.borrow_watched().last_quorum_acked;
-        confirmed.is_some_and(|at| at.elapsed() > CONFIRMED_WITHIN)
+        lacks_quorum(&self.raft, self.me)
     }
 
     /// Waits until nobody here is likely to learn what became of what was proposed: the disk is stalled, no majority answers this leader,
@@ -491,6 +490,12 @@ async fn tell_when_failed(
 
 fn leads(raft: &Raft) -> bool {
     raft.metrics().borrow_watched().state == ServerState::Leader
+}
+
+/// Whether a quorum has stopped acknowledging the leader `me`.
+fn lacks_quorum(raft: &Raft, me: u64) -> bool {
+    let confirmed = raft.metrics().borrow_watched().last_quorum_acked;
+    !alone(raft, me) && confirmed.is_some_and(|at| at.elapsed() > CONFIRMED_WITHIN)
 }
 
 /// Whether `me` is the only node with a vote, now.
