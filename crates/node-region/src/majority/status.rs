@@ -19,7 +19,7 @@ impl LocalRegion {
         if self.has_majority(&catalog) {
             status.problem =
                 local_problem(self, &catalog).or_else(|| progress_problem(self, &catalog));
-            status.available = status.problem.is_none();
+            status.available = status.problem.is_none() && agreement.term().is_some();
         }
         status.stalled = names(&catalog, self.majority.monitor.health().stalled);
         status.leader = agreement.term().map(|term| members.shown(term.leader));

@@ -25,6 +25,7 @@ async fn start(data: &std::path::Path) -> Vec<Running> {
             "listen": listener.local_addr().unwrap(),
             "data": data.join(i.to_string()),
             "peers": [{"region": "eu", "endpoints": urls[..3]}],
+            "topology": {"type": "AllToAll", "regions": ["eu", "us"]},
             "failoverAfter": "2s",
             "collections": [{"name": "pages", "type": "Register", "writes": {"at": "Majority"}}],
         });
