@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
+use atoll_api::diagnosis::findings_or_unknown;
 use atoll_api::http::ComparisonRequest;
 
 use super::cluster::{Cluster, Node};
@@ -57,7 +58,7 @@ pub(crate) async fn check(
             let name = node.id.name();
             let found = node.client.differences().await?.differences;
             ensure!(found.is_empty(), "{name} has recorded {found:?}");
-            let findings = node.client.overview().await?.findings;
+            let findings = findings_or_unknown(&node.client.overview().await?);
             ensure!(
                 findings.is_empty(),
                 "{name} has findings without a fault: {findings:?}"

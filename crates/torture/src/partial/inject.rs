@@ -101,7 +101,7 @@ pub(super) async fn start(
                 .clocks_wrong_until_ms
                 .store(u64::MAX, Ordering::Relaxed);
             restart_with(nodes, |config| {
-                config["testing"] = json!({"clockShiftMs": shift})
+                config["testing"] = json!({"clockShiftMs": shift});
             })
             .await?;
             format!("the clock is off by {shift} ms")

@@ -46,8 +46,14 @@ async fn no_new_write(
 ) -> anyhow::Result<()> {
     let call = Call::get(PROBES, &format!("probe-{}", region_name(from)));
     let value = patiently(async || call.fetch(&cluster.nodes_of(to)[0]).await).await?;
-    let written_ms = value.as_u64().context("the probe's key is missing")?;
+    // The key is absent if the partition began before its first write had replicated.
+    let written_ms = value.as_u64().unwrap_or(0);
+    let source = patiently(async || call.fetch(&cluster.nodes_of(from)[0]).await).await?;
     let (from, to) = (region_name(from), region_name(to));
+    ensure!(
+        source.as_u64().is_some_and(|ms| ms > since_ms),
+        "cannot check for a leak, because {from} wrote nothing during the partition"
+    );
     ensure!(
         written_ms <= since_ms,
         "{to} has what {from} wrote at {written_ms} ms, but the partition began at {since_ms} ms"
@@ -56,16 +62,22 @@ async fn no_new_write(
 }
 
 async fn no_direct_link(cluster: &Cluster, from: usize, to: usize) -> anyhow::Result<()> {
-    let list = patiently(async || Ok(cluster.nodes_of(to)[0].client.links().await?)).await?;
-    for link in list
+    let list = patiently(async || {
+        let leader = cluster
+            .leader_of(to)
+            .await
+            .context("the region has no Raft leader")?;
+        Ok(cluster.node(leader).client.links().await?)
+    })
+    .await?;
+    let link = list
         .links
         .iter()
-        .filter(|link| link.from == region_name(from))
-    {
-        ensure!(
-            !matches!(link.state, LinkState::Streaming | LinkState::CatchingUp),
-            "a link crosses the partition: {link:?}"
-        );
-    }
+        .find(|link| link.from == region_name(from))
+        .with_context(|| format!("the partitioned link is not listed: {:?}", list.links))?;
+    ensure!(
+        !matches!(link.state, LinkState::Streaming | LinkState::CatchingUp),
+        "a link crosses the partition: {link:?}"
+    );
     Ok(())
 }

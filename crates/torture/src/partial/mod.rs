@@ -169,7 +169,7 @@ async fn observe(
                 &format!("{incident} since {since_ms} ms: {violation}"),
             );
         }
-    } else if scenario.hangs_syncs() || keeps_failing {
+    } else if scenario.hangs_syncs() || scenario == Scenario::SlowSyncs || keeps_failing {
         let finding = journal.require(
             "diagnosis",
             diagnosis::doctor(cluster, incident).await.context(incident),
@@ -179,7 +179,7 @@ async fn observe(
     for id in &injected.hung {
         journal.require(
             "readiness",
-            diagnosis::hung_node(cluster.node(*id))
+            diagnosis::hung_node(cluster.node(*id), scenario)
                 .await
                 .context(incident),
         );

@@ -182,7 +182,7 @@ async fn begin(world: &World) -> Checked {
         Fault::WrongClock => {
             let shift_ms = world.pick([3_600_000, -3_600_000]);
             store.restart(EU, &|config| {
-                config["testing"]["clockShiftMs"] = json!(shift_ms)
+                config["testing"]["clockShiftMs"] = json!(shift_ms);
             });
         }
         Fault::StaleDisk => {

@@ -138,7 +138,7 @@ async fn check_feed(
         ) {
             ("", _) => copy.clear(),
             (key, Some(value)) if change["deleted"] != true => {
-                drop(copy.insert(key.to_owned(), value.clone()))
+                copy.insert(key.to_owned(), value.clone());
             }
             (key, _) => drop(copy.remove(key)),
         }
