@@ -1,4 +1,4 @@
-//! A region's part in the [agreement]: it votes, and has rounds of writes decided while it leads.
+//! A region's part in the [agreement](atoll_core::agreement): it votes, and has rounds of writes decided while it leads.
 
 mod follower;
 mod monitor;
