@@ -325,6 +325,7 @@ fn is_not_ready(error: &DataError) -> bool {
                 Behind { .. }
                     | ClockSkew { .. }
                     | DiskFull(_)
+                    | WriteError::ClockUnconfirmed
                     | WriteError::DiskStalled
                     | Draining
                     | NoLeader

@@ -371,6 +371,8 @@ fn encode_write_error(error: &WriteError) -> ErrorPb {
             &[],
             &[nanoseconds(*offset), u64::from(*ahead)],
         ),
+        // 0.3.0 ignores the text, and reports the same reason.
+        WriteError::ClockUnconfirmed => coded("clock-skew", &["unconfirmed"], &[0, 1]),
         WriteError::DiskFull(why) => coded("disk-full", &[why], &[]),
         WriteError::Draining => coded("draining", &[], &[]),
         WriteError::NoLeader | WriteError::DiskStalled => coded("no-leader", &[], &[]),
@@ -386,6 +388,7 @@ fn decode_write_error(error: &ErrorPb) -> Option<WriteError> {
     Some(match (&*error.code, &*error.texts, &*error.numbers) {
         ("read-only", [to], _) => WriteError::ReadOnly { to: to.clone() },
         ("behind", _, &[missing]) => WriteError::Behind { missing },
+        ("clock-skew", [_], _) => WriteError::ClockUnconfirmed,
         ("clock-skew", _, &[offset_ns, ahead]) => WriteError::ClockSkew {
             offset: Duration::from_nanos(offset_ns),
             ahead: ahead != 0,

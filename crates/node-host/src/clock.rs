@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use atoll_core::Timestamp;
 use atoll_replication::Now;
+use atoll_replication::clock_floor::{ClockFloor, Estimate};
 use atoll_replication::clock_jump::JumpWatch;
 
 /// Reads both clocks. The wall clock can be shifted by configuration, for tests of clock skew.
@@ -16,6 +17,7 @@ pub struct Clock {
     wall_ms: fn() -> u64,
     shift_ms: i64,
     jumps: Arc<Mutex<JumpWatch>>,
+    floor: Arc<Mutex<ClockFloor>>,
 }
 
 impl Clock {
@@ -30,6 +32,7 @@ impl Clock {
             wall_ms,
             shift_ms,
             jumps: Arc::new(Mutex::new(JumpWatch::new(start, tolerance))),
+            floor: Arc::new(Mutex::new(ClockFloor::new(tolerance))),
         }
     }
 
@@ -50,12 +53,26 @@ impl Clock {
         (self.wall_ms)().saturating_add_signed(self.shift_ms)
     }
 
-    /// What the leader proposes as an entry's time: the wall clock, without a jump that is not trusted yet. A write
-    /// that was let in just before the jump gets the right time that way.
+    /// What the leader proposes as an entry's time.
     pub fn timestamp(&self) -> Timestamp {
-        let now = self.now();
+        Timestamp::from_millis(self.estimate().now_ms)
+    }
+
+    /// The current time, and how far it can be trusted.
+    pub fn estimate(&self) -> Estimate {
+        self.with_floor(|floor, now| floor.estimate(now))
+    }
+
+    /// Reads or updates the floor. The reading excludes a jump that is not trusted yet, so a write that was admitted just
+    /// before the jump gets the right time.
+    pub fn with_floor<T>(&self, access: impl FnOnce(&mut ClockFloor, Now) -> T) -> T {
+        let mut now = self.now();
         let jump_ms = self.jumps().observe(now).unwrap_or(0);
-        Timestamp::from_millis(now.wall_ms.saturating_add_signed(jump_ms.saturating_neg()))
+        now.wall_ms = now.wall_ms.saturating_add_signed(jump_ms.saturating_neg());
+        access(
+            &mut self.floor.lock().unwrap_or_else(PoisonError::into_inner),
+            now,
+        )
     }
 
     pub fn jumps(&self) -> MutexGuard<'_, JumpWatch> {

@@ -114,7 +114,7 @@ impl From<WriteError> for Refused {
             WriteError::ReadOnly { .. } | WriteError::DiskStalled => {
                 Refused::new(reason, refusal.to_string())
             }
-            WriteError::Behind { .. } => {
+            WriteError::Behind { .. } | WriteError::ClockUnconfirmed => {
                 let mut refused = Refused::new(reason, refusal.to_string());
                 refused.0.retry_after = Some(1);
                 refused

@@ -20,6 +20,7 @@ use atoll_store::engine::Engine;
 use atoll_store::raft_log::RaftLog;
 
 use super::group::{Group, Part};
+use crate::clocks::{ClockNote, NodeClocks};
 use crate::published::Published;
 use crate::write_error::WriteError;
 use atoll_node_host::clock::Clock;
@@ -97,10 +98,13 @@ pub(super) struct LevelNote {
     settings: Option<Settings>,
     #[prost(message, optional, tag = "5")]
     restore: Option<RestoreRecord>,
+    #[prost(message, optional, tag = "8")]
+    pub(super) clock: Option<ClockNote>,
 }
 
 /// What this node offers, and what the others have answered it.
 pub struct NodeLevels {
+    pub clocks: NodeClocks,
     log: RaftLog,
     clock: Clock,
     published: Arc<Published>,
@@ -145,6 +149,8 @@ impl NodeLevels {
         kept.new_since_ms
             .take_if(|ms| has_risen || ms.abs_diff(clock.wall_ms()) > NEW_FOR_MS);
         Ok(NodeLevels {
+            clocks: NodeClocks::open(engine, clock.clone(), &published)
+                .map_err(|e| e.to_string())?,
             log,
             clock,
             published,
@@ -257,6 +263,7 @@ impl NodeLevels {
             is_new: kept.new_since_ms.is_some() && !is_upgraded,
             settings: kept.settings,
             restore: kept.restore,
+            clock: Some(self.clocks.note()),
         }
     }
 
@@ -276,6 +283,9 @@ impl NodeLevels {
     /// A node has answered this one, its leader.
     pub(super) fn answered(&self, node: u64, note: Option<LevelNote>) {
         let offer = note.as_ref().map_or(Offer::FIRST_RELEASE, LevelNote::offer);
+        if let Some(clock) = note.as_ref().and_then(|note| note.clock) {
+            self.clocks.on_follower_note(node, clock);
+        }
         self.learn(note);
         lock(&self.answers).insert(node, offer);
     }

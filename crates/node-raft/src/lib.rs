@@ -21,6 +21,7 @@
 pub mod append_stream;
 pub mod changing;
 pub mod chunks;
+pub mod clocks;
 mod codec;
 mod disks;
 mod frames;

@@ -102,6 +102,9 @@ pub(super) async fn append(
         .network
         .staleness
         .observe(&request.vote, request.leader_commit);
+    if let Some(clock) = level.as_ref().and_then(|note| note.clock) {
+        group.levels().clocks.on_leader_note(clock);
+    }
     group.levels().learn(level);
     let sent = request.last_log_id();
     let answer = group.raft.append_entries(request).await.map_err(stopped)?;

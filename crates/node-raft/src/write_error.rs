@@ -34,6 +34,11 @@ pub enum WriteError {
         /// Whether it is ahead of its peers'.
         ahead: bool,
     },
+    /// The result depends on whether an expiry time has passed, and no other clock has confirmed that.
+    #[error(
+        "this region's clock is not confirmed yet, so it is unknown whether the key has expired; try again, or write to another region"
+    )]
+    ClockUnconfirmed,
     /// The disk is full.
     #[error("{0}")]
     DiskFull(String),
@@ -77,7 +82,7 @@ impl WriteError {
             WriteError::Rejected(rejection) => reason_of_rejection(rejection),
             WriteError::ReadOnly { .. } => Reason::WrongState,
             WriteError::Behind { .. } => Reason::RolledBack,
-            WriteError::ClockSkew { .. } => Reason::ClockSkew,
+            WriteError::ClockSkew { .. } | WriteError::ClockUnconfirmed => Reason::ClockSkew,
             WriteError::DiskFull(_) => Reason::DiskFull,
             WriteError::Draining => Reason::Draining,
             WriteError::NoLeader | WriteError::DiskStalled => Reason::NoLeader,

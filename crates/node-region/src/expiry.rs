@@ -84,7 +84,7 @@ impl Sweeper {
             }
             self.barrier = None;
         }
-        let (now, me) = (inner.clock.timestamp(), inner.replica());
+        let (now, me) = (inner.trusted_time(), inner.replica());
         let before = now.millis().saturating_sub(
             GRACE_MS_MIN.max(4 * inner.config.objectives.max_clock_skew.as_millis()),
         );
@@ -142,9 +142,19 @@ impl Sweeper {
 impl LocalRegion {
     /// The time by which readers find a key expired. A wrong clock expires nothing.
     pub fn expiry_time(&self) -> u64 {
-        match self.clock_off_by() {
-            Some(_) => self.clock.timestamp().min(self.published.time()).millis(),
-            None => self.clock.timestamp().millis(),
+        let Some(ahead_ms) = self.clock_off_by() else {
+            return self.clock.estimate().now_ms;
+        };
+        let time = crate::clock_witnesses::refresh(self);
+        if time.is_confirmed {
+            // The floor drifts with a clock that runs too fast.
+            time.now_ms.min(
+                self.clock
+                    .wall_ms()
+                    .saturating_add_signed(ahead_ms.saturating_neg()),
+            )
+        } else {
+            time.earliest_ms
         }
     }
 

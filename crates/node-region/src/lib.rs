@@ -9,6 +9,7 @@
 //! - `expiry`, `rules`, `revisions`: their upkeep; `pacing`: bounds what attachments take of memory
 //! - `majority`: votes, and has rounds of writes decided
 //! - `level`: raises the store's level; `clock_check`: whether the time can be trusted
+//! - `clock_witnesses`: confirms the clock; `clock_guard`: protects expiring keys until then
 //! - `status`, `gauge_values`: what a node says of itself, `wellbeing`: since when; `overview`: what all say, and what is wrong
 #![allow(
     missing_docs,
@@ -17,6 +18,8 @@
 
 pub mod backup;
 mod clock_check;
+pub mod clock_guard;
+mod clock_witnesses;
 mod collections;
 pub mod comparing;
 mod concern;

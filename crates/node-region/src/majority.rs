@@ -176,6 +176,11 @@ impl Driver {
 
     /// Proposes the writes that wait; without any, only if the scope is due to change.
     async fn propose(&mut self, inner: &LocalRegion, is_due: bool) -> Result<Next, WriteError> {
+        // A round can discard expired keys that no request names.
+        if !inner.clock.estimate().is_confirmed {
+            inner.majority.queue.refuse_all(&not_now());
+            return Ok(Next::OnWrites(LOOKED_AT_EVERY));
+        }
         let (requests, answers): (Vec<_>, Vec<_>) = inner.majority.queue.take().unzip();
         if requests.is_empty() && !is_due {
             return Ok(Next::OnWrites(LOOKED_AT_EVERY));
@@ -242,6 +247,12 @@ impl LocalRegion {
         request: Request,
         within: Duration,
     ) -> Result<Written, WriteError> {
+        if !self.clock.estimate().is_confirmed {
+            let sample = Box::pin(self.clock_guard.await_sample(self));
+            tokio::time::timeout(within, sample)
+                .await
+                .map_err(|_| not_now())?;
+        }
         self.may_write(&request)?;
         self.check_has_majority()?;
         // A rejected request can move to the next leader. A queued one could only time out.

@@ -49,6 +49,7 @@ pub struct LocalRegion {
     /// Its replica id is the region's first, and names the Raft group. Entries go by [`LocalRegion::replica`].
     pub identity: Identity,
     pub clock: Clock,
+    pub clock_guard: crate::clock_guard::ClockGuard,
     pub surroundings: Surroundings,
     pub published: Arc<Published>,
     pub engine: Arc<dyn Engine>,
@@ -153,6 +154,9 @@ impl LocalRegion {
     pub async fn write(&self, request: Request) -> Result<Written, WriteError> {
         self.ask_for_the_past().await;
         self.may_write(&request)?;
+        if !self.clock.estimate().is_confirmed {
+            Box::pin(self.clock_guard.admit(self, &request)).await?;
+        }
         if request.generates_key {
             self.check_knows_rules("generated keys")?;
         }
@@ -280,9 +284,10 @@ impl LocalRegion {
 
     /// The time for an entry that the store writes by itself. A wrong clock neither holds it up nor gets into the log.
     pub fn trusted_time(&self) -> Timestamp {
+        let earliest = Timestamp::from_millis(self.clock.estimate().earliest_ms);
         match self.clock_off_by() {
-            Some(_) => self.published.time(),
-            None => self.clock.timestamp(),
+            Some(_) => self.published.time().min(earliest),
+            None => earliest,
         }
     }
 

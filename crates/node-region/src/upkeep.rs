@@ -52,6 +52,9 @@ impl LocalRegion {
         self.chore("end-node-changes", nodes::change::end_what_was_begun(me()));
         self.chore("watch-disk", watch_disk(me()));
         self.chore("watch-syncs", stall::run(self.group.clone()));
+        crate::clock_witnesses::refresh(self);
+        self.chore("confirm-clock", crate::clock_witnesses::watch(me()));
+        self.chore("save-clock-floor", crate::clock_witnesses::save(me()));
         self.chore("membership", members::drive(me()));
         self.chore("watch-rollback", rollback::watch(me()));
         self.chore("watch-health", wellbeing::watch(me()));

@@ -344,6 +344,7 @@ impl Node {
             leaving: AtomicBool::new(false),
             draining: AtomicBool::new(false),
             begun: OnceLock::new(),
+            clock_guard: atoll_node_region::clock_guard::ClockGuard::default(),
             rollback: RollbackCheck::default(),
             other_stores: members::two_stores::OtherStores::default(),
             checkpoints: Checkpoints::default(),

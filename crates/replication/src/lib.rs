@@ -26,6 +26,7 @@ mod asks;
 mod backlog;
 pub mod backoff;
 pub mod clock;
+pub mod clock_floor;
 pub mod clock_jump;
 mod codec;
 pub mod comparing;

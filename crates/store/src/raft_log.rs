@@ -315,6 +315,23 @@ impl RaftLog {
         self.get(Record::Upgrade)
     }
 
+    /// Saves a time that has certainly passed. Does not sync, because an older value is also correct.
+    ///
+    /// # Errors
+    /// [`RaftLogError::Engine`] when the disk fails.
+    pub fn save_clock_floor(&self, floor_ms: u64) -> Result<(), RaftLogError> {
+        self.save(Record::ClockFloor, &floor_ms.to_be_bytes(), false)
+    }
+
+    /// The time that [`RaftLog::save_clock_floor`] saved, in milliseconds since 1970.
+    ///
+    /// # Errors
+    /// [`RaftLogError`] when the record is corrupt.
+    pub fn clock_floor(&self) -> Result<Option<u64>, RaftLogError> {
+        let saved = self.get(Record::ClockFloor)?;
+        Ok(saved.and_then(|bytes| bytes.first_chunk().copied().map(u64::from_be_bytes)))
+    }
+
     fn save(&self, record: Record, payload: &[u8], sync: bool) -> Result<(), RaftLogError> {
         let mut batch = Batch::new();
         put(&mut batch, record, &[payload]);

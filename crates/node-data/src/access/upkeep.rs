@@ -91,7 +91,7 @@ impl Data {
         let edits = self
             .access()
             .book()
-            .clear_tokens(self.node().clock.wall_ms(), CLEARED_AT_ONCE);
+            .clear_tokens(self.node().clock.estimate().earliest_ms, CLEARED_AT_ONCE);
         let is_full = edits.len() == CLEARED_AT_ONCE;
         !edits.is_empty()
             && self

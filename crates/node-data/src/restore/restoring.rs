@@ -313,7 +313,7 @@ impl Restore {
             start,
             limit: PAGE_KEYS,
             bytes_max: PAGE_BYTES,
-            now_ms: inner.expiry_time(),
+            now_ms: inner.clock.estimate().discardable_ms(),
             with_soft_deleted: now.spec.rules.has_soft_deletes,
             ..PageBounds::default()
         };

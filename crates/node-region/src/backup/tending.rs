@@ -62,6 +62,7 @@ impl LocalRegion {
     fn is_clock_confirmed(&self) -> bool {
         let is_alone = self.published.catalog().regions.present().count() == 1;
         self.clock_off_by().is_none()
+            && self.clock.estimate().is_confirmed
             && (is_alone || !self.peers.offsets(self.clock.now()).is_empty())
     }
 }

@@ -164,7 +164,7 @@ impl Inbound {
     /// From when on things are kept that are kept for `age`.
     fn kept_from(&self, age: Duration) -> Timestamp {
         let last_entry_ms = self.node.published.time().millis();
-        ago(age, self.node.clock.wall_ms(), last_entry_ms)
+        ago(age, self.node.clock.estimate().earliest_ms, last_entry_ms)
     }
 
     /// Has idempotency keys forgotten that are too old or too many.

@@ -7,6 +7,7 @@
 //! | `n` | node: the caller's bytes, which node this is |
 //! | `p` | purged: index (u64, big-endian) of the last entry purged, then the caller's bytes |
 //! | `r` | the state is being replaced: nothing; [`crate::transfer`]'s, the log leaves it alone |
+//! | `t` | clock floor: milliseconds since 1970 (u64, big-endian). 0.3.0 ignores this key |
 //! | `u` | upgrade: the caller's bytes, what this node keeps about upgrades |
 //! | `v` | vote: the caller's bytes |
 //! | `z` | never stored: [`super::RaftLog::probe`] deletes this key |
@@ -35,6 +36,8 @@ pub enum Record {
     Replacing,
     /// What this node keeps about upgrades.
     Upgrade,
+    /// A time that has certainly passed.
+    ClockFloor,
 }
 
 impl Record {
@@ -45,6 +48,7 @@ impl Record {
             Self::Node => b"n".to_vec(),
             Self::Purged => b"p".to_vec(),
             Self::Replacing => b"r".to_vec(),
+            Self::ClockFloor => b"t".to_vec(),
             Self::Upgrade => b"u".to_vec(),
             Self::Vote => b"v".to_vec(),
         }
@@ -99,6 +103,7 @@ impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Entry(index) => write!(f, "entry {index}"),
+            Self::ClockFloor => f.write_str("clock floor"),
             Self::Upgrade => f.write_str("upgrade record"),
             Self::Vote => f.write_str("vote"),
             Self::Committed => f.write_str("commit mark"),

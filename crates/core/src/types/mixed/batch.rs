@@ -77,6 +77,30 @@ pub enum UnreadableBatch {
     Malformed(String),
 }
 
+impl Call {
+    /// The absolute expiry time that the call sets, in milliseconds since 1970. A time in the past deletes the key.
+    #[must_use]
+    pub fn absolute_expiry_ms(&self) -> Option<u64> {
+        let option = |name: &[u8], first: usize| {
+            let mut options = self.arguments.iter().skip(first);
+            options.find(|word| word.eq_ignore_ascii_case(name))?;
+            options.next()
+        };
+        let (seconds, millis) = match self.command.name {
+            "expireat" => (self.arguments.get(1), None),
+            "pexpireat" => (None, self.arguments.get(1)),
+            "getex" => (option(b"exat", 1), option(b"pxat", 1)),
+            "set" => (option(b"exat", 2), option(b"pxat", 2)),
+            _ => return None,
+        };
+        let number: u64 = std::str::from_utf8(seconds.or(millis)?)
+            .ok()?
+            .parse()
+            .ok()?;
+        number.checked_mul(if seconds.is_some() { 1000 } else { 1 })
+    }
+}
+
 impl Scope {
     /// The key that a client means.
     ///

@@ -1,0 +1,104 @@
+//! Carries the [clock floor](atoll_replication::clock_floor) across restarts and leader changes, and samples the followers' clocks.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use prost::Message;
+
+use atoll_node_host::clock::Clock;
+use atoll_replication::Now;
+use atoll_store::engine::Engine;
+use atoll_store::raft_log::{RaftLog, RaftLogError};
+
+use crate::published::Published;
+
+const SAMPLE_LIFETIME: Duration = Duration::from_secs(10);
+
+/// The clocks of a region's nodes.
+pub struct NodeClocks {
+    clock: Clock,
+    log: RaftLog,
+    /// Each follower's wall clock, with the local monotonic time at which the sample arrived.
+    samples: Mutex<BTreeMap<u64, Now>>,
+}
+
+/// Travels with every append and every response. 0.3.0 sends none.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct ClockNote {
+    /// Uncorrected, so that each node is an independent witness.
+    #[prost(uint64, tag = "1")]
+    wall_ms: u64,
+    #[prost(uint64, optional, tag = "2")]
+    floor_ms: Option<u64>,
+    #[prost(bool, tag = "3")]
+    is_witnessed: bool,
+}
+
+impl NodeClocks {
+    /// Restores the floor of the previous process.
+    pub(crate) fn open(
+        engine: &Arc<dyn Engine>,
+        clock: Clock,
+        published: &Published,
+    ) -> Result<Self, RaftLogError> {
+        let log = RaftLog::open(Arc::clone(engine))?;
+        // The log's time serves only right after an upgrade, because writes with an unconfirmed clock advance it.
+        let has_peers = published.catalog().regions.present().count() > 1;
+        let logged_ms = has_peers.then(|| published.time().millis().min(clock.wall_ms()));
+        if let Some(passed_ms) = log.clock_floor()?.or(logged_ms) {
+            clock.with_floor(|floor, now| floor.raise(passed_ms, now));
+        }
+        Ok(NodeClocks {
+            clock,
+            log,
+            samples: Mutex::default(),
+        })
+    }
+
+    /// Saves the floor. Blocks on the disk.
+    pub fn save_floor(&self) -> Result<(), RaftLogError> {
+        let floor_ms = self.clock.with_floor(|floor, now| floor.floor_ms(now));
+        floor_ms.map_or(Ok(()), |ms| self.log.save_clock_floor(ms))
+    }
+
+    /// The times that the clocks of the responsive followers have reached.
+    pub fn follower_times_ms(&self) -> Vec<u64> {
+        let elapsed = self.clock.elapsed();
+        let age = |sample: &Now| elapsed.saturating_sub(sample.elapsed);
+        let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        samples.retain(|_, sample| age(sample) < SAMPLE_LIFETIME);
+        let current = |sample: &Now| {
+            sample
+                .wall_ms
+                .saturating_add(age(sample).as_millis().try_into().unwrap_or(0))
+        };
+        samples.values().map(current).collect()
+    }
+
+    pub(crate) fn note(&self) -> ClockNote {
+        let wall_ms = self.clock.wall_ms();
+        self.clock.with_floor(|floor, now| ClockNote {
+            wall_ms,
+            floor_ms: floor.floor_ms(now),
+            is_witnessed: floor.is_witnessed(now),
+        })
+    }
+
+    pub(crate) fn on_leader_note(&self, note: ClockNote) {
+        self.clock.with_floor(|floor, now| match note.floor_ms {
+            Some(ms) if note.is_witnessed => floor.follow(ms, now),
+            Some(ms) if !floor.is_witnessed(now) => floor.raise(ms, now),
+            Some(_) | None => {}
+        });
+    }
+
+    pub(crate) fn on_follower_note(&self, node: u64, note: ClockNote) {
+        let sample = Now {
+            elapsed: self.clock.elapsed(),
+            wall_ms: note.wall_ms,
+        };
+        let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
+        samples.insert(node, sample);
+    }
+}

@@ -1,0 +1,201 @@
+//! Rejects writes that would discard a value which only an unconfirmed clock considers expired.
+//!
+//! The check precedes the Raft log, so it covers all protocols and feature levels. A confirmed clock skips it.
+
+use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use atoll_core::types::mixed::{Batch, Call};
+use atoll_core::{Dot, Slot};
+use atoll_node_raft::write_error::WriteError;
+use atoll_replication::Now;
+use atoll_replication::clock_floor::Estimate;
+use atoll_store::{Request, query};
+
+use crate::clock_witnesses::refresh;
+use crate::node::LocalRegion;
+
+const SAMPLE_WITHIN: Duration = Duration::from_secs(2);
+const POLL_EVERY: Duration = Duration::from_millis(10);
+/// Allows for the time between the check and the proposal.
+const MARGIN_MAX_MS: u64 = 5000;
+const INHERITED_MAX: usize = 100_000;
+
+/// The state of a leader whose clock is unconfirmed.
+#[derive(Default)]
+pub struct ClockGuard(Mutex<State>);
+
+#[derive(Default)]
+struct State {
+    /// Writes share one deadline, so a peer that sends no sample delays them only once.
+    sample_deadline: Option<Duration>,
+    tenure: Option<Tenure>,
+}
+
+/// A period in which one clock timed all writes of the region. A constant error cancels out of the TTLs that this clock set.
+struct Tenure {
+    began: Now,
+    /// The region's last entry before the period.
+    after: Dot,
+    /// Expiry times from other clocks, which writes of the period may have copied.
+    inherited: BTreeSet<u64>,
+}
+
+impl ClockGuard {
+    /// Waits for the first sample of a peer that has just connected, which keeps wrong timestamps out of the log.
+    pub(crate) async fn await_sample(&self, region: &LocalRegion) {
+        while !refresh(region).is_confirmed {
+            let now = region.clock.now();
+            if region.peers.heard_lately(now.elapsed).is_empty()
+                || !region.peers.offsets(now).is_empty()
+            {
+                self.state().sample_deadline = None;
+                return;
+            }
+            if now.elapsed
+                >= *self
+                    .state()
+                    .sample_deadline
+                    .get_or_insert(now.elapsed + SAMPLE_WITHIN)
+            {
+                return;
+            }
+            tokio::time::sleep(POLL_EVERY).await;
+        }
+    }
+
+    /// Admits a request unless its result depends on the unconfirmed clock.
+    pub(crate) async fn admit(
+        &self,
+        region: &LocalRegion,
+        request: &Request,
+    ) -> Result<(), WriteError> {
+        if !region.group.leads() {
+            return Err(WriteError::NoLeader);
+        }
+        if !region.group.has_taken_over() {
+            region
+                .group
+                .current()
+                .await
+                .map_err(|_| WriteError::NoLeader)?;
+        }
+        self.await_sample(region).await;
+        region.may_write(request)?;
+        if region.clock.estimate().is_confirmed {
+            return Ok(());
+        }
+        let keys: Vec<_> = request
+            .intents
+            .iter()
+            .map(|intent| (intent.collection.clone(), intent.key.clone()))
+            .collect();
+        let roots = region.read_aside(move |engine| {
+            // Apply reports an unreadable record, and starts its repair.
+            let roots = keys.iter().flat_map(|(collection, key)| {
+                query::root(engine, collection, key).unwrap_or_default()
+            });
+            Ok(roots
+                .filter_map(|(_, root)| expiry_of(&root))
+                .collect::<Vec<_>>())
+        });
+        let expiries = roots.await.map_err(|_| WriteError::Draining)?;
+        let (time, now) = region
+            .clock
+            .with_floor(|floor, now| (floor.estimate(now), now));
+        let batch = Batch::of(&request.intents).unwrap_or_default();
+        let calls = batch.iter().flat_map(|batch| &batch.calls);
+        let deadlines = calls
+            .filter_map(Call::absolute_expiry_ms)
+            .map(|at_ms| (at_ms, None));
+        let last = Dot::new(region.replica(), region.vector().get(region.replica()));
+        let mut state = self.state();
+        state.tenure.take_if(|tenure| {
+            now.jump_ms_since(tenure.began) != 0 || tenure.inherited.len() > INHERITED_MAX
+        });
+        let tenure = state.tenure.get_or_insert_with(|| Tenure {
+            began: now,
+            after: last,
+            inherited: BTreeSet::new(),
+        });
+        let is_safe = expiries
+            .into_iter()
+            .chain(deadlines)
+            .all(|(at_ms, writer)| tenure.admit(at_ms, writer, time));
+        is_safe.then_some(()).ok_or(WriteError::ClockUnconfirmed)
+    }
+
+    /// Call when writes can bypass the guard: another node leads, or the clock is confirmed.
+    pub(crate) fn reset(&self) {
+        *self.state() = State::default();
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Tenure {
+    /// Whether it is safe to evaluate this expiry time with the local clock.
+    fn admit(&mut self, at_ms: u64, writer: Option<Dot>, time: Estimate) -> bool {
+        let is_own =
+            writer.is_some_and(|dot| dot.replica == self.after.replica && dot.seq > self.after.seq);
+        if at_ms <= time.earliest_ms || (is_own && !self.inherited.contains(&at_ms)) {
+            return true;
+        }
+        self.inherited.insert(at_ms);
+        // Proportional, so that a short restart does not block last-moment renewals.
+        let margin_ms = MARGIN_MAX_MS.min((time.now_ms - time.earliest_ms) / 100);
+        at_ms > time.now_ms.saturating_add(margin_ms)
+    }
+}
+
+/// When a key expires, and the entry that wrote its root if there is only one.
+fn expiry_of(root: &Slot) -> Option<(u64, Option<Dot>)> {
+    let only = root.siblings.first().filter(|_| root.siblings.len() == 1);
+    Some((root.expires()?.at, only.map(|version| version.dot)))
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::ReplicaId;
+
+    use super::*;
+
+    #[test]
+    fn only_expiry_times_from_another_clock_are_in_doubt() {
+        let dot = |replica, seq| Dot::new(ReplicaId(replica), seq);
+        let mut tenure = Tenure {
+            began: Now::default(),
+            after: dot(1, 5),
+            inherited: BTreeSet::new(),
+        };
+        for (case, at_ms, writer, now_ms, is_admitted) in [
+            ("certainly expired", 1000, dot(2, 9), 2000, true),
+            ("from another region", 1500, dot(2, 9), 2000, false),
+            ("from the previous leader", 1600, dot(1, 5), 2000, false),
+            ("from this clock", 1700, dot(1, 6), 2000, true),
+            (
+                "may expire before the proposal",
+                2005,
+                dot(2, 9),
+                2000,
+                false,
+            ),
+            ("not expired", 3000, dot(2, 9), 2000, true),
+            ("copied by the previous write", 3000, dot(1, 7), 4000, false),
+        ] {
+            let time = Estimate {
+                now_ms,
+                earliest_ms: 1000,
+                is_confirmed: false,
+            };
+            assert_eq!(
+                tenure.admit(at_ms, Some(writer), time),
+                is_admitted,
+                "{case}"
+            );
+        }
+    }
+}
