@@ -3,6 +3,8 @@
 //! There are no messages of its own, only [`Statement`]s in entries. Causal delivery does the rest: with a vote comes all that
 //! its voter had accepted. What is decided are ordinary entries, of an origin that is no region.
 
+pub mod rules;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -53,6 +55,8 @@ pub struct Scope {
     pub voters: BTreeSet<ReplicaId>,
     /// What the majority alone writes.
     pub collections: BTreeSet<CollectionName>,
+    /// The fingerprints of their agreed [`rules`]; from level 10 on.
+    pub rules: BTreeMap<CollectionName, u64>,
 }
 
 /// A round of writes, without them.
@@ -444,6 +448,7 @@ impl Agreement {
                         .scope()
                         .map(|it| it.collections.clone())
                         .unwrap_or_default(),
+                    rules: self.scope().map(|it| it.rules.clone()).unwrap_or_default(),
                 };
                 (scope, 0)
             }
@@ -476,11 +481,33 @@ impl Scope {
         let stays = |name: &&CollectionName| {
             self.collections.contains(*name) || declared.iter().all(|all| all.contains(*name))
         };
+        let collections = BTreeSet::from_iter(named.filter(stays).cloned());
+        let agreed = |name: &CollectionName| {
+            let declaring = active
+                .iter()
+                .filter(|one| claims.majority(**one).contains(name));
+            let wanted = Vec::from_iter(declaring.map(|one| claims.rules(*one, name)));
+            Some((
+                name.clone(),
+                rules::choose(self.rules.get(name).copied(), &wanted, active.len())?,
+            ))
+        };
         Scope {
             origin: self.origin,
             voters,
-            collections: named.filter(stays).cloned().collect(),
+            rules: collections.iter().filter_map(agreed).collect(),
+            collections,
         }
+    }
+
+    /// The encoded rules that are agreed for a collection.
+    #[must_use]
+    pub fn rules_of<'a>(&self, name: &CollectionName, claims: &'a Claims) -> Option<&'a Bytes> {
+        let agreed = *self.rules.get(name)?;
+        let declarations = claims.0.values().flatten();
+        declarations
+            .filter_map(|(_, one)| one.rules.get(name))
+            .find(|one| rules::fingerprint(one) == agreed)
     }
 }
 

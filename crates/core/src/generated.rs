@@ -53,13 +53,33 @@ impl Ids {
             }],
             Ids::Ranges(ranges) => {
                 let own = ranges.iter().filter(|range| range.region == *region);
-                own.map(|range| Sequence {
-                    prefix: String::new(),
-                    from: range.from,
-                    to: range.to,
-                })
-                .collect()
+                own.map(IdRange::sequence).collect()
             }
+        }
+    }
+
+    /// Those of a collection under consensus, which has one writer at a time: the leader's, then all other ranges.
+    #[must_use]
+    pub fn shared_sequences(&self, leader: &RegionName) -> Vec<Sequence> {
+        let mut sequences = self.sequences(leader);
+        if let Ids::Ranges(ranges) = self {
+            sequences.extend(
+                ranges
+                    .iter()
+                    .filter(|range| range.region != *leader)
+                    .map(IdRange::sequence),
+            );
+        }
+        sequences
+    }
+}
+
+impl IdRange {
+    fn sequence(&self) -> Sequence {
+        Sequence {
+            prefix: String::new(),
+            from: self.from,
+            to: self.to,
         }
     }
 }

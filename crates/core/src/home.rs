@@ -8,6 +8,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use serde_json::Value as Json;
 use twox_hash::XxHash3_128;
 
@@ -52,6 +53,8 @@ pub struct Declaration {
     pub is_read_only: bool,
     /// The collections that it leaves to the [majority](crate::agreement).
     pub majority: BTreeSet<CollectionName>,
+    /// The encoded [rules](crate::agreement::rules) that it wants for those collections; from level 10 on.
+    pub rules: BTreeMap<CollectionName, Bytes>,
 }
 
 /// Each region's declarations with their sequences, from the last one on that was stable when the next one came.
@@ -198,6 +201,19 @@ impl Claims {
         self.latest(replica).map_or(NONE, |(_, it)| &it.majority)
     }
 
+    /// The rules that a region wants consensus to enforce in a collection.
+    #[must_use]
+    pub fn rules(&self, replica: ReplicaId, collection: &CollectionName) -> Option<&Bytes> {
+        self.latest(replica)?.1.rules.get(collection)
+    }
+
+    /// Removes the rules of a dropped collection, so that they do not apply to a new collection of that name.
+    pub fn forget_rules(&mut self, collection: &CollectionName) {
+        for (_, declaration) in self.0.values_mut().flatten() {
+            declaration.rules.remove(collection);
+        }
+    }
+
     /// Whether a leader may still go by a declaration in which a region leaves this collection to the majority.
     #[must_use]
     pub fn has_left(&self, me: ReplicaId, stable: &VersionVector, name: &CollectionName) -> bool {
@@ -214,6 +230,7 @@ impl Claims {
         me: ReplicaId,
         is_read_only: bool,
         specs: impl Iterator<Item = &'a CollectionSpec> + Clone,
+        rules: BTreeMap<CollectionName, Bytes>,
         members: &Regions,
     ) -> Option<Declaration> {
         let writes = |replica| match replica == me {
@@ -251,6 +268,7 @@ impl Claims {
             is_read_only: is_read_only && !is_empty,
             homes,
             majority,
+            rules,
         };
         let is_declared = self
             .latest(me)

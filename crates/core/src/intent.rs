@@ -73,6 +73,11 @@ pub enum Action {
     Check,
     /// Give a key that is there another expiry.
     Touch,
+    /// Drop the whole collection. It must be a request's only intent, whose key is ignored. From level 10 on.
+    Drop {
+        /// Whether the collection remains, without keys.
+        stays_declared: bool,
+    },
 }
 
 /// What must hold for a write to be accepted.
@@ -87,6 +92,20 @@ pub enum Precondition {
 }
 
 impl Intent {
+    /// An intent that concerns a collection, and none of its keys in particular.
+    #[must_use]
+    pub fn for_collection(collection: CollectionName, action: Action) -> Intent {
+        Intent {
+            collection,
+            key: "any".parse().expect("it is a key"),
+            action,
+            precondition: None,
+            context: None,
+            expiry: None,
+            parsed: Parsed::default(),
+        }
+    }
+
     /// About how many bytes it takes in the log.
     #[must_use]
     pub fn size(&self) -> usize {
@@ -101,7 +120,7 @@ impl Action {
         match self {
             Action::Put(value) => value.data.len(),
             Action::Patch(text) | Action::Ops(text) => text.len(),
-            Action::Delete | Action::Check | Action::Touch => 0,
+            Action::Delete | Action::Check | Action::Touch | Action::Drop { .. } => 0,
         }
     }
 }

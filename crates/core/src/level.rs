@@ -55,6 +55,12 @@ impl Level {
     pub const MAJORITY: Level = Level::NINTH;
     /// Collections of type Mixed, and Redis' commands.
     pub const MIXED: Level = Level::NINTH;
+    /// A drop is a request: it has an idempotency key, and consensus orders it with a `Majority` collection's writes.
+    pub const DROP_REQUESTS: Level = Level::TENTH;
+    /// Consensus enforces the rules that most voters declare, and uses the id ranges of all regions.
+    pub const AGREED_RULES: Level = Level::TENTH;
+    /// Consensus deletes expired keys that would make a write violate a constraint.
+    pub const EXPIRED_HOLDERS: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -146,7 +146,7 @@ impl Data {
             self.reach(seen, within).await?;
         }
         self.check_write(&request)?;
-        if self.has_functions_for(&request) {
+        if self.has_functions_for(&request) && !request.is_drop() {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
         }
         let catalog = self.node().catalog();
@@ -157,6 +157,8 @@ impl Data {
             }
         } else if catalog.is_held(&request) {
             Box::pin(self.node().write_by_majority(request, within)).await?
+        } else if request.is_drop() {
+            Box::pin(self.node().drop_collection(request)).await?
         } else if catalog.has_minimum_for(&request) {
             Box::pin(self.write_with_rights(request, within)).await?
         } else {

@@ -33,6 +33,8 @@ impl Data {
             &collection,
             &String::from_utf8_lossy(&bounds.prefix),
         )?;
+        self.catch_up_with_consensus(&collection, Some(like.within))
+            .await?;
         let listed = self.list(collection.clone(), bounds, false, |_, keys, next| {
             (Vec::from_iter(keys.into_iter().map(|(key, _)| key)), next)
         });

@@ -268,7 +268,12 @@ impl Feed {
             self.cursor.delivered.raise(arrival.dot);
             self.cursor.delivered.raise(entry.version_dot());
             writer.write(&entry, &wanted, &before, &self.cursor, &mut changes)?;
-            let dropped = entry.drops.as_ref().map(|drops| &drops.collection);
+            let drops = &writer.catalog.dropped.drops;
+            let dropped = entry
+                .drops
+                .as_deref()
+                .filter(|one| !drops.has_copy(one, &before.delivered))
+                .map(|one| &one.collection);
             if let Some(collection) = dropped.filter(|name| self.has(name)) {
                 writer.write_drop(&entry, collection, &self.cursor, &mut changes);
                 self.left = self.left.saturating_sub(1);

@@ -75,7 +75,10 @@ impl Data {
             };
             let is_lost = matches!(error, DataError::Unanswered) && write.can_be_repeated();
             may_stand |= is_lost;
+            // The leader may still be indexing for rules that the other regions have agreed on.
+            let awaits_index = by_majority && error.refusal() == Some(Refusal::IndexBuilding);
             if !is_lost
+                && !awaits_index
                 && !matches!(
                     error.refusal(),
                     Some(Refusal::NotInForce | Refusal::HomeAway)
@@ -257,7 +260,9 @@ impl Data {
                 ("unknown", Err(DataError::Unanswered))
             }
             Ok(Err(error @ DataError::Write(WriteError::Undecided))) => ("unknown", Err(error)),
-            Ok(Err(error)) if !is_not_ready(&error) => ("refused", Err(error)),
+            Ok(Err(error)) if !is_not_ready(&error) || is_dropped_already(write, &error) => {
+                ("refused", Err(error))
+            }
             Ok(Err(error)) => (
                 "away",
                 Err(Refusal::HomeAway
@@ -312,6 +317,14 @@ fn away(home: &RegionName) -> DataError {
             "home region {home} is unreachable; try again later"
         ))
         .into()
+}
+
+fn is_dropped_already(write: &Write, error: &DataError) -> bool {
+    write.request.is_drop()
+        && matches!(
+            error,
+            DataError::Write(WriteError::Rejected(Rejection::UnknownCollection(_)))
+        )
 }
 
 /// Whether a home has written nothing for a reason that is its own, and not the request's.

@@ -38,6 +38,7 @@ mod creating;
 mod current;
 mod cursor;
 mod deleting;
+mod dropping;
 mod error;
 mod feed;
 pub mod functions;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use atoll_api::http::WriteConcern;
-use atoll_core::intent::{Action, Intent, Parsed, Refusal, Rejection};
+use atoll_api::http::{RequestTimeout, WriteConcern};
+use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::{CollectionName, RegionName};
 
 use super::{Data, DataError, Receipt, Write, WriteError};
@@ -80,21 +80,27 @@ impl Data {
         }
     }
 
+    /// Waits until this node has all that consensus has acknowledged, if the collection uses consensus. A bulk change
+    /// chooses its keys locally, so it would otherwise miss keys and report success.
+    pub async fn catch_up_with_consensus(
+        &self,
+        collection: &CollectionName,
+        within: Option<Duration>,
+    ) -> Result<(), DataError> {
+        if !self.node().catalog().is_meant_for_majority(collection) {
+            return Ok(());
+        }
+        let within = within.unwrap_or(RequestTimeout::default().as_duration());
+        Box::pin(self.reach_majority(collection, within)).await
+    }
+
     /// Waits for a round that begins after this call. Reads share it with each other, and with writes.
     pub(super) async fn reach_majority(
         &self,
         collection: &CollectionName,
         within: Duration,
     ) -> Result<(), DataError> {
-        let check = Intent {
-            collection: collection.clone(),
-            key: "any".parse().expect("it is a key"),
-            action: Action::Check,
-            precondition: None,
-            context: None,
-            expiry: None,
-            parsed: Parsed::default(),
-        };
+        let check = Intent::for_collection(collection.clone(), Action::Check);
         let question = Write {
             within,
             ..Write::of(vec![check])

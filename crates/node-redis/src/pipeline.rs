@@ -138,6 +138,9 @@ impl Client {
                 .check_call(scope, &refusals::call(vec!["flushdb".into()])?)?;
         }
         for scope in &scopes {
+            self.data
+                .catch_up_with_consensus(&scope.database, None)
+                .await?;
             let mut cursor = Some(Bytes::from("0"));
             while let Some(from) = cursor {
                 cursor = Some(self.delete_page(scope, from).await?).filter(|next| next != "0");

@@ -105,7 +105,7 @@ impl LocalRegion {
         for (region, status) in statuses {
             for collection in &status.collections {
                 let name = collection.name.parse();
-                if name.is_ok_and(|name| has_the_drops(&status, &catalog, &name)) {
+                if name.is_ok_and(|name| has_the_drops(&status, &catalog, &self.vector(), &name)) {
                     let has = (collection.data_type.into(), region.clone());
                     known.entry(collection.name.clone()).or_insert(has);
                 }

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use atoll_api::http::{MemberState, Status};
 use atoll_api::manifest::Names;
-use atoll_core::drops::{Dropping, Drops};
-use atoll_core::{CollectionName, CollectionSpec, Level};
+use atoll_core::drops::Drops;
+use atoll_core::{CollectionName, CollectionSpec, Level, VersionVector};
 use atoll_node_host::chores;
 use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
 use atoll_store::Catalog;
-use atoll_store::command::{Command, Upkeep};
+use atoll_store::command::{Command, Request, Upkeep};
 use atoll_store::engine::{Family, prefix_end};
 use atoll_store::records::slot_key;
 use atoll_store::region::{Outcome, Written};
@@ -113,19 +113,23 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
 }
 
 impl LocalRegion {
-    /// Drops a collection in all regions.
-    pub async fn drop_collection(&self, dropping: Dropping) -> Result<Written, WriteError> {
+    /// Commits a request to drop a collection in this region, without cross-region consensus.
+    pub async fn drop_collection(&self, request: Request) -> Result<Written, WriteError> {
         self.check_level(Level::DROPS, "collection drops")?;
         self.ask_for_the_past().await;
         self.may_originate_if(|| self.has_reserve())?;
-        let (now, name) = (self.clock.timestamp(), dropping.collection.clone());
-        let proposal = Proposal::new(Command::Upkeep(Upkeep::Drop { now, dropping }));
-        match Box::pin(self.group.propose_as_leader(&proposal)).await? {
-            Outcome::Written(mut written) if written.len() == 1 => {
-                let written = written.remove(0)?;
-                tracing::info!(collection = %name, "collection dropped");
-                Ok(written)
+        let now = self.clock.timestamp();
+        let proposal = Proposal::new(match request.as_drop() {
+            Some(dropping) if self.catalog().level < Level::DROP_REQUESTS => {
+                Command::Upkeep(Upkeep::Drop { now, dropping })
             }
+            _ => Command::Write {
+                now,
+                requests: vec![request],
+            },
+        });
+        match Box::pin(self.group.propose_as_leader(&proposal)).await? {
+            Outcome::Written(mut written) if written.len() == 1 => Ok(written.remove(0)?),
             other => Err(WriteError::Failed(format!(
                 "unexpected result of a collection drop: {other:?}"
             ))),
@@ -147,7 +151,7 @@ impl LocalRegion {
             .filter(|(_, one)| one.state == Some(MemberState::Active))
         {
             for spec in declared(status).filter(|spec| is_wanted(&spec.name)) {
-                if has_the_drops(status, &catalog, &spec.name) {
+                if has_the_drops(status, &catalog, &self.vector(), &spec.name) {
                     collections.entry(spec.name.clone()).or_insert(spec);
                 }
             }
@@ -174,8 +178,22 @@ fn declared(status: &Status) -> impl Iterator<Item = CollectionSpec> {
 }
 
 /// Whether a region has applied the drops of a name that are known here. Until then, it has the collection that was dropped.
-pub(crate) fn has_the_drops(status: &Status, catalog: &Catalog, name: &CollectionName) -> bool {
+pub(crate) fn has_the_drops(
+    status: &Status,
+    catalog: &Catalog,
+    applied: &VersionVector,
+    name: &CollectionName,
+) -> bool {
+    // All consensus origins have one name in a status, which shows the greatest of them.
+    let origins = applied.iter().map(|(origin, _)| origin);
+    let shown = origins.filter(|origin| origin.is_majority()).max();
     let has = |(replica, seq)| status.vector.get(&catalog.regions.shown(replica)) >= Some(&seq);
     let drops = catalog.dropped.drops.0.get(name);
-    drops.is_none_or(|drops| drops.dots.iter().all(has))
+    drops.is_none_or(|drops| {
+        drops
+            .dots
+            .iter()
+            .filter(|(origin, _)| !origin.is_majority() || Some(*origin) == shown)
+            .all(has)
+    })
 }

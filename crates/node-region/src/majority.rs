@@ -116,7 +116,9 @@ impl Driver {
             me,
             members: &catalog.regions,
             claims: &catalog.claims,
-            accepts_writes,
+            // A leader with a full disk still proposes the deletes and drops that free it.
+            accepts_writes: accepts_writes
+                || inner.may_originate_if(|| inner.has_reserve()).is_ok(),
             failover,
             is_reachable: &|replica| inner.hears(&catalog, replica),
             has_safely: &|voter, dot| inner.peers.knowledge().has_safely(voter, dot),

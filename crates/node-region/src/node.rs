@@ -214,7 +214,12 @@ impl LocalRegion {
             .iter()
             .try_for_each(|spec| self.check_knows(spec))?;
         let command = Proposal::new(Command::Configure { collections });
-        match self.group.propose_as_leader(&command).await? {
+        let outcome = self.group.propose_as_leader(&command).await?;
+        if self.catalog().level >= atoll_core::Level::AGREED_RULES && self.is_sure_of_its_past() {
+            // Writes that follow then find the new rules declared. After a failure, the background task declares them.
+            let _ = Box::pin(crate::rules::declare(self)).await;
+        }
+        match outcome {
             Outcome::Configured(Err(problem)) => Err(Rejection::TypeMismatch(problem).into()),
             Outcome::Configured(Ok(()))
             | Outcome::Unfinished
@@ -301,9 +306,11 @@ impl LocalRegion {
         self.may_originate_if(|| {
             let catalog = self.published.catalog();
             let deletes = |intent: &Intent| {
-                intent.action == Action::Delete
-                    || (catalog.has_revisions(&intent.collection)
-                        && revisions::makes_room(&intent.action))
+                matches!(
+                    intent.action,
+                    Action::Delete | Action::Drop { .. } | Action::Check
+                ) || (catalog.has_revisions(&intent.collection)
+                    && revisions::makes_room(&intent.action))
             };
             let batch = atoll_core::types::mixed::Batch::of(&request.intents).unwrap_or_default();
             (request.intents.iter().all(deletes) || batch.is_some_and(|it| it.makes_room()))

@@ -32,6 +32,20 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     }
 }
 
+/// Commits the region's declaration, if it has changed.
+pub(crate) async fn declare(node: &LocalRegion) -> Result<(), WriteError> {
+    let is_read_only = node.role() == Role::ReadOnly;
+    let due = node.catalog().declaration_due(node.replica(), is_read_only);
+    if due.is_some() && !node.published.is_recovering() {
+        node.ask_for_the_past().await;
+        node.check_rollback()?;
+        let now = node.trusted_time();
+        node.propose_upkeep(Upkeep::Declare { now, is_read_only })
+            .await?;
+    }
+    Ok(())
+}
+
 impl LocalRegion {
     /// Answers whether there is more to do at once.
     async fn advance_rules(&self) -> Result<bool, WriteError> {
@@ -39,19 +53,7 @@ impl LocalRegion {
         if catalog.level < Level::FOURTH || !self.group.leads() || self.published.is_recovering() {
             return Ok(false);
         }
-        let is_read_only = self.role() == Role::ReadOnly;
-        if catalog
-            .declaration_due(self.replica(), is_read_only)
-            .is_some()
-        {
-            self.ask_for_the_past().await;
-            self.check_rollback()?;
-            self.propose_upkeep(Upkeep::Declare {
-                now: self.trusted_time(),
-                is_read_only,
-            })
-            .await?;
-        }
+        declare(self).await?;
         Ok(catalog.needs_indexing()
             && self.full_disk().is_none()
             && self.propose_upkeep(Upkeep::Index).await?)

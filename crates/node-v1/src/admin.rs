@@ -9,12 +9,10 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use atoll_api::compat::Document;
-use atoll_api::http::{DefinitionList, REQUEST_BYTES_MAX, Reason};
+use atoll_api::http::{DefinitionList, REQUEST_BYTES_MAX, Reason, header};
 use atoll_api::manifest::{
     CollectionDefinition, DeclaredCollection, RegionName, declare_collections,
 };
-use atoll_core::drops::Dropping;
-use atoll_node_data::Receipt;
 
 use super::compat::{self, Program};
 use super::head::Head;
@@ -77,16 +75,21 @@ struct DropQuery {
 pub(crate) async fn drop_collection(http: V1, request: Request) -> Answer {
     let DropQuery { keep_declared } = query::read(request.uri())?;
     let name = request.uri().path().rsplit('/').next().unwrap_or_default();
-    let dropping = Dropping {
-        collection: path::collection_name(name)?,
-        stays_declared: keep_declared,
-        discarded: 0,
-    };
-    let committed = Receipt {
-        written: http.node().drop_collection(dropping).await?,
-        seen_by: None,
-        home: None,
-    };
+    // Released clients may send other headers, which this route has always ignored.
+    let headers = request
+        .headers()
+        .iter()
+        .filter(|(name, _)| [header::IDEMPOTENCY_KEY, header::TIMEOUT].contains(&name.as_str()))
+        .map(|(name, value)| (name.clone(), value.clone()))
+        .collect();
+    let head = Head::read(http.node().identity().store, &headers)?;
+    let (collection, within) = (path::collection_name(name)?, head.timeout());
+    let committed =
+        Box::pin(
+            http.data()
+                .drop_collection(collection, keep_declared, head.idempotency, within),
+        )
+        .await?;
     Ok(super::write::receipt(&http, &committed, ""))
 }
 

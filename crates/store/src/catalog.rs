@@ -103,53 +103,8 @@ impl Catalog {
     }
 
     pub(crate) fn declared_indexes(&self) -> Vec<Index> {
-        let fields = self
-            .collections
-            .values()
-            .filter(|spec| spec.data_type != DataType::Revisions)
-            .flat_map(|spec| spec.rules.fields.iter().map(move |field| (spec, field)));
-        let mut indexes = Vec::new();
-        for (spec, field) in fields {
-            let plain = Field {
-                path: field.path.clone(),
-                has_elements: field.has_elements,
-                ..Field::default()
-            };
-            let index = |field, is_guarded| Index {
-                collection: spec.name.clone(),
-                field,
-                is_guarded,
-                building: None,
-            };
-            // Lookups take the first. Constraints need one row for each key.
-            if field.then.is_some() {
-                let then = field.then.clone();
-                let ordered = Field {
-                    then,
-                    ..plain.clone()
-                };
-                indexes.push(index(ordered, false));
-            }
-            if field.then.is_none() || field.constraints().next().is_some() {
-                let constrained = Field {
-                    is_unique: field.is_unique,
-                    references: field.references.clone(),
-                    ..plain
-                };
-                let is_guarded = spec.guarded_field() == Some(&field.path);
-                indexes.push(index(constrained, is_guarded));
-            }
-        }
-        let mixed = self
-            .collections
-            .values()
-            .filter(|spec| spec.data_type == DataType::Mixed);
-        indexes.extend(mixed.map(|spec| Index {
-            collection: spec.name.clone(),
-            field: Field::default(),
-            is_guarded: false,
-            building: None,
-        }));
+        let mut indexes = indexes_of(self.collections.values());
+        self.add_agreed_indexes(&mut indexes);
         indexes
     }
 
@@ -212,6 +167,55 @@ impl Catalog {
             })
         })
     }
+}
+
+pub(crate) fn indexes_of<'a>(
+    specs: impl Iterator<Item = &'a CollectionSpec> + Clone,
+) -> Vec<Index> {
+    let fields = specs
+        .clone()
+        .filter(|spec| spec.data_type != DataType::Revisions)
+        .flat_map(|spec| spec.rules.fields.iter().map(move |field| (spec, field)));
+    let mut indexes = Vec::new();
+    for (spec, field) in fields {
+        let plain = Field {
+            path: field.path.clone(),
+            has_elements: field.has_elements,
+            ..Field::default()
+        };
+        let index = |field, is_guarded| Index {
+            collection: spec.name.clone(),
+            field,
+            is_guarded,
+            building: None,
+        };
+        // Lookups take the first. Constraints need one row for each key.
+        if field.then.is_some() {
+            let then = field.then.clone();
+            let ordered = Field {
+                then,
+                ..plain.clone()
+            };
+            indexes.push(index(ordered, false));
+        }
+        if field.then.is_none() || field.constraints().next().is_some() {
+            let constrained = Field {
+                is_unique: field.is_unique,
+                references: field.references.clone(),
+                ..plain
+            };
+            let is_guarded = spec.guarded_field() == Some(&field.path);
+            indexes.push(index(constrained, is_guarded));
+        }
+    }
+    let mixed = specs.filter(|spec| spec.data_type == DataType::Mixed);
+    indexes.extend(mixed.map(|spec| Index {
+        collection: spec.name.clone(),
+        field: Field::default(),
+        is_guarded: false,
+        building: None,
+    }));
+    indexes
 }
 
 pub(crate) fn by_name(specs: Vec<CollectionSpec>) -> BTreeMap<CollectionName, CollectionSpec> {

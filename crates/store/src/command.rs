@@ -8,6 +8,7 @@ mod upkeep;
 use bytes::Bytes;
 use prost::Message;
 
+use atoll_core::drops::Dropping;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::member::RolledBack;
 use atoll_core::merge::Merged;
@@ -131,6 +132,29 @@ impl Request {
         matches!(&self.intents[..], [intent] if Share::of(&intent.action).is_some())
     }
 
+    /// Whether it drops a collection.
+    #[must_use]
+    pub fn is_drop(&self) -> bool {
+        self.as_drop().is_some()
+    }
+
+    /// The drop that it asks for, if any.
+    #[must_use]
+    pub fn as_drop(&self) -> Option<Dropping> {
+        let [intent] = &self.intents[..] else {
+            return None;
+        };
+        let Action::Drop { stays_declared } = intent.action else {
+            return None;
+        };
+        Some(Dropping {
+            collection: intent.collection.clone(),
+            stays_declared,
+            discarded: 0,
+            request: None,
+        })
+    }
+
     /// Whether it writes nothing.
     #[must_use]
     pub fn only_checks(&self) -> bool {
@@ -157,6 +181,7 @@ impl Command {
         match self {
             Command::Level { level, .. } => *level,
             Command::Upkeep(upkeep) => upkeep.level(),
+            Command::Write { .. } if self.has_drop() => Level::DROP_REQUESTS,
             Command::Configure { collections } => collections
                 .iter()
                 .map(CollectionSpec::level)
@@ -181,7 +206,14 @@ impl Command {
     /// Whether it must be a group of its own: it reads and deletes ranges, past what other commands of a group change.
     #[must_use]
     pub fn stands_alone(&self) -> bool {
-        matches!(self, Command::Upkeep(_)) || self.declares_rules() || self.declares_revisions()
+        matches!(self, Command::Upkeep(_))
+            || self.has_drop()
+            || self.declares_rules()
+            || self.declares_revisions()
+    }
+
+    fn has_drop(&self) -> bool {
+        matches!(self, Command::Write { requests, .. } if requests.iter().any(Request::is_drop))
     }
 
     pub(crate) fn declares_revisions(&self) -> bool {

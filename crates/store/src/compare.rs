@@ -258,7 +258,9 @@ impl Excerpt {
 
     fn apply(&mut self, entry: &Entry) {
         let mut index = 0;
-        if let Some(dropping) = &entry.drops {
+        if let Some(dropping) = &entry.drops
+            && !self.drops.has_copy(dropping, &self.vector)
+        {
             let prefix = slot_key::collection_prefix(&dropping.collection);
             self.slots.retain(|key, _| !key.starts_with(&prefix));
         }

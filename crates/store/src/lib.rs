@@ -14,6 +14,7 @@
 //! - [`query`], [`listing`], [`log`]: reading keys, the ledger, and entries in order of arrival
 
 pub mod access;
+mod agreed_rules;
 mod catalog;
 pub mod command;
 pub mod compare;

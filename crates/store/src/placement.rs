@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use atoll_core::drops::Dropping;
 use atoll_core::generated::Ids;
 use atoll_core::home::{Declaration, HomeBy, Place, Subject};
 use atoll_core::intent::{Intent, Refusal, Rejection};
@@ -35,8 +36,13 @@ impl Catalog {
         self.regions
             .state(me)
             .filter(|state| matches!(state, MemberState::Active | MemberState::Draining))?;
-        self.claims
-            .due(me, is_read_only, self.collections.values(), &self.regions)
+        self.claims.due(
+            me,
+            is_read_only,
+            self.collections.values(),
+            self.wanted_rules(me),
+            &self.regions,
+        )
     }
 
     /// Whether any of a request's keys may have a home, or be the majority's. Rights are shared wherever they are.
@@ -64,9 +70,15 @@ impl Catalog {
             || self.agreement.may_hold(name)
     }
 
-    /// Whether it is decided that the majority writes one of a request's collections.
+    /// Whether it is decided that the majority writes one of a request's collections. It also orders a drop as soon as any
+    /// member asks for that, so that a collection can be dropped although its handover never completes.
     #[must_use]
     pub fn is_held(&self, request: &Request) -> bool {
+        if let Some(Dropping { collection, .. }) = request.as_drop() {
+            let mut members = self.regions.present();
+            return self.is_meant_for_majority(&collection)
+                || members.any(|one| self.claims.majority(one.replica).contains(&collection));
+        }
         collections(request).any(|name| self.agreement.holds(name)) && !request.is_share()
     }
 
@@ -121,7 +133,7 @@ impl Placement<'_> {
     pub(crate) fn is_of_majority(&self, request: &Request) -> Result<bool, Rejection> {
         let (catalog, is_held) = (self.catalog, self.catalog.is_held(request));
         for (operation, Intent { collection, .. }) in request.intents.iter().enumerate() {
-            if catalog.agreement.holds(collection) {
+            if catalog.agreement.holds(collection) || (is_held && request.is_drop()) {
                 continue;
             }
             if catalog.is_meant_for_majority(collection)
@@ -155,6 +167,9 @@ impl Placement<'_> {
                 Ok(true) => return Ok(Ok(leader.cloned())),
                 Err(rejection) => return Ok(Err(rejection)),
             }
+        }
+        if request.is_drop() {
+            return Ok(Ok(None));
         }
         let mut found: Option<(RegionName, &Key)> = None;
         for (operation, intent) in request.intents.iter().enumerate() {

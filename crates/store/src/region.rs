@@ -32,6 +32,7 @@ mod backfill;
 mod copying;
 mod dropping;
 mod entries;
+mod expired_holders;
 mod expiring;
 mod fields;
 mod generated;

@@ -56,6 +56,18 @@ pub struct RulesStatus {
     pub constraints: Vec<ConstraintStatus>,
 }
 
+impl MajorityStatus {
+    /// The name that vectors use for this replica ID, if the ID stands for cross-region consensus.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn origin_name(replica: &str) -> Option<&'static str> {
+        let replica = atoll_core::ReplicaId(u64::from_str_radix(replica, 16).ok()?);
+        replica
+            .is_majority()
+            .then_some(atoll_core::agreement::SHOWN)
+    }
+}
+
 impl RulesStatus {
     /// Whether the collection is declared to be written by the majority.
     #[must_use]

@@ -767,9 +767,9 @@ const OTHERS: &[Route] = &[
         tag: "admin",
         matter: Matter::Administration,
         answered_by: AnsweredBy::Leader,
-        parameters: &["keepDeclared"],
+        parameters: &["keepDeclared", "AtollTimeout", "IdempotencyKey"],
         answers: &[ok(
-            "The collection is dropped in this region. The other regions follow asynchronously.",
+            "The collection is dropped in this region, or by cross-region consensus if it uses that. The other regions follow asynchronously.",
             Content::Json("Receipt"),
         )],
         ..write(

@@ -91,6 +91,7 @@ impl Action {
                 return Err(parse::mismatch(self, data_type, "its own protocol"));
             }
             Action::Delete | Action::Check | Action::Touch => return Ok(Parsed::default()),
+            Action::Drop { .. } => return Err(parse::mismatch(self, data_type, "DELETE")),
             Action::Put(_) | Action::Patch(_) | Action::Ops(_) => {}
         }
         Ok(with_rules!(data_type, T => Parsed(Some(Arc::new(T::check(self)?)))))
@@ -115,6 +116,11 @@ fn expand_as<T: Rules, S: ReadState>(
         Action::Delete => return precondition().and_then(|()| T::delete(keyed)),
         Action::Check => return precondition().map(|()| Vec::new()),
         Action::Touch => return precondition().and_then(|()| T::touch(keyed)),
+        Action::Drop { .. } => {
+            return Err(
+                parse::mismatch(&intent.action, keyed.lens.spec.data_type, "DELETE").into(),
+            );
+        }
         Action::Put(_) | Action::Patch(_) | Action::Ops(_) => {}
     }
     let change = match intent.parsed.0.as_ref().and_then(|any| any.downcast_ref()) {

@@ -34,6 +34,7 @@ pub(super) fn mismatch(action: &Action, data_type: DataType, instead: &str) -> R
         Action::Delete => "DELETE",
         Action::Check => "check",
         Action::Touch => "touch",
+        Action::Drop { .. } => "dropping a key",
     };
     let name = data_type.name();
     Rejection::TypeMismatch(format!("a {name} does not support {given}; use {instead}"))

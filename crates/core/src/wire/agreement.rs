@@ -61,6 +61,8 @@ pub(super) mod pb {
         pub(super) collections: Vec<String>,
         #[prost(uint64, tag = "6")]
         pub(super) last: u64,
+        #[prost(btree_map = "string, fixed64", tag = "7")]
+        pub(super) rules: std::collections::BTreeMap<String, u64>,
     }
 
     #[derive(Clone, PartialEq, Message)]
@@ -113,6 +115,11 @@ impl From<&Round> for pb::Round {
             voters: scope.voters.iter().map(|voter| voter.0).collect(),
             collections: scope.collections.iter().map(ToString::to_string).collect(),
             last: round.last,
+            rules: scope
+                .rules
+                .iter()
+                .map(|(name, hash)| (name.to_string(), *hash))
+                .collect(),
         }
     }
 }
@@ -121,6 +128,10 @@ impl TryFrom<pb::Round> for Round {
     type Error = BadFrame;
     fn try_from(round: pb::Round) -> Result<Self, BadFrame> {
         let names = round.collections.iter().map(|name| name.parse());
+        let rules = round
+            .rules
+            .iter()
+            .map(|(name, hash)| name.parse().map(|name| (name, *hash)));
         Ok(Round {
             term: round.term,
             after: round.after.as_ref().map(dot),
@@ -128,6 +139,7 @@ impl TryFrom<pb::Round> for Round {
                 origin: ReplicaId(round.origin),
                 voters: round.voters.iter().copied().map(ReplicaId).collect(),
                 collections: names.collect::<Result<_, _>>().map_err(malformed)?,
+                rules: rules.collect::<Result<_, _>>().map_err(malformed)?,
             },
             last: round.last,
         })

@@ -24,7 +24,7 @@ pub(super) mod pb {
         #[prost(bytes = "bytes", tag = "2")]
         pub key: Bytes,
         /// What to do.
-        #[prost(oneof = "intent::Action", tags = "3, 4, 5, 6, 14, 15")]
+        #[prost(oneof = "intent::Action", tags = "3, 4, 5, 6, 14, 15, 20")]
         pub action: Option<intent::Action>,
         /// If-Match fingerprint, 16 bytes little-endian; empty = none.
         #[prost(bytes = "vec", tag = "7")]
@@ -93,6 +93,9 @@ pub(super) mod pb {
             /// Touch.
             #[prost(bool, tag = "15")]
             Touch(bool),
+            /// Drop the collection, which stays declared if this is true.
+            #[prost(bool, tag = "20")]
+            Drop(bool),
         }
     }
 }
@@ -138,6 +141,7 @@ impl From<&Intent> for pb::Intent {
             Action::Delete => pb::intent::Action::Delete(true),
             Action::Check => pb::intent::Action::Check(true),
             Action::Touch => pb::intent::Action::Touch(true),
+            Action::Drop { stays_declared } => pb::intent::Action::Drop(*stays_declared),
             Action::Ops(ops) => pb::intent::Action::Ops(ops.clone()),
         };
         let if_match = match precondition {
@@ -192,6 +196,7 @@ impl TryFrom<pb::Intent> for Intent {
             pb::intent::Action::Delete(_) => Action::Delete,
             pb::intent::Action::Check(_) => Action::Check,
             pb::intent::Action::Touch(_) => Action::Touch,
+            pb::intent::Action::Drop(stays_declared) => Action::Drop { stays_declared },
             pb::intent::Action::Ops(ops) => Action::Ops(ops),
         };
         Ok(Intent {

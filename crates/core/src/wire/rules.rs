@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{BadFrame, malformed, read_all};
-use crate::drops::Dropping;
+use crate::drops::{DropId, Dropping};
 use crate::generated::Generated;
 use crate::hlc::Timestamp;
 use crate::home::{Declaration, HomeBy, Homes};
@@ -59,6 +59,8 @@ pub(super) mod pb {
         pub(super) is_read_only: bool,
         #[prost(string, repeated, tag = "3")]
         pub(super) majority: Vec<String>,
+        #[prost(btree_map = "string, bytes", tag = "8")]
+        pub(super) rules: std::collections::BTreeMap<String, Vec<u8>>,
     }
 
     /// A collection that is dropped.
@@ -70,6 +72,8 @@ pub(super) mod pb {
         pub(super) stays_declared: bool,
         #[prost(uint64, tag = "3")]
         pub(super) discarded: u64,
+        #[prost(fixed64, optional, tag = "4")]
+        pub(super) request: Option<u64>,
     }
 
     /// A key that the store chose; empty for a UUID.
@@ -172,6 +176,7 @@ impl From<&Declaration> for pb::Declaration {
             homes,
             is_read_only,
             majority,
+            rules,
         }: &Declaration,
     ) -> Self {
         pb::Declaration {
@@ -180,6 +185,10 @@ impl From<&Declaration> for pb::Declaration {
                 .map(|(name, homes)| (name.to_string(), homes.into()))
                 .collect(),
             is_read_only: *is_read_only,
+            rules: rules
+                .iter()
+                .map(|(name, rules)| (name.to_string(), rules.to_vec()))
+                .collect(),
             majority: majority.iter().map(ToString::to_string).collect(),
         }
     }
@@ -192,12 +201,17 @@ impl TryFrom<pb::Declaration> for Declaration {
             homes,
             is_read_only,
             majority,
+            rules,
         }: pb::Declaration,
     ) -> Result<Self, BadFrame> {
         let homes = homes
             .into_iter()
             .map(|(name, homes)| Ok((name.parse().map_err(malformed)?, homes.try_into()?)));
+        let rules = rules
+            .into_iter()
+            .map(|(name, rules)| Ok((name.parse().map_err(malformed)?, rules.into())));
         Ok(Declaration {
+            rules: rules.collect::<Result<_, BadFrame>>()?,
             homes: homes.collect::<Result<_, BadFrame>>()?,
             is_read_only,
             majority: read_all(majority, |name| name.parse().map_err(malformed))?
@@ -213,6 +227,7 @@ impl From<&Dropping> for pb::Dropping {
             collection: dropping.collection.to_string(),
             stays_declared: dropping.stays_declared,
             discarded: dropping.discarded,
+            request: dropping.request.map(|id| id.0),
         }
     }
 }
@@ -224,6 +239,7 @@ impl TryFrom<pb::Dropping> for Dropping {
             collection: dropping.collection.parse().map_err(malformed)?,
             stays_declared: dropping.stays_declared,
             discarded: dropping.discarded,
+            request: dropping.request.map(DropId),
         })
     }
 }

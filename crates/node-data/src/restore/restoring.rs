@@ -141,7 +141,21 @@ fn in_order(catalog: &Catalog, request: &RestoreRequest) -> Result<Vec<Collectio
 }
 
 impl Restore {
-    async fn run(self, url: ArchiveUrl) -> Result<String, Failure> {
+    /// Writes that consensus acknowledged before the restore began do not count as newer, even if this region lagged.
+    async fn catch_up(&mut self) -> Result<(), Failure> {
+        for collection in &self.collections {
+            self.data.catch_up_with_consensus(collection, None).await?;
+        }
+        let applied = self.data.node().vector();
+        let decided = applied.iter().filter(|(origin, _)| origin.is_majority());
+        self.newer.than.merge(&decided.collect());
+        Ok(())
+    }
+
+    async fn run(mut self, url: ArchiveUrl) -> Result<String, Failure> {
+        if !self.request.plan {
+            self.catch_up().await?;
+        }
         let inner = self.data.node();
         let mut archive = inner.open_archive(&url).await?;
         archive.count_in(Arc::clone(&self.job.traffic));

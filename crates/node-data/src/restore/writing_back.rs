@@ -167,7 +167,7 @@ impl KeyWrite {
         self.intents.iter().map(|intent| match &intent.action {
             Action::Put(value) => &value.data[..],
             Action::Ops(text) | Action::Patch(text) => &text[..],
-            Action::Delete | Action::Check | Action::Touch => &[],
+            Action::Delete | Action::Check | Action::Touch | Action::Drop { .. } => &[],
         })
     }
 

@@ -62,6 +62,7 @@ impl LocalRegion {
                 field: field.path.pointer(),
                 kind: constraint.name().to_owned(),
                 exact: is_exact(catalog, spec, field, constraint)
+                    && is_agreed(catalog, spec, field, constraint)
                     && !(constraint == Constraint::Reference && self.may_expire(catalog, field)),
                 broken: broken
                     .get(&(spec.name.clone(), field.path.clone(), constraint))
@@ -79,7 +80,8 @@ impl LocalRegion {
                 .collect(),
             pending: self
                 .unsettled_homes(catalog, spec)
-                .or_else(|| Some(building?.progress())),
+                .or_else(|| Some(building?.progress()))
+                .or_else(|| why_overruled(catalog, spec)),
             constraints: constraints.collect(),
         })
     }
@@ -153,6 +155,45 @@ impl LocalRegion {
             names => format!("the home regions are not known in {} yet", names.join(", ")),
         })
     }
+}
+
+/// Why consensus does not enforce this region's rules, with the regions that declare others.
+fn why_overruled(catalog: &Catalog, spec: &CollectionSpec) -> Option<String> {
+    if !catalog.is_overruled(spec) {
+        return None;
+    }
+    let members = catalog.regions.present();
+    let others = members
+        .filter(|one| one.state == MemberState::Active && !catalog.has_declared(one.replica, spec));
+    Some(
+        match Vec::from_iter(others.map(|one| one.region.as_str())).as_slice() {
+            [] => "a majority of regions has not committed these rules yet".into(),
+            names => format!(
+                "these rules apply once a majority of regions declares them; they are not declared in {}",
+                names.join(", ")
+            ),
+        },
+    )
+}
+
+/// False if consensus writes the collection without this constraint.
+fn is_agreed(
+    catalog: &Catalog,
+    spec: &CollectionSpec,
+    field: &Field,
+    constraint: Constraint,
+) -> bool {
+    let enforces = |agreed: &Field| {
+        agreed.is_enforced
+            && match constraint {
+                Constraint::Unique => agreed.is_unique,
+                Constraint::Reference => agreed.references == field.references,
+            }
+    };
+    !catalog.is_overruled(spec)
+        || catalog
+            .agreed_spec(&spec.name)
+            .is_some_and(|agreed| agreed.field(&field.path).is_some_and(enforces))
 }
 
 /// Whether one region decides all that a constraint concerns.

@@ -8,7 +8,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use atoll_api::http::{MemberState, RecoveryPhase, Vector};
+use atoll_api::http::{MajorityStatus, MemberState, RecoveryPhase, Vector};
 use atoll_api::manifest::{CollectionDefinition, RegionName};
 use serde::{Deserialize, Serialize};
 
@@ -383,6 +383,9 @@ impl DropRequest {
     /// The outcome of a request whose receipt has this dot, `REPLICA:SEQUENCE`.
     pub(crate) fn of_receipt(dot: &str, report: Option<&NodeReport>) -> Self {
         let position = dot.split_once(':').and_then(|(replica, sequence)| {
+            if let Some(origin) = MajorityStatus::origin_name(replica) {
+                return Some((origin.to_owned(), sequence.parse().ok()?));
+            }
             let origin = report?
                 .members
                 .iter()

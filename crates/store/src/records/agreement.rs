@@ -42,6 +42,7 @@ mod tests {
                 origin: ReplicaId(0xC3),
                 voters: [leader].into(),
                 collections: ["accounts".parse().unwrap()].into(),
+                rules: [].into(),
             },
             last: 300,
         };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use atoll_core::drops::{Dropped, Drops, DropsOfName};
+use atoll_core::drops::{DropId, Dropped, Drops, DropsOfName};
 use atoll_core::wire::pb;
 use atoll_core::{Dot, ReplicaId, Timestamp};
 use bytes::Bytes;
@@ -45,6 +45,7 @@ pub(crate) fn encode(DropRecord { drops, clearing }: &DropRecord) -> Vec<u8> {
         time: one.time.0,
         discarded: one.discarded,
         stays_declared: one.stays_declared,
+        request: one.request.map(|id| id.0),
     };
     let names = drops.0.iter().map(|(name, drops)| NamePb {
         collection: name.to_string(),
@@ -65,6 +66,7 @@ pub(crate) fn decode(bytes: Option<Bytes>) -> Result<DropRecord, BadRecord> {
         time: Timestamp(one.time),
         discarded: one.discarded,
         stays_declared: one.stays_declared,
+        request: one.request.map(DropId),
     };
     let mut drops = Drops::default();
     for name in names {
@@ -111,4 +113,6 @@ struct DroppedPb {
     discarded: u64,
     #[prost(bool, tag = "5")]
     stays_declared: bool,
+    #[prost(fixed64, optional, tag = "6")]
+    request: Option<u64>,
 }

@@ -84,6 +84,9 @@ impl Work<'_> {
         // Drafts stand on what is decided.
         let takes_writes = agreement.turn(me, members) == Turn::Propose;
         let mut draft = self.scratch(round.scope.origin);
+        if !requests.is_empty() {
+            draft.catalog = Arc::new(catalog.for_round(&round.scope));
+        }
         draft.tx.set_now(now.millis());
         let (mut frames, mut written, mut bytes) = (Vec::<Bytes>::new(), Vec::new(), 0);
         for request in requests.iter().filter(|_| takes_writes) {

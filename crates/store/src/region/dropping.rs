@@ -5,9 +5,10 @@ use std::sync::Arc;
 use atoll_core::drops::{Dropped, Dropping};
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::state::{ReadState, WriteState};
-use atoll_core::{CollectionName, Entry, Timestamp, VersionVector, wire};
+use atoll_core::{Entry, Idempotency, Level, Operation, Timestamp, VersionVector, wire};
 
 use super::{Outcome, Work, Written};
+use crate::command::Request;
 use crate::engine::Family;
 use crate::error::StoreError;
 use crate::log;
@@ -24,25 +25,61 @@ const STEP: Size = Size {
 };
 
 impl Work<'_> {
+    /// The command of level 9, which may still be on its way when the level rises.
     pub(super) fn drop_collection(
         &mut self,
         now: Timestamp,
         dropping: &Dropping,
     ) -> Result<Outcome, StoreError> {
-        if let Err(rejection) = self.may_write(now).and(self.may_drop(dropping)?) {
-            return Ok(Outcome::Written(vec![Err(rejection)]));
+        let needs_consensus = self.catalog.level >= Level::DROP_REQUESTS
+            && self.catalog.is_meant_for_majority(&dropping.collection);
+        Ok(Outcome::Written(vec![match needs_consensus {
+            true => Err(level_is_changing()),
+            false => self.originate_drop(now, dropping.clone(), None)?,
+        }]))
+    }
+
+    pub(super) fn drop_as_requested(
+        &mut self,
+        now: Timestamp,
+        request: &Request,
+        mut dropping: Dropping,
+        idempotency: Option<Idempotency>,
+    ) -> Result<Result<Written, Rejection>, StoreError> {
+        if self.catalog.level < Level::DROP_REQUESTS {
+            return Ok(Err(level_is_changing()));
+        }
+        if let Err(rejection) = self.check_is_proposed(request) {
+            return Ok(Err(rejection));
+        }
+        let drops = &self.catalog.dropped.drops;
+        dropping.request = idempotency
+            .as_ref()
+            .map(|named| drops.next_id(&dropping.collection, named));
+        self.originate_drop(now, dropping, idempotency)
+    }
+
+    fn originate_drop(
+        &mut self,
+        now: Timestamp,
+        dropping: Dropping,
+        idempotency: Option<Idempotency>,
+    ) -> Result<Result<Written, Rejection>, StoreError> {
+        if let Err(rejection) = self.may_write(now).and(self.may_drop(&dropping)?) {
+            return Ok(Err(rejection));
         }
         let entry = Entry {
-            drops: Some(Box::new(dropping.clone())),
+            drops: Some(Box::new(dropping)),
+            idempotency,
             ..self.next_entry(now)
         };
         let named = Some((entry.dot, entry.time));
         self.originate_whole(entry)?;
-        Ok(Outcome::Written(vec![Ok(Written {
+        Ok(Ok(Written {
             entry: named,
             session: self.next.vector.clone(),
             ..Written::default()
-        })]))
+        }))
     }
 
     fn may_drop(&self, dropping: &Dropping) -> Result<Result<(), Rejection>, StoreError> {
@@ -50,7 +87,10 @@ impl Work<'_> {
         let prefix = slot_key::collection_prefix(name);
         let one = Size { records: 1, ..STEP };
         let slots = Part::read(self.read, Family::State, &prefix, &end_of(&prefix), one)?;
-        if slots.pairs.is_empty() && !self.catalog.collections.contains_key(name) {
+        let mut members = self.catalog.regions.present();
+        let is_declared = self.catalog.collections.contains_key(name)
+            || members.any(|one| self.catalog.claims.rules(one.replica, name).is_some());
+        if slots.pairs.is_empty() && !is_declared {
             return Ok(Err(Rejection::UnknownCollection(name.to_string())));
         }
         let mut others = self.catalog.collections.values();
@@ -81,14 +121,27 @@ impl Work<'_> {
         let dropped = Dropped {
             dot: entry.version_dot(),
             time: entry.time,
-            discarded: dropping.discarded + self.writes_beyond(name, &entry.dependencies)?,
+            discarded: dropping.discarded + self.writes_beyond(dropping, &entry.dependencies)?,
             stays_declared: dropping.stays_declared,
+            request: dropping.request,
         };
+        let is_copy = self
+            .catalog
+            .dropped
+            .drops
+            .has_copy(dropping, &self.next.vector);
         // A region that brings its own drop back has declared what came after it.
         let is_own_return = entry.returns.is_some() && entry.dot.replica == self.me();
         let catalog = Arc::make_mut(&mut self.catalog);
         Arc::make_mut(&mut catalog.dropped.drops).note(name, dropped, &self.next.vector);
+        self.tx.drops = Arc::clone(&catalog.dropped.drops);
+        if is_copy {
+            return Ok(());
+        }
         catalog.dropped.clearing = Some(Clearing::default());
+        if !dropping.stays_declared {
+            catalog.claims.forget_rules(name);
+        }
         if !dropping.stays_declared && !is_own_return {
             catalog.collections.remove(name);
         }
@@ -101,7 +154,6 @@ impl Work<'_> {
         }
         let declared = &catalog.collections;
         (catalog.indexes).retain(|one| one.collection != *name || declared.contains_key(name));
-        self.tx.drops = Arc::clone(&catalog.dropped.drops);
         self.tx.clear_slots(name);
         self.tx.clear_records(revisions::prefix(name));
         self.tx.clear_records(numbers::key(name, ""));
@@ -112,9 +164,10 @@ impl Work<'_> {
     }
 
     /// How many keys of a collection clients have written in entries that a vector does not cover, as far as the log reaches.
+    /// Writes that have seen a copy of the drop do not count.
     pub(super) fn writes_beyond(
         &self,
-        collection: &CollectionName,
+        dropping: &Dropping,
         seen: &VersionVector,
     ) -> Result<u64, StoreError> {
         let (mut writes, mut failed) = (0, None);
@@ -122,8 +175,12 @@ impl Work<'_> {
             if !seen.covers(arrival.dot) {
                 match wire::decode_entry(&arrival.frame) {
                     Ok(entry) if entry.changes_data() && !seen.covers(entry.version_dot()) => {
-                        let operations = entry.operations.iter();
-                        writes += operations.filter(|o| o.collection == *collection).count();
+                        let is_lost = |one: &&Operation| {
+                            let context = one.context.as_ref().unwrap_or(&entry.dependencies);
+                            one.collection == dropping.collection
+                                && !self.catalog.dropped.drops.has_copy(dropping, context)
+                        };
+                        writes += entry.operations.iter().filter(is_lost).count();
                     }
                     Ok(_) => {}
                     Err(error) => failed = Some(error),
@@ -147,7 +204,8 @@ impl Work<'_> {
         let catalog = Arc::make_mut(&mut self.catalog);
         for (name, drops) in &theirs.drops.0 {
             let known = catalog.dropped.drops.0.get(name);
-            let is_new = |one: &&Dropped| known.is_none_or(|known| !known.dots.covers(one.dot));
+            let is_new =
+                |one: &&Dropped| known.is_none_or(|known| !known.is_seen(one, &known.dots));
             if drops
                 .all
                 .iter()
@@ -217,4 +275,8 @@ impl Work<'_> {
         let has_ledger = true;
         Ok(part.next.map(|from| Clearing { has_ledger, from }))
     }
+}
+
+fn level_is_changing() -> Rejection {
+    Refusal::NotInForce.because("the store's feature level is changing; try again".into())
 }

@@ -51,6 +51,9 @@ impl Work<'_> {
             ControlFlow::Continue(idempotency) => idempotency,
             ControlFlow::Break(answer) => return Ok(answer),
         };
+        if let Some(dropping) = request.as_drop() {
+            return self.drop_as_requested(now, request, dropping, idempotency);
+        }
         let (damage_met, mut answers) = (self.tx.damage().times, Vec::new());
         self.tx.begin();
         let mut replies = Vec::new();
@@ -156,7 +159,7 @@ impl Work<'_> {
         }
         extent::check_versions(&self.tx, &entry).map_err(Failure::State)??;
         match self
-            .reindex(&watched, entry.time, Writer::Client(now.millis()))
+            .check_constraints(&watched, &mut entry, now.millis())
             .map_err(Failure::State)?
         {
             Some(rejection) => Err(rejection.into()),
@@ -173,7 +176,7 @@ impl Work<'_> {
     }
 
     /// What the majority holds is written in its rounds, and nothing else is.
-    fn check_is_proposed(&self, request: &Request) -> Result<(), Rejection> {
+    pub(super) fn check_is_proposed(&self, request: &Request) -> Result<(), Rejection> {
         if self.placement().is_of_majority(request)? == self.drafts_as.is_some() {
             return Ok(());
         }

@@ -146,6 +146,26 @@ impl Work<'_> {
         Ok(None)
     }
 
+    /// The values that no other key may hold after a write: its unique values, or a reference to the key that it deleted.
+    pub(super) fn contested(&self, one: &Watched) -> Result<(&Index, Vec<Scalar>), StoreError> {
+        let (index, mut values) = (&self.catalog.indexes[one.index], Vec::new());
+        match &one.before {
+            Before::Holder(_) if index.field.is_unique => {
+                let held = index.held(&self.tx, &one.key)?.into_iter();
+                values.extend(
+                    held.map(|(value, _)| value)
+                        .filter(|value| !value.json().is_null()),
+                );
+            }
+            Before::Holder(_) => {}
+            Before::Target(value, _) => {
+                let missing = constraint::missing_since(&self.tx.target(index, value)?);
+                values.extend(missing.map(|_| value.clone()));
+            }
+        }
+        Ok((index, values))
+    }
+
     /// Tells those who watch of a constraint that broke or was mended.
     pub(super) fn count(
         &mut self,

@@ -32,7 +32,13 @@ impl Work<'_> {
                 })?
                 .is_empty())
         };
-        for sequence in spec.rules.ids.sequences(region) {
+        let is_shared =
+            self.catalog.level >= Level::AGREED_RULES && self.catalog.agreement.holds(collection);
+        let sequences = match is_shared {
+            true => spec.rules.ids.shared_sequences(region),
+            false => spec.rules.ids.sequences(region),
+        };
+        for sequence in sequences {
             let name = sequence.name().as_str().to_owned();
             let next = self
                 .last_number(&numbers::key(collection, &name))

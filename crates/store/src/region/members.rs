@@ -160,9 +160,13 @@ impl Work<'_> {
             std::sync::Arc::make_mut(&mut self.catalog).level = entry.level;
         }
         if let Some(declaration) = entry.declares.as_deref() {
+            let (mut declaration, drops) = (declaration.clone(), &self.catalog.dropped.drops);
+            declaration
+                .rules
+                .retain(|name, _| !drops.is_removal_missed(name, &entry.dependencies));
             std::sync::Arc::make_mut(&mut self.catalog).claims.note(
                 *dot,
-                declaration.clone(),
+                declaration,
                 &self.next.stable,
             );
         }

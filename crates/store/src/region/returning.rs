@@ -207,7 +207,7 @@ impl Work<'_> {
             })?;
         }
         let meanwhile = (old.drops.as_ref())
-            .map(|drops| self.writes_beyond(&drops.collection, &old.dependencies))
+            .map(|drops| self.writes_beyond(drops, &old.dependencies))
             .transpose()?;
         let mut entry = returning::carry(&self.tx, self.next_entry(now), old, repeats, forks)?;
         if let Some(drops) = &mut entry.drops {

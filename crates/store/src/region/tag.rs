@@ -14,7 +14,8 @@ impl Work<'_> {
         intents: &[Intent],
         entry: &Entry,
     ) -> Result<Option<u128>, StoreError> {
-        let ([intent], [operation]) = (intents, &entry.operations[..]) else {
+        // Further operations delete expired keys.
+        let ([intent], [operation, ..]) = (intents, &entry.operations[..]) else {
             return Ok(None);
         };
         let is_known = match (&intent.action, intent.precondition) {

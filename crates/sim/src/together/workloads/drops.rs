@@ -111,6 +111,7 @@ impl Workload for Drafts {
                     collection: self.specs[0].name.clone(),
                     stays_declared: false,
                     discarded: 0,
+                    request: None,
                 };
                 let drop = Upkeep::Drop {
                     now: store.now(),

@@ -109,6 +109,7 @@ impl Cache {
             collection: self.spec.name.clone(),
             stays_declared: self.dice.one_in(2),
             discarded: 0,
+            request: None,
         };
         if let Outcome::Written(written) = store.apply(
             place,

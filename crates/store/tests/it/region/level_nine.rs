@@ -39,6 +39,7 @@ fn a_drop_keeps_its_bytes() {
             collection: name(dropped),
             stays_declared,
             discarded: 0,
+            request: None,
         };
         regions.apply(
             0,

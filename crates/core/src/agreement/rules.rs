@@ -1,0 +1,63 @@
+//! Chooses the rules that consensus enforces in a collection, from those that the regions declare.
+//!
+//! The choice does not depend on which region leads. Rules are opaque bytes here. A proposal carries only their fingerprint,
+//! because its leader has seen a declaration with the bytes.
+
+use bytes::Bytes;
+use twox_hash::XxHash3_128;
+
+/// A hash that is stored, and must never change.
+pub(crate) fn fingerprint(bytes: &[u8]) -> u64 {
+    let [high @ .., _, _, _, _, _, _, _, _] = XxHash3_128::oneshot(bytes).to_be_bytes();
+    u64::from_be_bytes(high)
+}
+
+/// `wanted` has an item for each voter that declares the collection, which is `None` until that voter declares rules.
+pub(super) fn choose(
+    current: Option<u64>,
+    wanted: &[Option<&Bytes>],
+    voters: usize,
+) -> Option<u64> {
+    let mut declared = wanted.iter().flatten().copied();
+    let votes = |rules: &Bytes| wanted.iter().filter(|one| **one == Some(rules)).count();
+    // In a tie, the longer encoding is the one with more rules.
+    let favourite = declared
+        .clone()
+        .max_by_key(|rules| (votes(rules), rules.len(), *rules))?;
+    let has_majority = 2 * votes(favourite) > voters;
+    if !has_majority && declared.any(|rules| Some(fingerprint(rules)) == current) {
+        return current;
+    }
+    (has_majority || !wanted.contains(&None)).then(|| fingerprint(favourite))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rules_change_when_most_voters_want_others_or_none_wants_them() {
+        // `-` stands for no rules.
+        let rules = |text: &'static str| (text != "-").then(|| Bytes::from(text));
+        let hash = |text| rules(text).map(|bytes| fingerprint(&bytes));
+        for (current, wanted, voters, chosen) in [
+            ("a", "b a a", 3, "a"),
+            ("a", "b b a", 3, "b"),
+            ("a", "b c a", 3, "a"),
+            ("a", "b a", 2, "a"),
+            ("a", "b b a", 5, "a"),
+            ("a", "b cc d", 3, "cc"),
+            ("a", "- - -", 3, "-"),
+            ("-", "b - -", 3, "-"),
+            ("-", "b b -", 3, "b"),
+        ] {
+            let declared = Vec::from_iter(wanted.split(' ').map(rules));
+            let declared = Vec::from_iter(declared.iter().map(Option::as_ref));
+            assert_eq!(
+                choose(hash(current), &declared, voters),
+                hash(chosen),
+                "{current}: {wanted}"
+            );
+        }
+    }
+}
