@@ -61,6 +61,10 @@ impl Level {
     pub const AGREED_RULES: Level = Level::TENTH;
     /// Consensus deletes expired keys that would make a write violate a constraint.
     pub const EXPIRED_HOLDERS: Level = Level::TENTH;
+    /// A rejected write removes no expired key.
+    pub const TENTATIVE_SWEEPS: Level = Level::TENTH;
+    /// Routine repairs do not displace the record of a repair that removed the last copy of a value.
+    pub const LAST_COPIES: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

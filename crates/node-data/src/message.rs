@@ -372,7 +372,7 @@ fn encode_write_error(error: &WriteError) -> ErrorPb {
             &[nanoseconds(*offset), u64::from(*ahead)],
         ),
         // 0.3.0 ignores the text, and reports the same reason.
-        WriteError::ClockUnconfirmed => coded("clock-skew", &["unconfirmed"], &[0, 1]),
+        WriteError::ClockUnconfirmed => coded("clock-skew", &[&"unconfirmed".to_owned()], &[0, 1]),
         WriteError::DiskFull(why) => coded("disk-full", &[why], &[]),
         WriteError::Draining => coded("draining", &[], &[]),
         WriteError::NoLeader | WriteError::DiskStalled => coded("no-leader", &[], &[]),

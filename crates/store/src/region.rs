@@ -47,6 +47,7 @@ mod restoring;
 mod returning;
 mod revisions;
 mod tag;
+mod tentative;
 mod truncate;
 
 pub use agreeing::Fate;
@@ -81,6 +82,7 @@ struct Work<'a> {
     group: Group,
     /// The origin of its entries, if they are only drafted for the majority.
     drafts_as: Option<ReplicaId>,
+    sweeps: tentative::Sweeps,
 }
 
 /// A group that is ready to be committed.
@@ -282,6 +284,7 @@ impl Region {
             identity: &self.identity,
             group: Group::default(),
             drafts_as: None,
+            sweeps: tentative::Sweeps::Final,
         };
         work.tx.drops = Arc::clone(&self.catalog.dropped.drops);
         work.tx.decoded_max = self.decoded_max;
@@ -380,6 +383,7 @@ impl<'a> Work<'a> {
             identity: self.identity,
             group: Group::default(),
             drafts_as: Some(origin),
+            sweeps: tentative::Sweeps::Final,
         }
     }
 

@@ -188,6 +188,11 @@ impl<'a> Transaction<'a> {
         self.entries.get_mut().add(entry);
     }
 
+    /// Undoes [`Transaction::remember`].
+    pub(crate) fn forget_entry(&mut self, dot: Dot) {
+        self.entries.get_mut().remove(dot);
+    }
+
     /// Ledger rows that this group made.
     pub(crate) fn fresh_rows(&mut self) -> impl Iterator<Item = (ConflictId, &LedgerRow)> {
         let made = self.ledger.get_mut().iter().filter(|(_, row)| !row.stored);

@@ -57,7 +57,10 @@ impl Work<'_> {
         let (damage_met, mut answers) = (self.tx.damage().times, Vec::new());
         self.tx.begin();
         let mut replies = Vec::new();
-        let mut drafted = self.draft(now, request, &mut answers, &mut replies);
+        let mut drafted = self.draft_atomically(|work| {
+            answers.clear();
+            work.draft(now, request, &mut answers, &mut replies)
+        });
         if self.tx.damage().times > damage_met && !matches!(drafted, Err(Failure::State(_))) {
             drafted = Err(Refusal::Damaged.because("a record of this key is corrupt in this region and will be repaired shortly; try again, or write to another region".into()).into());
         }
@@ -154,7 +157,7 @@ impl Work<'_> {
             }
         }
         if entry.settle() {
-            self.tx.roll_back();
+            self.roll_back_draft().map_err(Failure::State)?;
             apply::apply(&mut self.tx, &entry).map_err(Failure::State)?;
         }
         extent::check_versions(&self.tx, &entry).map_err(Failure::State)??;
@@ -323,7 +326,7 @@ impl Work<'_> {
         Ok(effects.conflicts)
     }
 
-    fn apply_whole(&mut self, entry: &Entry) -> Result<Effects, StoreError> {
+    pub(super) fn apply_whole(&mut self, entry: &Entry) -> Result<Effects, StoreError> {
         self.tx.begin();
         self.take_drops(entry)?;
         let watched = self.watch(

@@ -144,14 +144,13 @@ impl Work<'_> {
             (intent.action, intent.precondition, intent.context) = (Action::Check, None, None);
         }
         if !operations.is_empty() && self.tx.damage().times == damage_met {
-            self.sweep_expired(now, operations)
+            self.sweep_before_write(now, operations)
                 .map_err(Failure::State)?;
-            self.tx.begin();
         }
         Ok(())
     }
 
-    fn sweep_expired(
+    pub(super) fn sweep_expired(
         &mut self,
         now: Timestamp,
         operations: Vec<Operation>,

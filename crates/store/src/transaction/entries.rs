@@ -24,6 +24,10 @@ impl Entries {
         self.applied.insert(entry.version_dot(), Box::new(entry));
     }
 
+    pub(super) fn remove(&mut self, dot: Dot) {
+        self.applied.remove(&dot);
+    }
+
     /// `None` when the log does not have it.
     pub(super) fn get(&mut self, base: &dyn Read, dot: Dot) -> Result<Option<&Entry>, StoreError> {
         if let Some(entry) = self.applied.get(&dot) {

@@ -8,9 +8,9 @@ use atoll_core::intent::Intent;
 use atoll_core::{DataType, Level, Policy, UpdateDelete};
 use atoll_store::engine::{Direction, Family};
 use atoll_store::records::{expiry, slot};
-use atoll_store::{Command, Upkeep};
+use atoll_store::{Command, Outcome, Upkeep};
 
-use super::commands::{at, configure, intent, put, request, spec};
+use super::commands::{all_types, at, configure, intent, ops, patch, put, request, spec};
 use super::regions::Regions;
 
 fn hex(bytes: &[u8]) -> String {
@@ -91,4 +91,52 @@ fn the_bytes_of_a_key_that_expires_stay() {
             .map(|frame| format!("entry {}", hex(frame))),
     );
     insta::assert_snapshot!(lines.join("\n"));
+}
+
+#[test]
+fn a_rejected_write_removes_no_expired_key() {
+    let writes = [
+        intent("r", "k", put("1")),
+        intent("d", "k", put(r#"{"a": 1}"#)),
+        intent("d", "k", patch(r#"{"a": 2}"#)),
+        intent("c", "k", ops(r#"{"increment": 1}"#)),
+        intent("s", "k", ops(r#"{"add": ["a"]}"#)),
+    ];
+    let expiring = writes.clone().map(|write| Intent {
+        expiry: Some(Expiry::After(500)),
+        ..write
+    });
+    let invalid = [&writes[..], &[intent("c", "other", ops("{"))]].concat();
+    let run = |level, is_attempted: bool| {
+        let mut regions = Regions::announced(1);
+        regions.apply(
+            0,
+            configure(all_types(&Policy::LastWriterWins, UpdateDelete::UpdateWins)),
+        );
+        regions.apply(0, Command::Level { now: at(1), level });
+        regions.write(0, 2, &expiring);
+        if is_attempted {
+            let group = regions.apply(
+                0,
+                Command::Write {
+                    now: at(1000),
+                    requests: vec![request(&invalid)],
+                },
+            );
+            assert!(matches!(&group.outcomes[0], Outcome::Written(all) if all[0].is_err()));
+            assert_eq!(group.arrivals.is_empty(), level >= Level::TENTATIVE_SWEEPS);
+        }
+        let group = regions.apply(
+            0,
+            Command::Write {
+                now: at(2000),
+                requests: vec![request(&writes)],
+            },
+        );
+        (group.expired, regions.frames(0))
+    };
+    let after_rejection = run(Level::TENTATIVE_SWEEPS, true);
+    assert_eq!(after_rejection.0, 4);
+    assert_eq!(after_rejection, run(Level::TENTATIVE_SWEEPS, false));
+    assert_eq!(run(Level::NINTH, true).0, 0);
 }
