@@ -5,6 +5,8 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 use prost::Message;
 
+use atoll_core::{Level, Slot};
+
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
 use crate::part::{Part, Size};
@@ -16,6 +18,8 @@ const END: &[u8] = b"difference0";
 /// How many are kept.
 pub const KEPT_MAX: usize = 100;
 const KEPT_BYTES_MAX: usize = 16 << 20;
+/// Records with a last copy have this limit, and their own allowance of bytes.
+const LAST_COPIES_MAX: usize = 10_000;
 
 /// A slot that nodes had differently.
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -43,6 +47,29 @@ pub struct SlotCopy {
     /// Whether the rule takes it for the right one.
     #[prost(bool, tag = "3")]
     pub is_right: bool,
+}
+
+impl Difference {
+    /// Whether an intact copy lost with a value or a counter sum that the winning copy lacks.
+    fn has_last_copy(&self) -> bool {
+        let intact = |is_right: bool| {
+            let copies = self
+                .copies
+                .iter()
+                .filter(move |copy| copy.is_right == is_right);
+            copies.filter_map(|copy| super::slot::decode(copy.record.clone()).ok())
+        };
+        let right: Slot = intact(true).next().unwrap_or_default();
+        intact(false).any(|lost| {
+            let mut values = lost.siblings.iter().filter(|one| one.content.is_live());
+            values.any(|one| {
+                right
+                    .siblings
+                    .iter()
+                    .all(|kept| kept.content != one.content)
+            }) || (lost.counter.is_live() && lost.counter.value() != right.counter.value())
+        })
+    }
 }
 
 /// Those that are kept, oldest first.
@@ -74,15 +101,23 @@ pub fn times(read: &dyn Read) -> Result<Vec<u64>, StoreError> {
 pub(crate) fn keep(
     read: &dyn Read,
     new: &[Difference],
+    level: Level,
     batch: &mut Batch,
 ) -> Result<(), StoreError> {
     let old = stored(read)?.pairs;
     let last = old
         .last()
         .map_or(Ok(0), |(key, _)| super::number(KIND, key, PREFIX.len()))?;
+    let is_last_copy = |one: &Difference| level >= Level::LAST_COPIES && one.has_last_copy();
     let mut sizes: Vec<_> = old
         .into_iter()
-        .map(|(key, value)| (key.to_vec(), value.len()))
+        .map(|(key, value)| {
+            (
+                key.to_vec(),
+                value.len(),
+                super::decode(KIND, value).is_ok_and(|one| is_last_copy(&one)),
+            )
+        })
         .collect();
     for (number, difference) in (last + 1..).zip(new) {
         let (key, value) = (
@@ -95,13 +130,18 @@ pub(crate) fn keep(
             super::encode(difference),
         );
         batch.put(Family::Meta, &key, &value);
-        sizes.push((key, value.len()));
+        sizes.push((key, value.len(), is_last_copy(difference)));
     }
-    let mut bytes = 0;
-    for (newer, (key, size)) in sizes.iter().rev().enumerate() {
-        bytes += size;
-        if newer >= KEPT_MAX || (newer > 0 && bytes > KEPT_BYTES_MAX) {
-            batch.delete(Family::Meta, key);
+    for (of_last_copies, records_max) in [(false, KEPT_MAX), (true, LAST_COPIES_MAX)] {
+        let records = sizes
+            .iter()
+            .filter(|(.., is_last)| *is_last == of_last_copies);
+        let mut bytes = 0;
+        for (newer, (key, size, _)) in records.rev().enumerate() {
+            bytes += size;
+            if newer >= records_max || (newer > 0 && bytes > KEPT_BYTES_MAX) {
+                batch.delete(Family::Meta, key);
+            }
         }
     }
     Ok(())
@@ -114,7 +154,7 @@ fn stored(read: &dyn Read) -> Result<Part, StoreError> {
         PREFIX,
         END,
         Size {
-            records: KEPT_MAX,
+            records: KEPT_MAX + LAST_COPIES_MAX,
             bytes: usize::MAX,
         },
     )?)

@@ -53,7 +53,12 @@ impl Work<'_> {
         }
         self.index_repaired()?;
         self.tx.damage().keys.clear();
-        difference::keep(self.read, &repair.differences, &mut self.direct)
+        difference::keep(
+            self.read,
+            &repair.differences,
+            self.catalog.level,
+            &mut self.direct,
+        )
     }
 }
 

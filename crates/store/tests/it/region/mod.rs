@@ -31,6 +31,7 @@ mod redis_versions;
 mod regions;
 mod rejected;
 mod remote;
+mod repair;
 mod revisions;
 mod rules;
 mod shown;

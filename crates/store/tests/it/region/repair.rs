@@ -1,0 +1,52 @@
+//! What a region keeps of the copies that repairs replace.
+
+use atoll_core::{Level, Policy, Slot, UpdateDelete};
+use atoll_store::compare::Repair;
+use atoll_store::records::difference::{self, Difference, KEPT_MAX, SlotCopy};
+use atoll_store::records::{slot, slot_key};
+use atoll_store::{Command, Upkeep, query};
+
+use super::commands::{all_types, at, configure, intent, key, name, put};
+use super::regions::Regions;
+
+#[test]
+fn routine_repairs_do_not_displace_the_last_copy_of_a_value() {
+    for (level, is_kept) in [(Level::NINTH, false), (Level::LAST_COPIES, true)] {
+        let mut regions = Regions::announced(1);
+        regions.apply(
+            0,
+            configure(all_types(&Policy::LastWriterWins, UpdateDelete::UpdateWins)),
+        );
+        regions.apply(0, Command::Level { now: at(1), level });
+        regions.write(0, 2, &[intent("r", "k", put("1"))]);
+        let engine = regions.seats[0].engine().clone();
+        let (_, value) = query::root(&*engine, &name("r"), &key("k"))
+            .unwrap()
+            .remove(0);
+        let copy = |held: &Slot, is_right| SlotCopy {
+            nodes: Vec::new(),
+            record: slot::encode_checked(held).into(),
+            is_right,
+        };
+        let replacing = |of: &str, right: &Slot, wrong: &Slot| Difference {
+            slot: slot_key::key_prefix(&name("r"), &key(of)).into(),
+            found_ms: 0,
+            copies: vec![copy(right, true), copy(wrong, false)],
+        };
+        let removal = replacing("k", &Slot::default(), &value);
+        let routine = replacing("other", &value, &Slot::default());
+        for differences in [vec![removal.clone()], vec![routine; KEPT_MAX + 1]] {
+            let vector = regions.applied(0).into();
+            regions.apply(
+                0,
+                Command::Upkeep(Upkeep::Repair(Repair {
+                    vector,
+                    differences,
+                })),
+            );
+        }
+        let kept = difference::read(&*engine).unwrap();
+        assert_eq!(kept.contains(&removal), is_kept);
+        assert_eq!(kept.len(), KEPT_MAX + usize::from(is_kept));
+    }
+}
