@@ -273,6 +273,15 @@ impl Inbox {
         Some(link)
     }
 
+    /// The entries that [`Inbox::take_ready`] would return, in order.
+    pub fn peek_ready(&self) -> impl Iterator<Item = (Dot, &EntryFrame)> {
+        let pending = self
+            .ready
+            .iter()
+            .filter(|item| !self.applied.covers(item.dot));
+        pending.map(|item| (item.dot, &item.frame))
+    }
+
     /// Hands out what may be applied, in order, up to `bytes_max`; at least one entry if there is any.
     pub fn take_ready(&mut self, bytes_max: usize) -> Vec<Ready> {
         let mut taken = Vec::with_capacity(self.ready.len().min(1024));

@@ -47,6 +47,7 @@ pub mod message;
 pub mod proof;
 pub mod recovery;
 pub mod report;
+pub mod reserve;
 pub mod retention;
 mod room;
 mod routes;

@@ -68,6 +68,8 @@ pub(crate) struct Inbound {
     pub(super) trimmed_at: Duration,
     pub(super) stable: VersionVector,
     pub(super) proofs: Proofs,
+    /// Present while the disk is full.
+    pub(super) reserve: Option<atoll_replication::reserve::Reserve>,
 }
 
 impl Inbound {
@@ -91,6 +93,7 @@ impl Inbound {
             trimmed_at: Duration::ZERO,
             stable: VersionVector::new(),
             proofs: Proofs::default(),
+            reserve: None,
             node,
         }
     }

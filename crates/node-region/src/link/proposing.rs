@@ -35,15 +35,19 @@ pub(super) enum NotApplied {
 }
 
 impl Inbound {
-    /// Proposes what may be applied, one proposal at a time. Nothing is while the disk is full: what waits here holds
-    /// its sources back.
+    /// Proposes what may be applied, one proposal at a time. What waits here holds its sources back.
     pub(super) fn propose(&mut self) {
         let is_too_early = self.retry_at.is_some_and(|at| self.now() < at);
-        if self.under_way.is_some() || is_too_early || self.node.full_disk().is_some() {
+        if self.under_way.is_some() || is_too_early {
             return;
         }
         self.retry_at = None;
-        let ready = self.inbox.take_ready(PROPOSAL_BYTES);
+        let bytes_max = self.proposal_bytes();
+        if bytes_max == 0 {
+            self.retry_at = Some(self.now() + super::measuring::TICK);
+            return;
+        }
+        let ready = self.inbox.take_ready(bytes_max);
         if ready.is_empty() {
             return;
         }
@@ -84,6 +88,21 @@ impl Inbound {
             }
             Ok(())
         }));
+    }
+
+    /// A full disk takes only deletes, and the entries before them.
+    fn proposal_bytes(&mut self) -> usize {
+        if self.node.full_disk().is_none() {
+            self.reserve = None;
+            return PROPOSAL_BYTES;
+        }
+        let reserve = self.reserve.get_or_insert_default();
+        let bytes = reserve.admit(self.inbox.peek_ready(), &self.node.vector());
+        if bytes > 0 && self.node.has_reserve() {
+            bytes.min(PROPOSAL_BYTES)
+        } else {
+            0
+        }
     }
 
     /// Counts them, and says which are followed, in the same order.

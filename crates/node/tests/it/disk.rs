@@ -59,6 +59,12 @@ async fn entries_of_other_regions_wait_until_there_is_room() {
     }
     let delete = eu.node().write(request("pages", "k", Action::Delete)).await;
     assert!(delete.unwrap().entry.is_some(), "users can make room");
+    write(&us).await.unwrap();
+    let remote = us.node().write(request("pages", "k", Action::Delete)).await;
+    eu.node()
+        .reach(&remote.unwrap().session, PATIENCE)
+        .await
+        .unwrap();
     let second = write(&us).await.unwrap().session;
     let soon = Duration::from_secs(1);
     assert!(eu.node().reach(&second, soon).await.is_err());
