@@ -164,6 +164,20 @@ mod features {
     }
 
     #[test]
+    fn a_region_that_restarts_with_a_wrong_clock_discards_no_live_key() {
+        let played = play(
+            4,
+            &[
+                "--scenario",
+                "features",
+                "--defect",
+                "expiry-with-wrong-clock",
+            ],
+        );
+        assert_eq!(played.violation, None);
+    }
+
+    #[test]
     fn doctor_does_not_call_an_unreachable_store_healthy() {
         check("total-outage", 6);
     }

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 const HOUR_MS: i64 = 3_600_000;
 
 /// How far each node's clock is shifted; no two nodes share one.
-static SHIFTS_MS: [AtomicI64; 8] = [const { AtomicI64::new(0) }; 8];
+static SHIFTS_MS: [AtomicI64; 10] = [const { AtomicI64::new(0) }; 10];
 
 struct Region<const CLOCK: usize> {
     running: Running,
@@ -69,6 +69,30 @@ impl<const CLOCK: usize> Region<CLOCK> {
             running,
             _data: data,
         }
+    }
+
+    async fn restart_at(mut self, shift_ms: i64) -> Self {
+        let node = self.running.node();
+        let (config, surroundings) = (node.config.clone(), node.surroundings.clone());
+        self.running.stop().await;
+        SHIFTS_MS[CLOCK].store(shift_ms, Ordering::SeqCst);
+        self.running = Box::pin(Node::start_in(config, surroundings))
+            .await
+            .unwrap();
+        self
+    }
+
+    /// Returns the HTTP status.
+    async fn acquire(&self, lease: &str) -> u16 {
+        let url = format!(
+            "http://{}/v1/collections/pages/keys/{lease}",
+            self.running.address()
+        );
+        let request = reqwest::Client::new()
+            .put(url)
+            .header("if-none-match", "*")
+            .header("atoll-expires-after", "30m");
+        request.json(&1).send().await.unwrap().status().as_u16()
     }
 
     fn wall_ms() -> u64 {
@@ -196,4 +220,27 @@ async fn a_new_time_is_taken_once_another_region_has_it_too() {
     eu.clock_becomes(ClockState::Good).await;
     assert_eq!(eu.write_at(HOUR_MS).await, None);
     tokio::join!(eu.running.stop(), us.running.stop());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_partitioned_region_that_restarts_with_its_clock_ahead_keeps_leases() {
+    let (at_eu, at_us) = (Port::take(), Port::take());
+    let mut eu = Region::<8>::start("eu", at_eu.address, Some(("us", at_us.address))).await;
+    let us = Region::<9>::start("us", at_us.address, Some(("eu", at_eu.address))).await;
+    assert_eq!(us.acquire("held").await, 200);
+    eu.running
+        .node()
+        .reach(&us.running.node().vector(), Duration::from_secs(30))
+        .await
+        .unwrap();
+    us.running.stop().await;
+    // The second restart finds timestamps of the wrong clock in the log.
+    for free in ["first", "second"] {
+        eu = Box::pin(eu.restart_at(HOUR_MS)).await;
+        assert_eq!(eu.acquire("held").await, 503);
+        assert_eq!(eu.acquire(free).await, 200);
+    }
+    let eu = Box::pin(eu.restart_at(0)).await;
+    assert_eq!(eu.acquire("held").await, 412);
+    eu.running.stop().await;
 }

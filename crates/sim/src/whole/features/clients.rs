@@ -145,6 +145,17 @@ impl Client<'_> {
                 .or_default(),
         );
         let is_read = matches!(action, Action::Read(_));
+        // Until other clocks correct it, a wrong clock hides live keys from reads.
+        if is_read
+            && collection.ttl_ms.is_some()
+            && world.plan.fault == Fault::WrongClock
+            && !world
+                .store
+                .hosts_in(region)
+                .all(super::host::Host::has_confirmed_clock)
+        {
+            return;
+        }
         let request = requests::http_write(world, collection, key, &action);
         let command = requests::redis_command(world, collection, key, &action);
         let mut operation = begin(world, collection, Some(key), action, region);
@@ -374,7 +385,9 @@ impl Client<'_> {
         let (fault, action) = (self.world.plan.fault, &operation.action);
         let has_cause = match response.reason().as_str() {
             "ClockSkew" => {
-                fault == Fault::WrongClock || !self.world.plan.allows(Defect::DelayAsClockSkew)
+                fault == Fault::WrongClock
+                    || collection.ttl_ms.is_some() && response.to_string().contains("not confirmed")
+                    || !self.world.plan.allows(Defect::DelayAsClockSkew)
             }
             "NotFound" => matches!(action, Action::Read(_) | Action::Delete),
             "PreconditionFailed" => matches!(action, Action::Create(_) | Action::Touch),

@@ -151,6 +151,10 @@ impl Host {
         process.node.get().map(look)
     }
 
+    pub(super) fn has_confirmed_clock(&self) -> bool {
+        self.inspect(|node| node.clock.estimate().is_confirmed) == Some(true)
+    }
+
     pub(super) fn leads(&self) -> bool {
         self.inspect(|node| node.group.leads()) == Some(true)
     }
