@@ -27,7 +27,7 @@ EXEMPT = {
         "no collection here has rules; crates/cli/tests/it/rules reads them from a node",
     ),
     **dict.fromkeys(
-        ["atoll_agreement_available", "atoll_agreement_term", "atoll_agreement_round_seconds", "atoll_rights_asked_total"],
+        ["atoll_agreement_available", "atoll_agreement_term", "atoll_agreement_round_seconds", "atoll_rights_asked_total", "atoll_stock_keys"],
         "no collection here is written by a majority, or has a minimum; tests/features/majority reads them from a node",
     ),
 }

@@ -150,6 +150,7 @@ CONFLICTS = Board("atoll-conflicts", "Atoll: Conflicts", "Conflicts by collectio
         Panel("Consensus latency", "99th percentile of the time from proposal to commit.", "timeseries", "s", [(quantile(0.99, "atoll_agreement_round_seconds", R, "atoll_region") + f" or on () {ZERO}", "{{atoll_region}}")], 8),
         Panel("Consensus term", "The term increases with each cross-region leader election.", "timeseries", "short", [(f"max by (atoll_region) (atoll_agreement_term{{{R}}}) or on () {ZERO}", "{{atoll_region}}")], 8),
         Panel("Escrow requests", "Requests per second to other regions for a share of an escrow counter.", "timeseries", "cps", [(f"sum by (to, outcome) (rate(atoll_rights_asked_total{{{R}}}[{WINDOW}])) or on () {ZERO}", "{{to}} {{outcome}}")], 8),
+        Panel("Negative and stranded stock", "Escrow counters that are below zero, or that cannot be sold in full while a region is unreachable.", "timeseries", "short", [(f"max by (collection, state) (atoll_stock_keys{{{R}}}) or on () {ZERO}", "{{collection}} {{state}}")], 24),
     ]),
     Row("Conflicts relative to writes", [
         Panel("Conflicts per 1,000 writes", "Conflicts relative to HTTP writes, across the store.", "timeseries", "short", [(f'1000 * max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}})) / sum(rate(atoll_http_server_request_duration_seconds_count{{{S},http_request_method=~"PUT|POST|PATCH|DELETE"}}[5m]))', "conflicts")], 12),

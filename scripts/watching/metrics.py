@@ -102,6 +102,9 @@ NODE = [
            "links are flapping; raise `failoverAfter`"),
     Metric("atoll_agreement_round_seconds", "histogram", "s", [], "Time from proposal to commit of a cross-region consensus round.",
            "the round-trip time to the nearest quorum", "check the replication lag"),
+    Metric("atoll_stock_keys", "gauge", "keys", ["collection", "state"],
+           "Escrow counters that are `negative`, or that have `stranded` stock, as of the leader's last [scan](majority.md#monitoring-stock).", "0",
+           "[AtollStockNegative](runbooks/AtollStockNegative.md), [AtollStockStranded](runbooks/AtollStockStranded.md)"),
     Metric("atoll_rights_asked_total", "counter", "requests", ["to", "outcome"],
            "Requests to other regions for a share of an escrow counter. `outcome` is `given`, `none` or `away` (unreachable). See "
            "[escrow](majority.md#escrow-counters-never-oversell-stock).", "few",

@@ -52,6 +52,8 @@ const PAGES: &[(&str, &str)] = pages![
     "RequestsFailing",
     "RolledBack",
     "RulesPending",
+    "StockNegative",
+    "StockStranded",
     "StoreStalled",
     "TelemetryDropped",
     "TwoStores",

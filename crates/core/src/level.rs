@@ -65,6 +65,10 @@ impl Level {
     pub const TENTATIVE_SWEEPS: Level = Level::TENTH;
     /// Routine repairs do not displace the record of a repair that removed the last copy of a value.
     pub const LAST_COPIES: Level = Level::TENTH;
+    /// A quorum of regions distributes unowned stock, instead of the first region.
+    pub const ESCROW_QUORUM: Level = Level::TENTH;
+    /// Only garbage collection removes an expired escrow counter.
+    pub const ESCROW_EXPIRY: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -4,13 +4,24 @@
 //! the value, and nobody takes more than its own. After Balegas et al., "Extending Eventually Consistent Cloud Databases for
 //! Enforcing Numeric Invariants" (2015).
 
+mod pool;
+mod quorum;
+mod supply;
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 
 use serde_json::{Value as Json, json};
 
+pub use self::pool::PoolStep;
+use self::pool::Reservation;
+pub use self::quorum::Holders;
+pub use self::supply::Supply;
 use crate::entry::SlotWrite;
 use crate::ids::RegionName;
 use crate::intent::Action;
+use crate::level::Level;
 use crate::member::Regions;
 use crate::path::Path;
 use crate::slot::Slot;
@@ -22,7 +33,11 @@ const POOL: &str = "";
 
 /// The rights to one Counter, by the names of regions: a region that returns has the rights of its former life.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Rights(BTreeMap<String, i128>);
+pub struct Rights {
+    accounts: BTreeMap<String, i128>,
+    /// Claims on the pool, which are no part of the value.
+    reservations: BTreeMap<String, Reservation>,
+}
 
 /// Asks a region to put its rights in order, and to give some to another. Only nodes send it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,43 +88,58 @@ impl Rights {
             } else if let [_, from, to] = &path.segments()[..] {
                 rights.add(&String::from_utf8_lossy(from), -counter.value());
                 rights.add(&String::from_utf8_lossy(to), counter.value());
+            } else if let [_, _, region, total] = &path.segments()[..] {
+                let region = String::from_utf8_lossy(region).into_owned();
+                rights
+                    .reservations
+                    .entry(region)
+                    .or_default()
+                    .set(total, counter.value());
             }
         }
         rights
     }
 
     fn add(&mut self, account: &str, amount: i128) {
-        *self.0.entry(account.to_owned()).or_default() += amount;
+        *self.accounts.entry(account.to_owned()).or_default() += amount;
     }
 
     /// All of them together.
     #[must_use]
     pub fn value(&self) -> i128 {
-        self.0.values().sum()
+        self.accounts.values().sum()
     }
 
     /// A region's.
     #[must_use]
     pub fn own(&self, region: &RegionName) -> i128 {
-        self.0.get(region.as_str()).copied().unwrap_or(0)
+        self.accounts.get(region.as_str()).copied().unwrap_or(0)
     }
 
     /// What a region may take. That is nothing while anybody is below zero, as after a time without the minimum.
     #[must_use]
     pub fn spare(&self, region: &RegionName) -> i128 {
-        match self.0.values().any(|right| *right < 0) {
+        match self.accounts.values().any(|right| *right < 0) {
             true => 0,
             false => self.own(region),
         }
     }
 
-    /// The value without what others than these regions have, or may inherit as the first of the `holders`.
+    /// The value without what others than these regions have, have reserved, or may inherit as the first of the `holders`.
     #[must_use]
     pub fn within(&self, regions: &[&RegionName], holders: &[&RegionName]) -> i128 {
         let has_heir = holders.first().is_some_and(|heir| regions.contains(heir));
         let is_within = |name: &str| is_among(name, regions) || (has_heir && name == POOL);
-        let outside = self.0.iter().filter(|(name, _)| !is_within(name));
-        self.value() - outside.map(|(_, right)| right.max(&0)).sum::<i128>()
+        let outside = self.accounts.iter().filter(|(name, _)| !is_within(name));
+        let reserved = self.reserved_for(
+            holders
+                .iter()
+                .copied()
+                .filter(|it| has_heir && !regions.contains(it)),
+        );
+        self.value()
+            - reserved.min(self.pool()).max(0)
+            - outside.map(|(_, right)| right.max(&0)).sum::<i128>()
     }
 
     /// What region `me` writes when it is asked to share. The first of the `holders` inherits from all that are none, and deals
@@ -121,15 +151,17 @@ impl Rights {
         holders: &[&RegionName],
         sellers: &[&RegionName],
         share: &Share,
+        level: Level,
     ) -> Vec<SlotWrite> {
         let (mut gifts, mut own, name) = (Vec::new(), self.own(me), me.as_str());
         let is_heir = holders.first() == Some(&me);
-        for (account, &right) in &self.0 {
-            if is_heir && right > 0 && !is_among(account, holders) {
+        for (account, &right) in &self.accounts {
+            let needs_quorum = account == POOL && level >= Level::ESCROW_QUORUM;
+            if is_heir && !needs_quorum && right > 0 && !is_among(account, holders) {
                 own += give(&mut gifts, account, name, right);
             }
         }
-        for (account, &right) in &self.0 {
+        for (account, &right) in &self.accounts {
             if right < 0 && account != name {
                 own -= give(&mut gifts, name, account, own.min(-right));
             }
@@ -152,8 +184,8 @@ pub fn dealt(region: &RegionName, sellers: &[&RegionName], amount: i64) -> Vec<S
     gifts
 }
 
-/// Makes an increment nobody's. Two regions may take one request, of which only one will count: neither may sell it. The
-/// heir never sees more than one of them counted.
+/// Makes an increment nobody's. Two regions may take one request, of which only one will count: neither may sell it. No
+/// region ever sees more than one of them counted.
 #[must_use]
 pub fn pooled(region: &RegionName, amount: i64) -> Vec<SlotWrite> {
     let mut gifts = Vec::new();

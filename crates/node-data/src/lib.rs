@@ -121,7 +121,7 @@ struct Shared {
     folds: Semaphore,
     watchers: watchers::Watchers,
     creating: creating::Creating,
-    asking: rights::Asking,
+    escrow: rights::State,
     users: access::Users,
 }
 
@@ -137,7 +137,7 @@ impl Data {
             outdated: Mutex::default(),
             functions: functions::Functions::default(),
             creating: creating::Creating::default(),
-            asking: rights::Asking::default(),
+            escrow: rights::State::default(),
             watchers: watchers::Watchers::default(),
             folds: Semaphore::new(FOLDS_AT_ONCE),
         };

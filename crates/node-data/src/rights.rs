@@ -1,33 +1,39 @@
-//! Gets a write the [rights] that it lacks: from what nobody holds, or from the regions that have most.
+//! Writes to escrow counters, on the region's Raft leader. See docs/develop/majority.md.
+//!
+//! Apply enforces the minimum. This module moves shares to the region that needs them.
 
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+mod distribution;
+mod sale;
+mod scan;
+mod turns;
+
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use atoll_core::intent::{Action, Intent, Parsed, Refusal, Rejection};
-use atoll_core::rights::{self, Rights, Share};
+use atoll_core::awaited::Awaited;
+use atoll_core::intent::{Action, Intent, Parsed, Refusal};
+use atoll_core::rights::{Holders, PoolStep, Rights, Share, Supply};
+use atoll_core::state::SlotName;
 use atoll_core::{RegionName, types};
+use atoll_node_region::escrow::History;
 use atoll_store::{Request, Written, query};
 
-use super::{Data, DataError, Write, WriteError};
+use self::distribution::{Job, Queue};
+use self::turns::Turns;
+use super::{Data, DataError, Write};
 
-const TURNS: u8 = 32;
-/// After this the next region is asked: one that was cut off a moment ago is not known to be away yet.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(2);
-
-/// One write of a key asks at a time. All at once would take all that the others have.
+/// What a node's escrow requests share.
 #[derive(Default)]
-pub(super) struct Asking([Mutex<()>; TURNS as usize]);
-
-impl Asking {
-    fn turn(&self, intent: &Intent) -> &Mutex<()> {
-        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(intent.key.as_bytes());
-        &self.0[usize::from(hash.to_le_bytes()[0] % TURNS)]
-    }
+pub(super) struct State {
+    turns: Turns,
+    queue: Queue,
 }
+
+/// A node's operations on escrow counters.
+#[derive(Clone, Copy)]
+struct Escrow<'a>(&'a Data);
 
 impl Data {
     /// Commits a write of Counters that have a minimum. Every write's future holds this one, and would be too deep a type.
@@ -36,110 +42,89 @@ impl Data {
         request: Request,
         within: Duration,
     ) -> BoxFuture<'_, Result<Written, DataError>> {
-        Box::pin(self.write_and_ask(request, within))
+        Box::pin(Escrow(self).write(request, within))
     }
 
-    async fn write_and_ask(
-        &self,
-        request: Request,
-        within: Duration,
-    ) -> Result<Written, DataError> {
+    /// Starts the background tasks for escrow counters.
+    pub fn start_escrow_tasks(&self) {
+        self.node()
+            .chore("distribute-escrow", distribution::run(self.clone()));
+        self.node().chore("scan-escrow", scan::run(self.clone()));
+    }
+}
+
+impl<'a> Escrow<'a> {
+    async fn write(self, request: Request, within: Duration) -> Result<Written, DataError> {
         let until = Instant::now() + within;
-        self.check_may_sell(&request).await?;
         if request.is_share() {
-            return Ok(self.node().share(request).await?);
+            return Box::pin(self.serve(request, within)).await;
         }
-        let mut written = self.node().write(request.clone()).await;
-        let Some(first) = lacking(&request, &written) else {
-            if written.is_ok() && request.idempotency.is_some() {
-                self.have_dealt_out(request);
+        let counters = self.counters(&request);
+        let change =
+            |intent: &Intent, value: i64| types::counter_change(&intent.action, value.into());
+        if counters.iter().any(|intent| change(intent, i64::MAX) < 0) {
+            self.check_history().await?;
+        }
+        let mut written = self.0.node().write(request.clone()).await;
+        if sale::lacks_share(&written) {
+            written = Ok(Box::pin(sale::complete(self, &request, until)).await?);
+        }
+        if written.is_ok() && request.idempotency.is_some() {
+            for intent in counters.iter().filter(|intent| change(intent, 0) > 0) {
+                self.state().queue.push(Job::Distribute(root_of(intent)));
             }
-            return Ok(written?);
-        };
-        let turn = self.0.asking.turn(first);
-        let _turn = match turn.try_lock() {
-            Ok(turn) => turn,
-            Err(_) => {
-                let Ok(turn) = tokio::time::timeout_at(until, turn.lock()).await else {
-                    return Ok(written?);
-                };
-                // Whoever asked before may have got enough.
-                written = self.node().write(request.clone()).await;
-                turn
-            }
-        };
-        while let Some(intent) = lacking(&request, &written) {
-            let asked = tokio::time::timeout_at(until, self.ask_for_rights(intent, until)).await;
-            if !asked.unwrap_or(Ok(false))? {
-                break;
-            }
-            written = self.node().write(request.clone()).await;
         }
         Ok(written?)
     }
 
-    /// Has the heir deal out what a request with an idempotency key has added. If that fails, the first sale asks for it.
-    fn have_dealt_out(&self, Request { mut intents, .. }: Request) {
-        let catalog = self.node().catalog();
-        intents.retain(|intent| {
-            (catalog.collections.get(&intent.collection)).is_some_and(|it| it.rules.has_minimum)
-                && matches!(intent.action, Action::Ops(_))
-                && types::taken(&intent.action, 0).is_none()
-        });
-        let heir = rights::holders(&catalog.regions, false)
-            .first()
-            .copied()
-            .cloned();
-        let Some(heir) = heir.filter(|_| !intents.is_empty()) else {
-            return;
-        };
-        let data = self.clone();
-        self.node().tasks.spawn_until_stopped(async move {
-            let share = Share {
-                with: heir.clone(),
-                at_least: 0,
-            };
-            for intent in &intents {
-                let question = data.question(intent, &share, ANSWERS_WITHIN);
-                let is_answered = if heir == data.node().identity.region {
-                    data.node().knows_its_past().await
-                        && data.node().share(question.request).await.is_ok()
-                } else {
-                    let sent = tokio::time::timeout(
-                        ANSWERS_WITHIN,
-                        Box::pin(data.send_there(&heir, &question)),
-                    );
-                    sent.await.is_ok_and(|sent| sent.result.is_ok())
-                };
-                if !is_answered {
-                    return;
-                }
+    /// Serves another region.
+    async fn serve(self, request: Request, within: Duration) -> Result<Written, DataError> {
+        self.check_history().await?;
+        if let [intent] = &request.intents[..]
+            && let Some(share) = Share::of(&intent.action)
+        {
+            // Competing sales would pass shares back and forth. Waiting in only one direction cannot deadlock.
+            let (root, has_priority) =
+                (root_of(intent), self.0.node().identity.region < share.with);
+            if has_priority {
+                drop(
+                    self.state()
+                        .turns
+                        .take(&root, Instant::now() + within / 2)
+                        .await,
+                );
             }
-        });
+            return self.give(&root, &share).await;
+        }
+        self.0.catch_up().await?;
+        for intent in &request.intents {
+            if PoolStep::of(&intent.action) == Some(PoolStep::Sync) {
+                self.state().queue.push(Job::Settle(root_of(intent)));
+            }
+        }
+        Ok(Written {
+            session: (*self.0.node().vector()).clone(),
+            ..Written::default()
+        })
     }
 
-    fn question(&self, about: &Intent, share: &Share, within: Duration) -> Write {
-        let mut question = Write::of(vec![Intent {
-            collection: about.collection.clone(),
-            key: about.key.clone(),
-            action: share.action(),
-            precondition: None,
-            context: None,
-            expiry: None,
-            parsed: Parsed::default(),
-        }]);
-        (question.within, question.by.proof) = (within, self.access().node.carried());
-        question
+    /// Commits a transfer. Draws on the pool first if the region's share is too small.
+    async fn give(self, root: &SlotName, share: &Share) -> Result<Written, DataError> {
+        let node = self.0.node();
+        if self.rights(root)?.spare(&node.identity.region) < share.at_least.into() {
+            let job = match share.with == node.identity.region {
+                true => Job::Distribute(root.clone()),
+                false => Job::Settle(root.clone()),
+            };
+            // The background task completes the job if this request is cancelled.
+            self.state().queue.push(job.clone());
+            Box::pin(distribution::by_quorum(self, &[job])).await?;
+        }
+        self.commit(vec![intent(root, share.action())]).await
     }
 
-    async fn check_may_sell(&self, request: &Request) -> Result<(), DataError> {
-        let catalog = self.node().catalog();
-        let parts_with_rights = |intent: &Intent| {
-            (catalog.collections.get(&intent.collection)).is_some_and(|it| it.rules.has_minimum)
-                && (types::taken(&intent.action, i128::from(i64::MAX)).is_some()
-                    || Share::of(&intent.action).is_some())
-        };
-        if self.node().knows_its_past().await || !request.intents.iter().any(parts_with_rights) {
+    async fn check_history(self) -> Result<(), DataError> {
+        if History(self.0.node()).verify().await {
             return Ok(());
         }
         let detail = "this region cannot verify its escrow share, because it has not reached the other regions since it started; try \
@@ -147,68 +132,100 @@ impl Data {
         Err(Refusal::NotInForce.because(detail.into()).into())
     }
 
-    /// Answers whether any rights have moved.
-    async fn ask_for_rights(&self, intent: &Intent, until: Instant) -> Result<bool, DataError> {
-        let (node, catalog) = (self.node(), self.node().catalog());
-        let (slots, _) =
-            self.short_read(|read| query::slots(read, &intent.collection, &intent.key))?;
-        let (rights, me) = (Rights::of(&slots, &catalog.regions), &node.identity.region);
-        let taken = types::taken(&intent.action, rights.value());
-        let Some(taken) = taken.filter(|taken| i128::from(*taken) <= rights.value()) else {
-            return Ok(false);
-        };
-        let share = Share {
-            with: me.clone(),
-            at_least: (i128::from(taken) - rights.spare(me))
-                .try_into()
-                .unwrap_or(0),
-        };
-        let left = until.saturating_duration_since(Instant::now());
-        let question = self.question(intent, &share, left);
-        if node.share(question.request.clone()).await?.entry.is_some() {
-            return Ok(true);
-        }
-        // One that seems to have nothing may be the heir, or have been given some.
-        let mut others = rights::holders(&catalog.regions, false);
-        others.retain(|region| *region != me && !node.is_away(region));
-        others.sort_by_key(|region| std::cmp::Reverse(rights.own(region)));
-        for region in others {
-            if self.ask_region(region, &question).await {
-                return Ok(true);
-            }
-        }
-        Ok(false)
+    fn state(self) -> &'a State {
+        &self.0.0.escrow
     }
 
-    async fn ask_region(&self, region: &RegionName, question: &Write) -> bool {
-        let sent = async {
-            let first = Box::pin(self.send_there(region, question)).await;
-            let refusal = first.result.as_ref().err().and_then(DataError::refusal);
-            if refusal != Some(Refusal::HomeAway) {
-                return first;
-            }
-            // The request had no effect, and the next attempt searches for another route.
-            Box::pin(self.send_there(region, question)).await
+    /// The intents that address escrow counters.
+    fn counters(self, request: &Request) -> Vec<&Intent> {
+        let catalog = self.0.node().catalog();
+        request
+            .intents
+            .iter()
+            .filter(|intent| catalog.has_minimum(&intent.collection))
+            .collect()
+    }
+
+    fn rights(self, root: &SlotName) -> Result<Rights, DataError> {
+        let (mut slots, _) = self
+            .0
+            .short_read(|read| query::slots(read, &root.collection, &root.key))?;
+        self.0.hide_expired(&mut slots);
+        Ok(Rights::of(&slots, &self.0.node().catalog().regions))
+    }
+
+    fn supply(self) -> Result<Supply, DataError> {
+        let node = self.0.node();
+        let (catalog, retained) = (node.catalog(), node.published.retained());
+        let awaited = Awaited {
+            known: &retained.known_to_removed,
+            members: &catalog.regions,
         };
-        let answer = tokio::time::timeout(ANSWERS_WITHIN, sent).await;
-        let (outcome, is_given) = match answer.map(|sent| sent.result) {
-            Ok(Ok(receipt)) if receipt.written.entry.is_some() => ("given", true),
-            Ok(Ok(_)) => ("none", false),
-            Ok(Err(_)) | Err(_) => ("away", false),
+        let holders = Holders::new(&awaited, &query::applied(&*node.engine)?.stable);
+        let is_unreachable = |region: &&RegionName| {
+            node.is_away(region) || catalog.regions.present().all(|one| one.region != **region)
         };
-        self.node().metrics.rights_asked(region.as_str(), outcome);
-        is_given
+        Ok(Supply {
+            me: node.identity.region.clone(),
+            unreachable: holders.iter().filter(is_unreachable).cloned().collect(),
+            holders,
+            level: catalog.level,
+        })
+    }
+
+    async fn commit(self, intents: Vec<Intent>) -> Result<Written, DataError> {
+        Ok(self.0.node().share(Write::of(intents).request).await?)
+    }
+
+    /// Sends a request in the node's own name. Succeeds only once this region has everything that the other region had.
+    async fn send(self, region: &RegionName, mut write: Write) -> Option<Written> {
+        write.by.proof = self.0.access().node.carried();
+        let written = Box::pin(self.0.send_there(region, &write))
+            .await
+            .result
+            .ok()?
+            .written;
+        self.0
+            .node()
+            .vector()
+            .covers_all(&written.session)
+            .then_some(written)
+    }
+
+    /// Requests a transfer from a region, which can be this one. `None` if the request failed.
+    async fn request_share(
+        self,
+        region: &RegionName,
+        root: &SlotName,
+        share: &Share,
+        within: Duration,
+    ) -> Option<Written> {
+        if *region == self.0.node().identity.region {
+            return self.give(root, share).await.ok();
+        }
+        self.send(
+            region,
+            Write {
+                within,
+                ..Write::of(vec![intent(root, share.action())])
+            },
+        )
+        .await
     }
 }
 
-/// The intent that has reached a bound.
-fn lacking<'a>(request: &'a Request, written: &Result<Written, WriteError>) -> Option<&'a Intent> {
-    match written {
-        Err(WriteError::Rejected(Rejection::Rule {
-            refusal: Refusal::BoundReached,
-            operation,
-            ..
-        })) => request.intents.get((*operation)?),
-        _ => None,
+fn root_of(intent: &Intent) -> SlotName {
+    SlotName::root(&intent.collection, &intent.key)
+}
+
+fn intent(root: &SlotName, action: Action) -> Intent {
+    Intent {
+        collection: root.collection.clone(),
+        key: root.key.clone(),
+        action,
+        precondition: None,
+        context: None,
+        expiry: None,
+        parsed: Parsed::default(),
     }
 }

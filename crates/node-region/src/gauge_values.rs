@@ -72,6 +72,7 @@ impl LocalRegion {
                 .of_revisions()
                 .map(|spec| (spec.name.to_string(), self.is_indexing(spec)))
                 .collect(),
+            stock: self.escrow.stock(),
             couch_feeds: self.published.waiters.count(),
             compared: self.compared_status(),
             backup: self

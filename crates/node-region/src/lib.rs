@@ -7,7 +7,7 @@
 //! - `retention`: truncates the log; `recovery`: copies the state, and returns what only one region had; `rollback`: old copies
 //! - `backup`: writes the archive, and begins with one; `comparing`: finds and repairs what differs
 //! - `expiry`, `rules`, `revisions`: their upkeep; `pacing`: bounds what attachments take of memory
-//! - `majority`: votes, and has rounds of writes decided
+//! - `majority`: votes, and has rounds of writes decided; `escrow`: whether shares may be spent
 //! - `level`: raises the store's level; `clock_check`: whether the time can be trusted
 //! - `clock_witnesses`: confirms the clock; `clock_guard`: protects expiring keys until then
 //! - `status`, `gauge_values`: what a node says of itself, `wellbeing`: since when; `overview`: what all say, and what is wrong
@@ -25,6 +25,7 @@ pub mod comparing;
 mod concern;
 mod dropping;
 pub mod ephemeral;
+pub mod escrow;
 mod expiry;
 pub mod founding;
 mod gauge_values;

@@ -86,6 +86,7 @@ pub struct LocalRegion {
     /// How the store is asked as a whole.
     pub asking: Asking,
     pub routes: crate::relay::Routes,
+    pub escrow: crate::escrow::EscrowState,
     /// Ledger rows that nobody has resolved, as counted a moment ago.
     pub open_conflicts: AtomicU64,
     pub broken: Broken,

@@ -92,6 +92,7 @@ impl LocalRegion {
                     diagnosis::contested_users(one),
                     diagnosis::stalled_consensus(one),
                     diagnosis::slow_disk(one),
+                    diagnosis::unsellable_stock(one),
                     diagnosis::failing_chores(one),
                 ]
                 .concat()

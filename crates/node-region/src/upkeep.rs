@@ -57,6 +57,7 @@ impl LocalRegion {
         self.chore("save-clock-floor", crate::clock_witnesses::save(me()));
         self.chore("membership", members::drive(me()));
         self.chore("watch-rollback", rollback::watch(me()));
+        self.chore("verify-escrow", crate::escrow::adopt_verification(me()));
         self.chore("watch-health", wellbeing::watch(me()));
         self.chore("count-conflicts", status::count_open_conflicts(me()));
         self.chore("raise-level", level::drive(me()));

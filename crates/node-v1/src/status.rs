@@ -26,6 +26,9 @@ pub(crate) async fn status(http: V1, request: Request) -> Answer {
     };
     if let Some(rights) = bounds(&http)? {
         narrow(&mut answer.status, &rights);
+        if let Some(escrow) = &mut answer.escrow {
+            escrow.stock.retain(|one| rights.concern(&one.collection));
+        }
     }
     reply::json(StatusCode::OK, &answer)
 }

@@ -353,6 +353,7 @@ impl Node {
             wellbeing: Wellbeing::default(),
             asking: Asking::default(),
             routes: atoll_node_region::relay::Routes::default(),
+            escrow: atoll_node_region::escrow::EscrowState::default(),
             open_conflicts: AtomicU64::new(0),
             broken: Mutex::default(),
             majority: atoll_node_region::majority::Requests::default(),
@@ -381,6 +382,7 @@ impl Node {
         });
         let data = Data::new(Arc::clone(&inner));
         inner.chore("keep-access", data.clone().keep_access());
+        data.start_escrow_tasks();
         let serving = serve(&node, data.clone(), doors, listener, for_nodes, for_redis);
         Ok(Running {
             node,

@@ -188,6 +188,21 @@ mod features {
         check("one-way-partition", 8);
     }
 
+    /// Every partition schedule also restocks without the first region, and declares `min` for an expiring key.
+    #[test]
+    fn stock_is_sold_exactly_once_despite_partitions_competition_and_expiry() {
+        let played = play(
+            3,
+            &["--scenario", "features", "--defect", "competing-orders"],
+        );
+        assert_eq!(played.violation, None);
+    }
+
+    #[test]
+    fn an_isolated_region_sells_its_share_under_a_new_raft_leader() {
+        check("stale-disk", 3);
+    }
+
     #[test]
     fn doctor_reports_that_backups_stopped_with_the_evicted_region() {
         check("backup-region-loss", 9);

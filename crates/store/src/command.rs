@@ -12,7 +12,7 @@ use atoll_core::drops::Dropping;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::member::RolledBack;
 use atoll_core::merge::Merged;
-use atoll_core::rights::Share;
+use atoll_core::rights::{PoolStep, Share};
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
     CollectionSpec, DataType, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId,
@@ -126,10 +126,14 @@ pub struct Request {
 }
 
 impl Request {
-    /// Whether it only asks a region to share its rights.
+    /// Whether it only asks a region to transfer escrow shares, or to distribute the pool.
     #[must_use]
     pub fn is_share(&self) -> bool {
-        matches!(&self.intents[..], [intent] if Share::of(&intent.action).is_some())
+        match &self.intents[..] {
+            [] => false,
+            [intent] if Share::of(&intent.action).is_some() => true,
+            intents => intents.iter().all(|it| PoolStep::of(&it.action).is_some()),
+        }
     }
 
     /// Whether it drops a collection.

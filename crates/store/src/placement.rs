@@ -85,8 +85,15 @@ impl Catalog {
     /// Whether one of a request's collections has a minimum.
     #[must_use]
     pub fn has_minimum_for(&self, request: &Request) -> bool {
-        let mut specs = collections(request).filter_map(|name| self.collections.get(name));
-        specs.any(|spec| spec.rules.has_minimum)
+        collections(request).any(|name| self.has_minimum(name))
+    }
+
+    /// Whether a collection consists of escrow counters.
+    #[must_use]
+    pub fn has_minimum(&self, name: &CollectionName) -> bool {
+        self.collections
+            .get(name)
+            .is_some_and(|spec| spec.rules.has_minimum)
     }
 }
 

@@ -41,6 +41,8 @@ test("1,000 are sold by three regions, of which one is let go and comes back", a
   shop.mostInAp = 250;
   await until("ap goes on selling", () => shop.sold.ap >= 250);
   assert.match((await operate(store, "eu", { decrement: 1 })).json.detail, /0 left in this region, and [1-9]\d+ in other regions/);
+  const stranded = /^atoll_stock_keys\{collection="tickets",state="stranded".* 1$/m;
+  await until("the share of ap is reported", async () => stranded.test(String((await ask("GET", `${store.servers.eu}/metrics`)).bytes)));
   await cut(store, "ap", "resume");
   await until("the rest is sold", () => sold() >= 1000, 120);
   await sleep(1000);

@@ -118,6 +118,8 @@ impl Found {
             | Kind::HealthUnknown
             | Kind::DiskSlow
             | Kind::ConsensusStalled
+            | Kind::StockNegative
+            | Kind::StockStranded
             | Kind::NoMajority
             | Kind::UsersDiffer => false,
         }

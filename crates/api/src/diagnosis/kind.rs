@@ -80,6 +80,10 @@ kinds! {
     CollectionsDiffer,
     /// A value breaks a constraint.
     ConstraintBroken,
+    /// A Counter is below its minimum.
+    StockNegative,
+    /// Stock cannot be sold while a region is unreachable.
+    StockStranded,
     /// Nothing comes over a link.
     LinkDown,
     /// A person paused a link.

@@ -88,7 +88,7 @@ fn delayed_work(world: &World<'_>, region: &str, kind: Kind) -> Vec<String> {
         .collect();
     if !counters.is_empty() {
         delayed.push(format!(
-            "any escrow share that {region} holds or distributes in {} cannot be spent, so decrements can fail with BoundReached",
+            "any escrow share that {region} holds in {} cannot be spent, so decrements can fail with BoundReached",
             named(&Vec::from_iter(counters))
         ));
     }

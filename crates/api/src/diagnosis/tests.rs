@@ -153,6 +153,34 @@ fn a_stalled_voter_is_named_once_and_cannot_blame_the_others() {
 }
 
 #[test]
+fn stock_is_reported_once_and_only_for_visible_collections() {
+    let mut overview = store();
+    let scan =
+        |name| json!({"collection": name, "negative": 1, "stranded": 2, "unreachable": ["sa"]});
+    for name in REGIONS {
+        let status = status_of(&mut overview, name);
+        let tickets = json!({"name": "tickets", "type": "Counter"});
+        status
+            .collections
+            .push(serde_json::from_value(tickets).unwrap());
+        let mut node = StatusWithChores::new(status.clone(), Vec::new());
+        node.escrow =
+            serde_json::from_value(json!({"stock": [scan("tickets"), scan("hidden")]})).unwrap();
+        overview.findings.extend(unsellable_stock(&node));
+    }
+    overview.findings = diagnose(&overview);
+    let found = overview
+        .findings
+        .iter()
+        .map(|f| format!("{} {}", f.name, f.subject));
+    assert_eq!(
+        Vec::from_iter(found),
+        ["StockNegative tickets", "StockStranded tickets"]
+    );
+    assert_eq!(diagnose(&overview), overview.findings);
+}
+
+#[test]
 fn a_slow_disk_is_reported_with_its_latency() {
     let mut overview = store();
     let own = overview.regions[0].status.clone().unwrap();

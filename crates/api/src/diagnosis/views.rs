@@ -71,6 +71,7 @@ pub fn may_be_of_a_start(finding: &Finding) -> bool {
         CollectionsDiffer,
         Kind::HealthUnknown,
         Kind::HomeAway,
+        Kind::StockStranded,
         Kind::BackupBehind,
     ];
     passing.iter().any(|kind| kind.as_str() == finding.name)

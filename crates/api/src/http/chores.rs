@@ -30,6 +30,9 @@ pub struct StatusWithChores {
         skip_serializing_if = "Option::is_none"
     )]
     pub slow_sync_seconds: Option<f64>,
+    /// Absent unless a collection has a minimum.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub escrow: Option<super::EscrowStatus>,
 }
 
 /// One task of a node.
@@ -61,6 +64,7 @@ impl StatusWithChores {
             majority: None,
             restore: None,
             slow_sync_seconds: None,
+            escrow: None,
         }
     }
 }

@@ -13,6 +13,7 @@ mod chores;
 mod conflicts;
 mod consistency;
 mod differences;
+mod escrow;
 mod expiry;
 mod headers;
 mod keys;
@@ -51,6 +52,7 @@ pub use consistency::{Consistency, UnknownConsistency};
 pub use differences::{
     ComparedStatus, Comparison, ComparisonRequest, Difference, DifferenceList, DifferingCopy,
 };
+pub use escrow::{EscrowStatus, StockStatus};
 pub use expiry::{ExpiresAfter, InvalidExpiry};
 pub use headers::{header, media_type};
 pub use keys::{KeyItem, KeyRef, ReadAnswer, ReadItem, ReadQuery, ReadRequest, Sibling, Siblings};

@@ -379,6 +379,24 @@ fn status() -> Shape {
                 )),
             ),
             ("slowSyncSeconds", number()),
+            (
+                "escrow",
+                object(
+                    vec![(
+                        "stock",
+                        list(&object(
+                            vec![
+                                ("collection", text()),
+                                ("negative", integer()),
+                                ("stranded", integer()),
+                                ("unreachable", list(&text())),
+                            ],
+                            vec![],
+                        )),
+                    )],
+                    vec![("verifiedSequence", integer())],
+                ),
+            ),
         ],
     )
 }

@@ -620,6 +620,10 @@ fn every_shape_is_on_the_wire_as_promised() {
         &json!({"archive": "s3://b/shop", "pointInTime": TIME, "completedAt": TIME}),
     ));
     whole.slow_sync_seconds = Some(1.5);
+    whole.escrow = Some(read(&json!({
+        "verifiedSequence": 7,
+        "stock": [{"collection": "tickets", "negative": 0, "stranded": 2, "unreachable": ["ap"]}],
+    })));
     check("Status", &whole);
     let key = KeyRef {
         collection: "pages".into(),

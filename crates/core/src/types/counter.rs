@@ -46,12 +46,12 @@ impl Rules for Counter {
     }
 }
 
-/// How much an action takes from a Counter that has this value; `None` if it takes nothing.
+/// By how much an action changes a Counter that has this value. Only valid operations change anything.
 #[must_use]
-pub fn taken(action: &Action, value: i128) -> Option<u64> {
-    let CounterOps { reset, increment } = Counter::parse(action).ok()?;
-    let taken = if reset { value } else { 0 } - i128::from(increment);
-    taken.try_into().ok().filter(|taken| *taken > 0)
+pub fn counter_change(action: &Action, value: i128) -> i128 {
+    Counter::parse(action).map_or(0, |CounterOps { reset, increment }| {
+        i128::from(increment) - if reset { value } else { 0 }
+    })
 }
 
 /// Forget what is there, then add.

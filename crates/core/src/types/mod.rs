@@ -19,7 +19,7 @@ mod text;
 
 use std::sync::Arc;
 
-pub use self::counter::taken;
+pub use self::counter::counter_change;
 pub(crate) use self::document::{
     belonging, births_of, members, purge as purge_document, written_field,
 };

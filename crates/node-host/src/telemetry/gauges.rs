@@ -43,6 +43,8 @@ pub struct Gauges {
     pub majority: Option<MajorityGauge>,
     /// Collection with rules → the rows of its broken constraints, and whether some rule is not in force yet.
     pub rules: Vec<(String, u64, bool)>,
+    /// On a leader, the collections of escrow counters.
+    pub stock: Vec<atoll_api::http::StockStatus>,
     /// Collection of type Revisions → whether its documents are being indexed.
     pub indexing: Vec<(String, bool)>,
     /// Answers to `_changes` that are under way.
@@ -442,6 +444,19 @@ pub(crate) fn register(meter: &Meter, sampled: &Sampled) {
         |gauges, tell| {
             for (name, broken, _) in &gauges.rules {
                 tell(*broken, &[KeyValue::new("collection", name.clone())]);
+            }
+        },
+    );
+    gauges.counts(
+        "atoll.stock.keys",
+        "{key}",
+        "Escrow counters that are negative, or that have stranded stock.",
+        |gauges, tell| {
+            for stock in &gauges.stock {
+                for (state, keys) in [("negative", stock.negative), ("stranded", stock.stranded)] {
+                    let collection = KeyValue::new("collection", stock.collection.clone());
+                    tell(keys, &[collection, KeyValue::new("state", state)]);
+                }
             }
         },
     );

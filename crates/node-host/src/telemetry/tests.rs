@@ -62,6 +62,11 @@ fn gauges() -> Gauges {
             is_available: true,
         }),
         rules: vec![("users".into(), 2, false)],
+        stock: vec![{
+            let mut stock = atoll_api::http::StockStatus::default();
+            (stock.collection, stock.stranded) = ("tickets".into(), 2);
+            stock
+        }],
         indexing: vec![("notes".into(), false)],
         couch_feeds: 3,
         live_connections: 4,

@@ -14,7 +14,7 @@ use atoll_core::field;
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::merge::Origin;
 use atoll_core::revisions::Answer;
-use atoll_core::rights::Share;
+use atoll_core::rights::{PoolStep, Share};
 use atoll_core::state::ReadState;
 use atoll_core::state::SlotName;
 use atoll_core::text::Notice;
@@ -120,6 +120,7 @@ impl Work<'_> {
             }
             _ => Cow::from(&request.intents),
         };
+        self.check_stock_has_not_expired(now, &intents)?;
         self.clear_expired(now, &mut intents)?;
         let mut entry = self.next_entry(now);
         if request.generates_key
@@ -237,6 +238,12 @@ impl Work<'_> {
         let mut operation = match lens.spec.data_type {
             DataType::Revisions => self.expand_revisions(entry, intent, extent, answers)?,
             _ if !lens.spec.rules.has_minimum => expand(&self.tx, lens, intent, entry, extent)?,
+            _ if entry.level >= Level::ESCROW_QUORUM
+                && let Some(step) = PoolStep::of(&intent.action) =>
+            {
+                self.distribute(entry, intent, &step)
+                    .map_err(Failure::State)?
+            }
             _ if let Some(share) = Share::of(&intent.action) => {
                 self.share(intent, &share).map_err(Failure::State)?
             }

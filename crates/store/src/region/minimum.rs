@@ -4,9 +4,11 @@ use atoll_core::expand::Failure;
 use atoll_core::expiry::Expiry;
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::member::Member;
-use atoll_core::rights::{self, Rights, Share};
+use atoll_core::rights::{self, Holders, PoolStep, Rights, Share};
 use atoll_core::state::{ReadState, SlotName};
-use atoll_core::{MemberState, Operation, Path, RegionName, SlotWrite, agreement};
+use atoll_core::{
+    Entry, Level, MemberState, Operation, Path, RegionName, SlotWrite, Timestamp, agreement,
+};
 
 use super::Work;
 use crate::error::StoreError;
@@ -16,7 +18,68 @@ impl Work<'_> {
         let root = SlotName::root(&intent.collection, &intent.key);
         let holders = rights::holders(&self.catalog.regions, self.awaits_anybody());
         let rights = self.rights(&root)?;
-        Ok(root.operation(rights.gifts(&self.identity.region, &holders, &self.sellers(), share)))
+        Ok(root.operation(rights.gifts(
+            &self.identity.region,
+            &holders,
+            &self.sellers(),
+            share,
+            self.catalog.level,
+        )))
+    }
+
+    pub(super) fn distribute(
+        &self,
+        entry: &Entry,
+        intent: &Intent,
+        step: &PoolStep,
+    ) -> Result<Operation, StoreError> {
+        let root = SlotName::root(&intent.collection, &intent.key);
+        // A drop restarts the totals, so a quorum from before the drop says nothing about them.
+        let as_prepared = Operation {
+            context: intent.context.clone(),
+            ..root.operation(Vec::new())
+        };
+        if self.tx.is_void(entry, &as_prepared) {
+            return Ok(root.operation(Vec::new()));
+        }
+        let holders = Holders::new(&self.awaited(), &self.next.stable);
+        Ok(root.operation(step.writes(&self.rights(&root)?, &self.identity.region, &holders)))
+    }
+
+    /// A key can have an expiry from before its minimum. Sweeping the key for a write would cancel the stock, but not the sales that
+    /// are still in flight. Garbage collection waits for those sales.
+    pub(super) fn check_stock_has_not_expired(
+        &self,
+        now: Timestamp,
+        intents: &[Intent],
+    ) -> Result<(), Failure<StoreError>> {
+        if self.catalog.level < Level::ESCROW_EXPIRY {
+            return Ok(());
+        }
+        for (place, intent) in intents.iter().enumerate() {
+            if !matches!(intent.action, Action::Ops(_))
+                || !self.catalog.has_minimum(&intent.collection)
+            {
+                continue;
+            }
+            let root = SlotName::root(&intent.collection, &intent.key);
+            let expires = self.tx.expires(&root).map_err(Failure::State)?;
+            if expires.is_some_and(|it| it.at <= now.millis()) && self.may_sell_elsewhere(intent) {
+                let detail = format!(
+                    "{:?} has expired, and can be written again once all regions have confirmed the expiry; try again later",
+                    intent.key.as_str()
+                );
+                return Err(Refusal::NotInForce.of(Some(place), detail).into());
+            }
+        }
+        Ok(())
+    }
+
+    fn may_sell_elsewhere(&self, intent: &Intent) -> bool {
+        match self.drafts_as {
+            Some(_) => self.admitted_while_another_sells(intent).is_some(),
+            None => rights::holders(&self.catalog.regions, self.awaits_anybody()).len() > 1,
+        }
     }
 
     /// Refuses an operation that takes too much. Rights stand on the sums, so a reset becomes a difference.

@@ -106,7 +106,7 @@ impl Incident {
             | Scenario::PairPartition
             | Scenario::OneWayPartition
             | Scenario::StaleDisk => true,
-            // Known issue: a slow escrow transfer is reported as `BoundReached`.
+            // A transfer takes several commits in sequence, which can exceed the timeout of a probe.
             Scenario::CpuOverload => probe.service != Service::Escrow,
         }
     }

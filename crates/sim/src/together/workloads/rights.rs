@@ -3,7 +3,7 @@
 use atoll_core::collection::CollectionSpec;
 use atoll_core::home::{HomeBy, Homes};
 use atoll_core::intent::Action;
-use atoll_core::rights::{Rights, Share};
+use atoll_core::rights::{PoolStep, Rights, Share};
 use atoll_core::{DataType, Level};
 use atoll_dice::Dice;
 use atoll_store::{Request, query};
@@ -66,9 +66,35 @@ impl Tickets {
         let with = region_name(place);
         let share = intent(&self.spec.name, KEY, Share { with, at_least }.action())?;
         if store.reaches(place, asked) {
+            self.distribute(store, asked, place)?;
             store.write(asked, vec![share]).map(drop)?;
         }
         store.deliver(asked, place, usize::MAX)
+    }
+
+    /// Reserves the pool for two regions, and settles the first one's part with the second as its only witness.
+    fn distribute(&self, store: &mut Trio, place: usize, witness: usize) -> Result<(), Violation> {
+        if store.region(place).catalog().level < Level::ESCROW_QUORUM {
+            return Ok(());
+        }
+        let both = [place, witness]
+            .map(|it| region_name(it).to_string())
+            .to_vec();
+        let reserve = PoolStep::Reserve {
+            among: both.clone(),
+        };
+        store
+            .write(place, vec![intent(&self.spec.name, KEY, reserve.action())?])
+            .map(drop)?;
+        store.deliver(place, witness, usize::MAX)?;
+        store.deliver(witness, place, usize::MAX)?;
+        let settle = PoolStep::Settle {
+            up_to: i128::MAX,
+            quorums: [both.clone(), both],
+        };
+        store
+            .write(place, vec![intent(&self.spec.name, KEY, settle.action())?])
+            .map(drop)
     }
 
     /// Every region, and the majority, sells all that it may. Only then does a right too many show.
@@ -188,6 +214,7 @@ impl Workload for Tickets {
         agree_on_all(store)?;
         for place in 0..REGIONS {
             for asked in (0..2 * REGIONS).map(|asked| asked % REGIONS) {
+                self.distribute(store, place, asked)?;
                 self.ask(store, place, asked, u64::MAX)?;
                 store.settle()?;
             }

@@ -178,7 +178,7 @@ async fn restore(world: &World, collection: &Collection, backup_ms: u64) {
     world.history.borrow_mut().operations.push(operation);
 }
 
-fn declaration(world: &World) -> Request {
+pub(super) fn declaration(world: &World) -> Request {
     Request::put(
         "/v1/admin/collections",
         &json!({"collections": *world.store.definitions.borrow()}),

@@ -8,7 +8,13 @@ use clap::ValueEnum;
 use super::collection::{Change, Collection, Kind, Placement};
 use super::faults::Fault;
 
-pub(super) const FIXED: &[Defect] = &[Defect::ExpiryWithWrongClock];
+pub(super) const FIXED: &[Defect] = &[
+    Defect::RestockWithoutFirstRegion,
+    Defect::CompetingOrders,
+    Defect::ExpiryBeforeMinimum,
+    Defect::ShareAfterLeaderChange,
+    Defect::ExpiryWithWrongClock,
+];
 
 /// A known defect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -33,6 +39,10 @@ pub enum Defect {
     RestockWithoutFirstRegion,
     /// Concurrent orders are all rejected, although the stock suffices for one
     CompetingOrders,
+    /// A key that had an expiry before `min` was declared becomes negative
+    ExpiryBeforeMinimum,
+    /// An isolated region stops selling its share after a change of Raft leader
+    ShareAfterLeaderChange,
     /// Queueing delay on incoming links is mistaken for clock skew
     DelayAsClockSkew,
     /// A consensus leader behind a slow link blocks the healthy regions
@@ -88,6 +98,8 @@ impl Defect {
             Defect::OutdatedRules => (5, Fault::OldConfiguration, majority(unique)),
             Defect::ExpiredUniqueValue => (3, Fault::Partition, unique),
             Defect::RestockWithoutFirstRegion => (3, Fault::Partition, plain(Kind::Stock)),
+            Defect::ExpiryBeforeMinimum => (3, Fault::Partition, plain(Kind::Stock)),
+            Defect::ShareAfterLeaderChange => (3, Fault::StaleDisk, plain(Kind::Stock)),
             Defect::CompetingOrders => (3, Fault::Partition, plain(Kind::Stock)),
             Defect::DelayAsClockSkew => (9, Fault::SlowLink, plain(Kind::Register)),
             Defect::SlowLeader => (3, Fault::SlowLink, majority(plain(Kind::Register))),

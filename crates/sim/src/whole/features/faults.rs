@@ -232,7 +232,7 @@ async fn begin(world: &World) -> Checked {
     Ok(())
 }
 
-fn isolate(world: &World, condition: Condition) {
+pub(super) fn isolate(world: &World, condition: Condition) {
     for route in [(EU, US), (US, EU), (EU, AP), (AP, EU)] {
         world.store.network.set(route, condition);
     }

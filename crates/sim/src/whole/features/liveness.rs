@@ -161,7 +161,7 @@ pub(super) async fn complete(
     Ok(())
 }
 
-fn adjust(key: &str, operation: &Value) -> Request {
+pub(super) fn adjust(key: &str, operation: &Value) -> Request {
     Request::post(&(key_path("stock", key) + "/ops"), operation)
 }
 
@@ -205,14 +205,20 @@ pub(super) async fn check_joining(world: &World, region: usize) -> Checked {
 pub(super) async fn check_orders_during_fault(world: &World) -> Checked {
     let applies = |defect| world.plan.fault == Fault::Partition && world.plan.allows(defect);
     if applies(Defect::RestockWithoutFirstRegion) {
-        adjust("new", &json!({"increment": 9}))
-            .idempotent(world)
-            .require(world, US)
-            .await?;
+        let restock = adjust("new", &json!({"increment": 9})).idempotent(world);
+        for region in [EU, US] {
+            restock.require(world, region).await?;
+        }
+        let sale = adjust("new", &json!({"decrement": 1})).timeout_ms(500);
+        ensure(
+            !sale.send(world, EU).await.is_success(),
+            "never-below-zero",
+            || "eu has sold new stock without a quorum".into(),
+        )?;
         complete(
             world,
             US,
-            adjust("new", &json!({"decrement": 1})),
+            adjust("new", &json!({"decrement": 9})).idempotent(world),
             "escrow-liveness",
         )
         .await?;
@@ -257,28 +263,5 @@ pub(super) async fn check_recovered(world: &World) -> Checked {
     ensure(stock.is_u64(), "never-below-zero", || {
         format!("the probed stock is {stock}")
     })?;
-    if world.plan.fault == Fault::Partition && world.plan.allows(Defect::CompetingOrders) {
-        for round in 0..30 {
-            check_competing_orders(world, &format!("show-{round}")).await?;
-        }
-    }
     Ok(())
-}
-
-async fn check_competing_orders(world: &World, key: &str) -> Checked {
-    adjust(key, &json!({"increment": 9}))
-        .require(world, US)
-        .await?;
-    world.settle().await?;
-    let order = adjust(key, &json!({"decrement": 7})).timeout_ms(1000);
-    let (eu, us, ap) = tokio::join!(
-        order.retry(world, EU),
-        order.retry(world, US),
-        order.retry(world, AP)
-    );
-    ensure(
-        eu.is_success() || us.is_success() || ap.is_success(),
-        "escrow-liveness",
-        || format!("9 are in stock, and three orders of 7 all failed: {us}"),
-    )
 }

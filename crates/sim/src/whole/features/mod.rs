@@ -12,6 +12,7 @@ mod collection;
 mod coverage;
 mod defects;
 mod diagnosis;
+mod escrow;
 mod faults;
 mod host;
 mod http;
@@ -154,6 +155,7 @@ async fn script(world: &Rc<World>) -> Checked {
     }
     liveness::check_recovered(world).await?;
     world.record(diagnosis::check_healthy(world, world::RECOVERY_MS).await);
+    Box::pin(escrow::check(world)).await?;
     results::check(world).await?;
     audits::run(world, &mut workload).await?;
     results::check_nodes_are_equal(world).await

@@ -14,6 +14,7 @@ mod commands;
 mod conflicts;
 mod convergence;
 mod engines;
+mod escrow;
 mod expiry;
 mod grouping;
 mod history;
