@@ -223,6 +223,21 @@ mod features {
         check("forced-removal", 12);
     }
 
+    #[test]
+    fn consensus_covers_drops_rules_and_expiry() {
+        // Every partition also checks `expired-unique-value` and `leader-without-range`.
+        for (defect, seed) in [("majority-drop", 3), ("outdated-rules", 5)] {
+            let played = play(seed, &["--scenario", "features", "--defect", defect]);
+            assert_eq!(played.violation, None, "{defect}");
+        }
+    }
+
+    #[test]
+    fn a_retried_drop_keeps_later_writes() {
+        let played = play(3, &["--scenario", "features", "--defect", "retried-drop"]);
+        assert_eq!(played.violation, None);
+    }
+
     /// These seeds restore from the archive, which uses real files and threads.
     #[test]
     fn a_seed_gives_the_same_trace_twice() {

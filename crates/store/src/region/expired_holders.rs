@@ -68,7 +68,9 @@ impl Work<'_> {
             for value in values {
                 for (_, key) in self.tx.holders(index, &value, KEYS_MAX - expired.len())? {
                     let root = SlotName::root(&index.collection, &key);
-                    if let Some(expires) = self.tx.expires(&root)?.filter(|it| it.at <= now_ms) {
+                    if let Some(expires) =
+                        self.tx.slot(&root)?.expires().filter(|it| it.at <= now_ms)
+                    {
                         expired.insert(root, expires.at);
                     }
                 }

@@ -1,6 +1,8 @@
 //! A collection that any region drops at any time, and declares anew with a type of its choice. Each write also counts in a
 //! collection that stays.
 
+use std::collections::BTreeMap;
+
 use atoll_core::collection::CollectionSpec;
 use atoll_core::drops::Dropping;
 use atoll_core::expiry::Expiry;
@@ -15,7 +17,7 @@ use atoll_store::engine::Family;
 use atoll_store::query;
 use atoll_store::region::Outcome;
 
-use super::super::trio::{REGIONS, Trio, equal, intent};
+use super::super::trio::{REGIONS, Trio, equal, intent, request};
 use super::{Workload, plain};
 use crate::Violation;
 use crate::intents;
@@ -29,7 +31,8 @@ pub(super) struct Drafts {
     dice: Dice,
     specs: Vec<CollectionSpec>,
     total: CollectionSpec,
-    drops: Vec<Dot>,
+    /// The copies of each request.
+    drops: BTreeMap<String, Vec<Dot>>,
     writes: Vec<Written>,
 }
 
@@ -52,17 +55,32 @@ impl Drafts {
             dice,
             specs,
             total: plain("drafts-total", DataType::Counter)?,
-            drops: Vec::new(),
+            drops: BTreeMap::new(),
             writes: Vec::new(),
         })
     }
 
     /// The drops that a region has.
-    fn known(&self, store: &Trio, place: usize) -> Vec<Dot> {
-        let drops = self.drops.iter().copied();
-        drops
-            .filter(|dot| store.applied(place).covers(*dot))
+    fn known(&self, store: &Trio, place: usize) -> Vec<&Vec<Dot>> {
+        self.drops
+            .values()
+            .filter(|copies| has_any(store.applied(place), copies))
             .collect()
+    }
+
+    /// Regions that know equally many drops use the same idempotency key.
+    fn drop_with_key(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
+        let key = format!("drop-{}", self.known(store, place).len());
+        let action = Action::Drop {
+            stays_declared: false,
+        };
+        let mut request = request(vec![intent(&self.specs[0].name, KEY, action)?]);
+        request.idempotency = key.parse().ok();
+        let written = store.send(place, request)?.ok().filter(|one| !one.repeats);
+        if let Some((dot, _)) = written.and_then(|one| one.entry) {
+            self.drops.entry(key).or_default().push(dot);
+        }
+        Ok(())
     }
 
     fn write(&mut self, store: &mut Trio, place: usize) -> Result<(), Violation> {
@@ -92,6 +110,10 @@ impl Drafts {
     }
 }
 
+fn has_any(vector: &VersionVector, copies: &[Dot]) -> bool {
+    copies.iter().any(|dot| vector.covers(*dot))
+}
+
 impl Workload for Drafts {
     fn level(&self) -> Level {
         Level::DROPS
@@ -119,10 +141,12 @@ impl Workload for Drafts {
                 };
                 if let Outcome::Written(written) = store.apply(place, Command::Upkeep(drop))? {
                     let entries = written.into_iter().flatten().filter_map(|one| one.entry);
-                    self.drops.extend(entries.map(|(dot, _)| dot));
+                    self.drops
+                        .extend(entries.map(|(dot, _)| (dot.to_string(), vec![dot])));
                 }
                 Ok(())
             }
+            4 => self.drop_with_key(store, place),
             1..=3 => self.declare(store, place),
             _ => self.write(store, place),
         }
@@ -146,7 +170,7 @@ impl Workload for Drafts {
             let sums = sums.map(|sum| Dot::new(sum.replica, sum.position.seq));
             for dot in slot.siblings.iter().map(|version| version.dot).chain(sums) {
                 let mut writes = self.writes.iter().filter(|write| write.dot == dot);
-                if writes.any(|write| drops.iter().any(|drop| !write.seen.covers(*drop))) {
+                if writes.any(|write| drops.iter().any(|copies| !has_any(&write.seen, copies))) {
                     return Err(Violation::new(
                         "dropped-is-gone",
                         format!("r{place} has {dot}"),
@@ -180,7 +204,11 @@ impl Workload for Drafts {
                     .flat_map(|name| name.all.clone()),
             )
         };
-        equal("drop-has-a-row", &self.drops.len(), &rows(0).len())?;
+        equal(
+            "drop-has-a-row",
+            &self.drops.values().flatten().count(),
+            &rows(0).len(),
+        )?;
         for place in 1..REGIONS {
             equal("drop-has-a-row", &rows(0), &rows(place))?;
             for prefix in [&b"expiry/"[..], b"field/drafts"] {

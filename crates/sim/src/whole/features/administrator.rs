@@ -153,10 +153,18 @@ async fn drop_collection(world: &World, collection: &Collection, keeps_declared:
     if response.is_success() {
         operation.completion = Some(completion(world, &response));
         world.cover(Feature::Drop);
-        if world.plan.allows(Defect::RetriedDrop) && !world.plan.fault.destroys_data() {
-            sleep_ms(2000).await;
-            request.send(world, region).await;
-        }
+    }
+    if let Some(first) = &mut operation.completion
+        && world.plan.allows(Defect::RetriedDrop)
+        && !world.plan.fault.destroys_data()
+    {
+        sleep_ms(2000).await;
+        let other = world.pick(world.store.regions());
+        request.send(world, other).await;
+        // A write that has seen only a second copy has seen the drop.
+        first
+            .dot
+            .take_if(|_| other != region && !operation.is_ordered);
     }
     if response.is_success() || response.is_ambiguous() {
         world.history.borrow_mut().operations.push(operation);

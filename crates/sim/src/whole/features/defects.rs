@@ -9,6 +9,11 @@ use super::collection::{Change, Collection, Kind, Placement};
 use super::faults::Fault;
 
 pub(super) const FIXED: &[Defect] = &[
+    Defect::RetriedDrop,
+    Defect::MajorityDrop,
+    Defect::OutdatedRules,
+    Defect::ExpiredUniqueValue,
+    Defect::LeaderWithoutRange,
     Defect::RestockWithoutFirstRegion,
     Defect::CompetingOrders,
     Defect::ExpiryBeforeMinimum,
@@ -35,6 +40,8 @@ pub enum Defect {
     OutdatedRules,
     /// An expired `Majority` key keeps its unique value while a region is unreachable
     ExpiredUniqueValue,
+    /// A consensus leader without an id range of its own cannot generate keys
+    LeaderWithoutRange,
     /// New stock cannot be sold while the first region is unreachable
     RestockWithoutFirstRegion,
     /// Concurrent orders are all rejected, although the stock suffices for one
@@ -96,6 +103,7 @@ impl Defect {
             Defect::ExpiryWithWrongClock => (4, Fault::WrongClock, expiring(Kind::Set, 600_000)),
             Defect::MajorityDrop => (3, Fault::Partition, majority(truncated(Kind::Set))),
             Defect::OutdatedRules => (5, Fault::OldConfiguration, majority(unique)),
+            Defect::LeaderWithoutRange => (3, Fault::Partition, plain(Kind::Document)),
             Defect::ExpiredUniqueValue => (3, Fault::Partition, unique),
             Defect::RestockWithoutFirstRegion => (3, Fault::Partition, plain(Kind::Stock)),
             Defect::ExpiryBeforeMinimum => (3, Fault::Partition, plain(Kind::Stock)),

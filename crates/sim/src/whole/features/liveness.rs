@@ -24,7 +24,8 @@ const SHARE: usize = 10;
 pub(super) fn collections() -> [Value; 4] {
     [
         json!({"name": "local", "type": "Register"}),
-        json!({"name": "majority", "type": "Document", "writes": {"at": "Majority"}, "fields": [{"path": "/seat", "unique": true}]}),
+        json!({"name": "majority", "type": "Document", "writes": {"at": "Majority"}, "fields": [{"path": "/seat", "unique": true}],
+            "ids": {"type": "Range", "ranges": [{"region": "eu", "from": 1, "to": 1000}]}}),
         json!({"name": "home", "type": "Register", "writes": {"at": "Home", "home": {"by": "Prefix"}}}),
         json!({"name": "stock", "type": "Counter", "min": 0}),
     ]
@@ -223,14 +224,17 @@ pub(super) async fn check_orders_during_fault(world: &World) -> Checked {
         )
         .await?;
     }
+    if applies(Defect::LeaderWithoutRange) {
+        let create = Request::post("/v1/collections/majority/keys", &json!({}));
+        complete(world, US, create, "majority-liveness").await?;
+    }
     if applies(Defect::ExpiredUniqueValue) {
         let reserve = |key| Request::put(&key_path("majority", key), &json!({"seat": 1}));
         reserve("first")
             .header(header::EXPIRES_AFTER, "1s")
             .require(world, US)
             .await?;
-        // Garbage collection begins ten seconds after the expiry.
-        sleep_ms(11_000).await;
+        sleep_ms(1000).await;
         complete(world, US, reserve("second"), "majority-liveness").await?;
     }
     if applies(Defect::RetriedStockReset) {

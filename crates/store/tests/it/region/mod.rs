@@ -12,7 +12,9 @@
 mod budget;
 mod commands;
 mod conflicts;
+mod consensus;
 mod convergence;
+mod drop_copies;
 mod engines;
 mod escrow;
 mod expiry;
