@@ -120,6 +120,11 @@ impl EntryWrite<'_> {
                 }
                 SlotWrite::Reset { floors, .. } => self.reset(state, &at, floors)?,
                 SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
+                SlotWrite::Retract { retraction, .. } => {
+                    let mut slot = state.slot(&at)?;
+                    retraction.apply(&mut slot);
+                    state.put_slot(&at, slot);
+                }
             }
         }
         state.end_operation();
@@ -164,6 +169,7 @@ impl EntryWrite<'_> {
                 lineage: self.operation.lineage.clone(),
                 births: births.clone(),
                 keeps: keeps.clone(),
+                retracted: None,
                 expires: self.expires(at),
             },
             conflict: ConflictMark::default(),

@@ -53,7 +53,7 @@ pub fn is_target(lens: &Lens<'_>, root: &Slot) -> bool {
 /// Since when it is no target by some policy: the time of its delete, or 0 if there is no trace of it.
 #[must_use]
 pub fn missing_since(root: &Slot) -> Option<Timestamp> {
-    if root.siblings.is_empty() {
+    if root.visible().next().is_none() {
         return Some(Timestamp::default());
     }
     let deletes = root.current().filter(|v| v.content == Content::Tombstone);

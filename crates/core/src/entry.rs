@@ -19,6 +19,7 @@ use crate::level::Level;
 use crate::member::MemberChange;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps, Lineage};
+use crate::retries::Retraction;
 use crate::returning::Returned;
 use crate::state::{ConflictId, SlotName};
 use crate::topology::DeclaredTopology;
@@ -140,6 +141,13 @@ pub enum SlotWrite {
         /// The dots of the tombstones there.
         tombstones: VersionVector,
     },
+    /// Cancels a copy of a [retried request](crate::retries); from level 10 on.
+    Retract {
+        /// Where.
+        path: Path,
+        /// What it cancels.
+        retraction: Retraction,
+    },
 }
 
 impl Entry {
@@ -191,6 +199,15 @@ impl Entry {
         }
     }
 
+    /// What its request had seen. The dependencies of a carrier also cover what the store wrote in the meantime.
+    #[must_use]
+    pub fn seen(&self) -> &VersionVector {
+        let carried = self.returns.and(self.operations.first());
+        carried
+            .and_then(|first| first.context.as_ref())
+            .unwrap_or(&self.dependencies)
+    }
+
     /// The level whose meaning those versions have.
     #[must_use]
     pub fn version_level(&self) -> Level {
@@ -201,7 +218,9 @@ impl Entry {
     #[must_use]
     pub fn changes_data(&self) -> bool {
         let first = self.operations.first().and_then(|o| o.writes.first());
-        first.is_some_and(|write| !matches!(write, SlotWrite::Sweep { .. })) || self.drops.is_some()
+        first.is_some_and(|write| {
+            !matches!(write, SlotWrite::Sweep { .. } | SlotWrite::Retract { .. })
+        }) || self.drops.is_some()
     }
 
     /// Makes an entry whose operations repeat a key put one version into each slot: only the last one
@@ -355,6 +374,7 @@ impl SlotWrite {
             | SlotWrite::Drop { path }
             | SlotWrite::Add { path, .. }
             | SlotWrite::Reset { path, .. }
+            | SlotWrite::Retract { path, .. }
             | SlotWrite::Sweep { path, .. } => path,
         }
     }
@@ -367,7 +387,7 @@ impl SlotWrite {
             } => here == path || *clear && path.as_bytes().starts_with(here.as_bytes()),
             SlotWrite::Mark { path: here } | SlotWrite::Drop { path: here } => here == path,
             SlotWrite::Sweep { path: here, .. } => path.as_bytes().starts_with(here.as_bytes()),
-            SlotWrite::Add { .. } | SlotWrite::Reset { .. } => false,
+            SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Retract { .. } => false,
         }
     }
 
@@ -382,7 +402,10 @@ impl SlotWrite {
     pub fn deletes(&self) -> bool {
         match self {
             SlotWrite::Assign { content, .. } => !content.is_live(),
-            SlotWrite::Drop { .. } | SlotWrite::Reset { .. } | SlotWrite::Sweep { .. } => true,
+            SlotWrite::Drop { .. }
+            | SlotWrite::Reset { .. }
+            | SlotWrite::Sweep { .. }
+            | SlotWrite::Retract { .. } => true,
             SlotWrite::Mark { .. } | SlotWrite::Add { .. } => false,
         }
     }

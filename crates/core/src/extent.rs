@@ -138,6 +138,7 @@ pub(crate) fn size(operation: &Operation) -> usize {
             | SlotWrite::Mark { .. }
             | SlotWrite::Drop { .. }
             | SlotWrite::Sweep { .. }
+            | SlotWrite::Retract { .. }
             | SlotWrite::Add { .. } => 0,
         };
         let births = match write {

@@ -257,7 +257,7 @@ fn versions<S: ReadState>(
     let slot = state.slot(at)?;
     Ok(match parent {
         Some(births) => members(&slot, Some(&births)).cloned().collect(),
-        None => slot.siblings,
+        None => slot.visible().cloned().collect(),
     })
 }
 

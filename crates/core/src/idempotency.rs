@@ -11,6 +11,8 @@
 //! forgetting: an entry below the stable vector has no concurrent entry still to come, and only such ones are
 //! forgotten if they count. An entry that has seen its twin was written after its region forgot the key: it
 //! was meant, and counts.
+//!
+//! From level 10 on, [`crate::retries`] decides what twins do.
 
 use std::fmt;
 use std::str::FromStr;
@@ -20,6 +22,7 @@ use bytes::Bytes;
 use crate::entry::{Entry, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, InvalidName, Key, ReplicaId};
+use crate::retries::Twin;
 
 /// Longest idempotency key in bytes.
 pub const KEY_BYTES_MAX: usize = 128;
@@ -85,8 +88,21 @@ pub struct Idempotency {
     pub key: IdempotencyKey,
     /// A hash of what was asked for, see [`request_hash`].
     pub request: u128,
-    /// The value of a Counter that it was answered with. From level 4.
+    /// The value of a Counter that it was answered with. From level 4. For a delete by prefix, the number of keys.
     pub count: Option<i64>,
+    /// Where the next page of a delete by prefix starts. From level 10.
+    pub next: Option<Key>,
+}
+
+/// Identifies a request whose intents a node derived from its state, so that they differ between attempts.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Derived {
+    /// Replaces the hash of the intents.
+    pub request: u128,
+    /// As in [`Idempotency`]. A request with a count is remembered even if it changes nothing.
+    pub count: Option<i64>,
+    /// As in [`Idempotency`].
+    pub next: Option<Key>,
 }
 
 /// A hash of what a request asks for (FNV-1a, 128 bits): `intents` are its intents' bytes, in order.
@@ -120,13 +136,50 @@ pub struct Application {
     pub counts: bool,
     /// Whether it is a repeat: what it adds is not counted.
     pub repeats: bool,
-    /// The key that the store chose for it.
+    /// The key that the store chose for it, or [`Idempotency::next`].
     pub key: Option<Key>,
     /// See [`Idempotency::count`].
     pub count: Option<i64>,
+    /// See [`Twin::missed_drop`]. From level 10 on, as are the next two.
+    pub missed_drop: bool,
+    /// Whether the region has a record of its twins.
+    pub has_twins: bool,
+    /// Whether it has expired, and is retained only for an evicted region.
+    pub is_pinned: bool,
 }
 
 impl Application {
+    /// Of an entry that has no twins yet.
+    #[must_use]
+    pub fn of(entry: &Entry, request: u128) -> Application {
+        let asked = entry.idempotency.as_ref();
+        let generated = entry.generated.as_ref().and(entry.operations.first());
+        Application {
+            dot: entry.version_dot(),
+            time: entry.time,
+            request,
+            counts: adds(entry),
+            repeats: false,
+            count: asked.and_then(|asked| asked.count),
+            key: generated
+                .map(|first| first.key.clone())
+                .or_else(|| asked?.next.clone()),
+            missed_drop: false,
+            has_twins: false,
+            is_pinned: false,
+        }
+    }
+
+    /// As another entry's twin.
+    #[must_use]
+    pub fn as_twin(&self) -> Twin {
+        Twin {
+            dot: self.dot,
+            time: self.time,
+            missed_drop: self.missed_drop,
+        }
+    }
+
     /// Whether it has counted for the same request, unknown to `entry`.
     #[must_use]
     pub fn is_twin_of(&self, entry: &Entry, request: u128) -> bool {
@@ -166,19 +219,7 @@ impl Applications {
     /// Remembers an entry whose dependencies are all here, and answers with the entries that are repeats
     /// from now on: this one, or twins that had arrived before it.
     pub fn admit(&mut self, entry: &Entry, request: u128) -> Vec<Dot> {
-        let mut new = Application {
-            dot: entry.version_dot(),
-            time: entry.time,
-            request,
-            counts: adds(entry),
-            repeats: false,
-            count: entry.idempotency.as_ref().and_then(|asked| asked.count),
-            key: entry
-                .generated
-                .as_ref()
-                .and(entry.operations.first())
-                .map(|operation| operation.key.clone()),
-        };
+        let mut new = Application::of(entry, request);
         let mut repeats = Vec::new();
         let is_twin = |a: &&mut Application| new.counts && a.is_twin_of(entry, request);
         let mut is_repeat = entry.returns.is_some_and(|returned| returned.repeats);
@@ -195,9 +236,14 @@ impl Applications {
             new.repeats = true;
             repeats.push(new.dot);
         }
-        let at = self.0.partition_point(|a| a.rank() < rank);
-        self.0.insert(at, new);
+        self.insert(new);
         repeats
+    }
+
+    /// Remembers an entry.
+    pub fn insert(&mut self, new: Application) {
+        let at = self.0.partition_point(|a| a.rank() < new.rank());
+        self.0.insert(at, new);
     }
 }
 

@@ -69,6 +69,8 @@ impl Level {
     pub const ESCROW_QUORUM: Level = Level::TENTH;
     /// Only garbage collection removes an expired escrow counter.
     pub const ESCROW_EXPIRY: Level = Level::TENTH;
+    /// A write that replaces one copy of a retried request replaces all copies.
+    pub const RETRIES: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -50,6 +50,7 @@ pub mod permission;
 pub mod piece;
 pub mod provenance;
 mod rejection;
+pub mod retries;
 pub mod returning;
 pub mod revisions;
 pub mod rights;

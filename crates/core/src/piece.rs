@@ -124,6 +124,10 @@ pub fn of_slot<T: Message + Default>(path: &Path, slot: &Slot) -> impl Iterator<
     })
 }
 
+pub(crate) fn is_piece(content: &Content) -> bool {
+    matches!(content, Content::Value(Value { media: Some(media), .. }) if *media == *MEDIA)
+}
+
 pub(crate) fn decode<T: Message + Default>(content: &Content) -> Option<T> {
     match content {
         Content::Value(Value {

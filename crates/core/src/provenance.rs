@@ -10,6 +10,7 @@ use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
 use crate::merge::changes::Changes;
+use crate::retries::Retracted;
 use crate::version_vector::VersionVector;
 
 /// What a version keeps of the write that made it.
@@ -27,6 +28,8 @@ pub struct Provenance {
     pub keeps: Keeps,
     /// At the root: when it [expires](crate::expiry), in milliseconds since 1970.
     pub expires: Option<u64>,
+    /// Set once a write has replaced another copy of its request; from level 10 on.
+    pub retracted: Option<Retracted>,
 }
 
 /// What a version keeps of those before it; from level 4 on.

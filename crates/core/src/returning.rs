@@ -68,6 +68,10 @@ pub fn carry<S: ReadState>(
     entry.drops = old.drops;
     entry.operations = old.operations;
     for operation in &mut entry.operations {
+        // An earlier carrier added these. They are decided again, for the twins that this store has.
+        operation
+            .writes
+            .retain(|write| !matches!(write, SlotWrite::Retract { .. }));
         let seen = operation.context.as_ref().unwrap_or(&old.dependencies);
         operation.context = Some(without_forks(seen, forks, entry.dot).meet(&entry.dependencies));
         if entry.level >= Level::EIGHTH && !forks.is_empty() {

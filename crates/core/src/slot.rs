@@ -8,6 +8,7 @@ use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
 use crate::provenance::{Keeps, Provenance};
+use crate::retries;
 use crate::version_vector::VersionVector;
 
 /// The smallest version that is concurrent with another one: what its ledger row names.
@@ -119,10 +120,10 @@ impl Slot {
             && !self.is_damaged
     }
 
-    /// Whether any sibling is a value or an object.
+    /// Whether any visible sibling is a value or an object.
     #[must_use]
     pub fn has_live_sibling(&self) -> bool {
-        self.siblings.iter().any(|v| v.content.is_live())
+        self.visible().any(|v| v.content.is_live())
     }
 
     /// Whether it has tombstones and no other siblings, and cannot be restored.
@@ -133,14 +134,20 @@ impl Slot {
 
     /// The siblings of the greatest exclusive creation. No policy shows the others.
     pub fn current(&self) -> impl Iterator<Item = &Version> {
-        let greatest = self
-            .siblings
-            .iter()
-            .filter_map(|v| v.provenance.creation())
-            .max();
+        current(self.siblings.iter())
+    }
+
+    /// The siblings that no [retraction](crate::retries) hides.
+    pub fn visible(&self) -> impl Iterator<Item = &Version> {
+        retries::visible(self.siblings.iter())
+    }
+
+    /// Whether any sibling is retracted.
+    #[must_use]
+    pub fn has_retracted(&self) -> bool {
         self.siblings
             .iter()
-            .filter(move |v| v.provenance.creation() == greatest)
+            .any(|v| v.provenance.retracted.is_some())
     }
 
     /// Inserts a version in its place.
@@ -169,6 +176,18 @@ impl Slot {
         self.history
             .sort_unstable_by_key(|end| (end.class, end.last.replica));
     }
+}
+
+/// [`Slot::current`] of some siblings.
+pub(crate) fn current<'a>(
+    versions: impl Iterator<Item = &'a Version> + Clone,
+) -> impl Iterator<Item = &'a Version> {
+    let visible = retries::visible(versions);
+    let greatest = visible
+        .clone()
+        .filter_map(|v| v.provenance.creation())
+        .max();
+    visible.filter(move |v| v.provenance.creation() == greatest)
 }
 
 impl Version {
@@ -230,6 +249,7 @@ impl Version {
             provenance: Provenance {
                 keeps: Keeps::Nothing,
                 expires: None,
+                retracted: None,
                 ..provenance
             },
             digest,

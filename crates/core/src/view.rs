@@ -160,6 +160,9 @@ pub fn fingerprint(slots: &[(Path, Slot)]) -> u128 {
         for version in &slot.siblings {
             feed(&version.dot.replica.0.to_be_bytes());
             feed(&version.dot.seq.to_be_bytes());
+            if let Some(how) = version.provenance.retracted {
+                feed(&[how as u8]);
+            }
         }
         for c in &slot.counter.contributions {
             feed(&c.replica.0.to_be_bytes());

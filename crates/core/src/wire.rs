@@ -389,6 +389,9 @@ pub mod pb {
         /// The value of a Counter that it was answered with.
         #[prost(sint64, optional, tag = "3")]
         pub count: Option<i64>,
+        /// Where the next page of a delete by prefix starts.
+        #[prost(bytes = "bytes", optional, tag = "4")]
+        pub next: Option<Bytes>,
     }
 
     /// An operation.
@@ -541,11 +544,13 @@ impl From<&Idempotency> for pb::Idempotency {
             key,
             request,
             count,
+            next,
         } = idempotency;
         pb::Idempotency {
             key: key.bytes(),
             request: Bytes::copy_from_slice(&request.to_le_bytes()),
             count: *count,
+            next: next.as_ref().map(crate::Key::bytes),
         }
     }
 }
@@ -557,6 +562,11 @@ impl TryFrom<pb::Idempotency> for Idempotency {
         Ok(Idempotency {
             key: IdempotencyKey::new(idempotency.key).map_err(malformed)?,
             count: idempotency.count,
+            next: idempotency
+                .next
+                .map(crate::Key::new)
+                .transpose()
+                .map_err(malformed)?,
             request: request
                 .map(u128::from_le_bytes)
                 .map_err(|_| malformed("a request's hash is not 16 bytes"))?,

@@ -399,7 +399,7 @@ fn is_replaced(
     let (slots, above) = (slots_of(read, &lens, &at.key)?, at.path.above());
     let stands = |dot| {
         slots.iter().any(|(path, slot)| {
-            *path == at.path && slot.siblings.iter().any(|version| version.dot == dot)
+            *path == at.path && slot.visible().any(|version| version.dot == dot)
         })
     };
     let is_hidden = slots.iter().any(|(path, slot)| {

@@ -289,7 +289,7 @@ impl Feed {
 
     fn wanted<'a>(&self, entry: &'a Entry, catalog: &Catalog) -> Vec<&'a Operation> {
         let is_wanted = |operation: &&Operation| {
-            (entry.changes_data() || operation.is_expiry())
+            (entry.changes_data() || operation.is_expiry() || operation.is_retraction())
                 && self.shows(&operation.collection, operation.key.as_str())
                 && catalog.kind(&operation.collection).is_change(operation)
                 && self.has(&operation.collection)

@@ -147,6 +147,7 @@ impl Head {
                 idempotency: self.idempotency,
                 generates_key: self.generates_key,
                 is_away: false,
+                derived: None,
                 merged: Vec::new(),
             },
             is_at_home: false,

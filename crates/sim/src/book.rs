@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::provenance::Precedence;
+use atoll_core::retries::{Retracted, Retraction};
 use atoll_core::{
     CollectionName, Content, Dot, Entry, IdempotencyKey, Key, Level, Operation, Path, SlotWrite,
     Timestamp, VersionVector,
@@ -72,6 +73,8 @@ pub(crate) struct SlotBook {
     pub(crate) takings: Vec<Taking>,
     pub(crate) additions: Vec<Addition>,
     pub(crate) resets: Vec<Reset>,
+    /// Each with the entry that made it.
+    pub(crate) retractions: Vec<(Dot, Retraction)>,
 }
 
 /// A version that an entry wrote.
@@ -94,6 +97,8 @@ pub(crate) struct Taking {
     pub(crate) by: Dot,
     /// A drop leaves nothing, not even its own entry's marks before it.
     drops: bool,
+    /// A retraction takes only this mark.
+    only: Option<Dot>,
     source: WriteSource,
 }
 
@@ -153,6 +158,20 @@ impl Written {
     }
 }
 
+impl SlotBook {
+    /// How the entries of a vector have retracted a version.
+    pub(crate) fn retracted(&self, dot: Dot, applied: &VersionVector) -> Option<Retracted> {
+        let all = self
+            .retractions
+            .iter()
+            .filter_map(|(by, retraction)| match *retraction {
+                Retraction::Version(of, how) if of == dot && applied.covers(*by) => Some(how),
+                Retraction::Version(..) | Retraction::Addition(_) => None,
+            });
+        all.max()
+    }
+}
+
 impl Taking {
     /// When it was written.
     pub(crate) fn time(&self) -> Timestamp {
@@ -161,7 +180,8 @@ impl Taking {
 
     /// Whether its writer had seen this version.
     pub(crate) fn has_seen(&self, dot: Dot) -> bool {
-        self.source.context().covers(dot)
+        self.only
+            .map_or_else(|| self.source.context().covers(dot), |only| only == dot)
     }
 
     /// Whether it takes this version, if both are of one slot.
@@ -229,6 +249,7 @@ impl Book {
                 slot.takings.retain(|taking| stays(taking.by));
                 slot.additions.retain(|addition| stays(addition.dot));
                 slot.resets.retain(|reset| stays(reset.dot));
+                slot.retractions.retain(|(by, _)| stays(*by));
             }
         }
         lost as u64
@@ -347,6 +368,7 @@ impl KeyBook {
         let taking = |drops| Taking {
             by: dot,
             drops,
+            only: None,
             source: source.clone(),
         };
         match write {
@@ -378,6 +400,27 @@ impl KeyBook {
                 delta: *delta,
                 place: source.place,
             }),
+            SlotWrite::Retract { retraction, .. } => {
+                slot.retractions.push((dot, *retraction));
+                if let Retraction::Version(of, Retracted::Removed) = *retraction
+                    && slot.versions.iter().any(|v| v.dot == of && v.is_mark)
+                {
+                    slot.takings.push(Taking {
+                        only: Some(of),
+                        ..taking(false)
+                    });
+                }
+            }
+            SlotWrite::Reset { floors, .. } if source.operation().is_retraction() => {
+                slot.resets.push(Reset {
+                    dot,
+                    dependencies: floors
+                        .iter()
+                        .map(|floor| (floor.replica, floor.position.seq))
+                        .collect(),
+                    place: source.place,
+                })
+            }
             SlotWrite::Reset { .. } => slot.resets.push(Reset {
                 dot,
                 dependencies: source.entry.dependencies.clone(),

@@ -378,6 +378,7 @@ impl World {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            derived: None,
             merged: Vec::new(),
         };
         self.name_sometimes(client, &mut request);

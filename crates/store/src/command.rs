@@ -9,6 +9,7 @@ use bytes::Bytes;
 use prost::Message;
 
 use atoll_core::drops::Dropping;
+use atoll_core::idempotency::Derived;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::member::RolledBack;
 use atoll_core::merge::Merged;
@@ -117,6 +118,8 @@ pub struct Request {
     pub trace: Option<TraceContext>,
     /// The client's name for it: a request that was written before is answered and not repeated.
     pub idempotency: Option<IdempotencyKey>,
+    /// What that key identifies, if not the intents; from level 10 on.
+    pub derived: Option<Box<Derived>>,
     /// Whether the store chooses the key of its first intent, which holds a UUID so far; from level 4 on.
     pub generates_key: bool,
     /// Its home is away: collections that allow it are written here.
@@ -371,6 +374,7 @@ impl From<&Request> for RequestPb {
             intents: request.intents.iter().map(Into::into).collect(),
             generates_key: request.generates_key,
             is_away: request.is_away,
+            derived: request.derived.as_deref().map(derived_to_pb),
             merged: request.merged.iter().map(Into::into).collect(),
             trace: request.trace.map(Into::into),
             idempotency: idempotency.map(IdempotencyKey::bytes).unwrap_or_default(),
@@ -385,11 +389,37 @@ impl TryFrom<RequestPb> for Request {
             intents: wire::read_all(request.intents, TryInto::try_into)?,
             trace: request.trace.and_then(Into::into),
             idempotency: idempotency_key(request.idempotency)?,
+            derived: request
+                .derived
+                .as_deref()
+                .map(derived_from_pb)
+                .transpose()?,
             generates_key: request.generates_key,
             is_away: request.is_away,
             merged: wire::read_all(request.merged, TryInto::try_into)?,
         })
     }
+}
+
+fn derived_to_pb(derived: &Derived) -> Box<pb::Idempotency> {
+    Box::new(pb::Idempotency {
+        key: Bytes::new(),
+        request: Bytes::copy_from_slice(&derived.request.to_le_bytes()),
+        count: derived.count,
+        next: derived.next.as_ref().map(atoll_core::Key::bytes),
+    })
+}
+
+fn derived_from_pb(derived: &pb::Idempotency) -> Result<Box<Derived>, BadRecord> {
+    let request = derived.request[..].try_into();
+    let next = derived.next.clone().map(atoll_core::Key::new).transpose();
+    Ok(Box::new(Derived {
+        request: u128::from_le_bytes(
+            request.map_err(|_| damaged(KIND, "a hash that is not 16 bytes"))?,
+        ),
+        count: derived.count,
+        next: next.map_err(|e| damaged(KIND, e))?,
+    }))
 }
 
 fn idempotency_key(bytes: Bytes) -> Result<Option<IdempotencyKey>, BadRecord> {
@@ -483,6 +513,8 @@ struct RequestPb {
     is_away: bool,
     #[prost(message, repeated, tag = "7")]
     merged: Vec<pb::Merged>,
+    #[prost(message, optional, boxed, tag = "12")]
+    derived: Option<Box<pb::Idempotency>>,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -83,8 +83,9 @@ pub trait Kind {
         if !writes().all(SlotWrite::deletes) {
             return Ok(false);
         }
-        let Some(lens) = lens.filter(|_| writes().all(|write| !write.path().is_root())) else {
-            return Ok(true);
+        let is_partial = operation.is_retraction() || writes().all(|write| !write.path().is_root());
+        let Some(lens) = lens.filter(|_| is_partial) else {
+            return Ok(!operation.is_retraction());
         };
         // Of a key of several slots only what is left tells.
         let slots = self.slots(read, &lens, &operation.key, usize::MAX)?;

@@ -5,7 +5,7 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use atoll_core::content::Content;
-use atoll_core::state::{ConflictId, LedgerRow, SlotName};
+use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName};
 use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, Dot, Entry, Key, Path, Slot, Timestamp, expiry, types, wire};
 
@@ -438,7 +438,11 @@ fn read_conflict(
                 None => state.hidden_by(&lens, &row)?,
                 first => first,
             };
-            first.map(|(time, _)| time)
+            let slot = state.slot(&row.at)?;
+            let is_retracted = slot.has_retracted() && view::choose(&lens, &slot).shown.len() < 2;
+            first
+                .map(|(time, _)| time)
+                .or(is_retracted.then_some(detected))
         }
     };
     if !wants(&verdict, resolved) {

@@ -461,8 +461,7 @@ impl<'a> Work<'a> {
                 Outcome::Done
             }
             Command::Forget { before, keys_max } => {
-                let (kept, stable) = (self.next.idempotency_keys, &self.next.stable);
-                self.tx.forget_keys(*before, *keys_max, kept, stable)?;
+                self.forget_keys(*before, *keys_max)?;
                 Outcome::Done
             }
             Command::RolledBack(found) => {

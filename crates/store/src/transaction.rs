@@ -18,6 +18,7 @@ mod resolution;
 mod slots;
 mod spill;
 mod trim;
+mod twins;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -36,6 +37,7 @@ use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
+pub(crate) use self::idempotency::Retention;
 pub(crate) use self::index::Review;
 pub(crate) use self::mixed::Moved;
 pub(crate) use self::slots::Damage;
@@ -62,6 +64,7 @@ pub(crate) struct Transaction<'a> {
     ledger: RefCell<HashMap<ConflictId, CachedRow>>,
     entries: RefCell<entries::Entries>,
     keys: idempotency::Keys,
+    twins: twins::Twins,
     values: ledger_values::Values,
     due: due::Due,
     forgotten: forgotten::Collections,
@@ -103,6 +106,7 @@ impl<'a> Transaction<'a> {
             ledger: RefCell::default(),
             entries: RefCell::default(),
             keys: idempotency::Keys::default(),
+            twins: twins::Twins::default(),
             values: ledger_values::Values::default(),
             due: due::Due::default(),
             forgotten: forgotten::Collections::default(),

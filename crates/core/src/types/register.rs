@@ -84,10 +84,7 @@ impl Rules for Register {
 
     /// Every stored version, also those that the policy hides.
     fn siblings(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Vec<Sibling> {
-        let stored: Vec<&Version> = root(slots)
-            .into_iter()
-            .flat_map(|slot| &slot.siblings)
-            .collect();
+        let stored: Vec<&Version> = root(slots).into_iter().flat_map(Slot::visible).collect();
         distinct(lens, &stored).into_iter().map(sibling).collect()
     }
 }
@@ -98,9 +95,10 @@ fn only_value(slots: &[(Path, Slot)]) -> Option<&Value> {
         [
             Version {
                 content: Content::Value(value),
+                provenance,
                 ..
             },
-        ] => Some(value),
+        ] if provenance.retracted.is_none() => Some(value),
         _ => None,
     }
 }

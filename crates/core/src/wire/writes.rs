@@ -2,10 +2,11 @@
 
 use super::{BadFrame, malformed};
 use crate::content::{Content, Value};
-use crate::counter::{Floor, Position};
+use crate::counter::{Discount, Floor, Position};
 use crate::entry::SlotWrite;
-use crate::ids::ReplicaId;
+use crate::ids::{Dot, ReplicaId};
 use crate::path::Path;
+use crate::retries::{Retracted, Retraction};
 
 /// The messages.
 pub(super) mod pb {
@@ -19,7 +20,7 @@ pub(super) mod pb {
         #[prost(bytes = "bytes", tag = "1")]
         pub path: Bytes,
         /// What to do.
-        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 12")]
+        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 12, 20")]
         pub kind: Option<slot_write::Kind>,
         /// Assign: take what was seen below.
         #[prost(bool, tag = "9")]
@@ -64,6 +65,9 @@ pub(super) mod pb {
             /// Sweep these tombstones.
             #[prost(message, tag = "12")]
             Sweep(crate::wire::pb::Vector),
+            /// Retract a version or an addition.
+            #[prost(message, tag = "20")]
+            Retract(super::Retraction),
         }
     }
 
@@ -76,6 +80,26 @@ pub(super) mod pb {
         /// Bytes.
         #[prost(bytes = "bytes", tag = "2")]
         pub data: Bytes,
+    }
+
+    /// What a retraction cancels.
+    #[derive(Clone, Copy, PartialEq, Message)]
+    pub struct Retraction {
+        /// Origin of the retracted entry.
+        #[prost(fixed64, tag = "1")]
+        pub replica: u64,
+        /// Its sequence.
+        #[prost(uint64, tag = "2")]
+        pub seq: u64,
+        /// Version: whether it has no successor.
+        #[prost(bool, tag = "3")]
+        pub is_removed: bool,
+        /// Addition: index within the entry, from 1. A version has 0.
+        #[prost(uint32, tag = "4")]
+        pub index: u32,
+        /// Addition: amount.
+        #[prost(sint64, tag = "5")]
+        pub delta: i64,
     }
 
     /// A counter's reset.
@@ -159,6 +183,7 @@ impl From<&SlotWrite> for pb::SlotWrite {
                 }
             }
             SlotWrite::Sweep { tombstones, .. } => plain(Kind::Sweep(tombstones.into())),
+            SlotWrite::Retract { retraction, .. } => plain(Kind::Retract((*retraction).into())),
             SlotWrite::Mark { .. } => plain(Kind::Mark(true)),
             SlotWrite::Drop { .. } => plain(Kind::Drop(true)),
             SlotWrite::Add { path: _, delta } => plain(Kind::Add(*delta)),
@@ -199,6 +224,10 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
                     path,
                     tombstones: tombstones.try_into()?,
                 },
+                Kind::Retract(retraction) => SlotWrite::Retract {
+                    path,
+                    retraction: retraction.into(),
+                },
                 Kind::Mark(_) => SlotWrite::Mark { path },
                 Kind::Drop(_) => SlotWrite::Drop { path },
                 Kind::Add(delta) => SlotWrite::Add { path, delta },
@@ -212,6 +241,53 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
                 }
             },
         )
+    }
+}
+
+impl From<Retraction> for pb::Retraction {
+    fn from(retraction: Retraction) -> Self {
+        match retraction {
+            Retraction::Version(dot, how) => pb::Retraction {
+                replica: dot.replica.0,
+                seq: dot.seq,
+                is_removed: how == Retracted::Removed,
+                index: 0,
+                delta: 0,
+            },
+            Retraction::Addition(Discount {
+                replica,
+                position,
+                delta,
+            }) => pb::Retraction {
+                replica: replica.0,
+                seq: position.seq,
+                is_removed: false,
+                index: position.index,
+                delta,
+            },
+        }
+    }
+}
+
+impl From<pb::Retraction> for Retraction {
+    fn from(retraction: pb::Retraction) -> Self {
+        let pb::Retraction {
+            replica,
+            seq,
+            is_removed,
+            index,
+            delta,
+        } = retraction;
+        let replica = ReplicaId(replica);
+        match (index, is_removed) {
+            (0, false) => Retraction::Version(Dot::new(replica, seq), Retracted::Replaced),
+            (0, true) => Retraction::Version(Dot::new(replica, seq), Retracted::Removed),
+            _ => Retraction::Addition(Discount {
+                replica,
+                position: Position { seq, index },
+                delta,
+            }),
+        }
     }
 }
 

@@ -152,6 +152,7 @@ fn any_topology() -> impl Strategy<Value = DeclaredTopology> {
 fn any_idempotency() -> impl Strategy<Value = Idempotency> {
     ("[!-~]{1,4}", any::<u128>(), any::<Option<i64>>()).prop_map(|(key, request, count)| {
         Idempotency {
+            next: None,
             count,
             key: key.parse().unwrap(),
             request,
@@ -491,6 +492,7 @@ fn impossible_entries_are_named() {
             "an idempotency key that is none",
             pb::Entry {
                 idempotency: Some(pb::Idempotency {
+                    next: None,
                     key: "a b".into(),
                     request: vec![0; 16].into(),
                     count: None,
@@ -502,6 +504,7 @@ fn impossible_entries_are_named() {
             "a hash of another length",
             pb::Entry {
                 idempotency: Some(pb::Idempotency {
+                    next: None,
                     key: "a".into(),
                     request: vec![0; 15].into(),
                     count: None,
@@ -890,6 +893,7 @@ fn the_bytes_of_an_entry_with_an_idempotency_key_stay() {
     let golden = include_str!("../golden/entry-v1-idempotency.hex");
     let entry = Entry {
         idempotency: Some(Idempotency {
+            next: None,
             key: "order-7".parse().unwrap(),
             request: 0x0102 << 100,
             count: None,

@@ -177,14 +177,14 @@ async fn contest_of(
             let slot = found.slots.iter().find(|(at, _)| *at == path);
             let is_deleted = |version: &Version| version.content == Content::Tombstone;
             let is_torn = found.slots.iter().any(|(at, slot)| {
-                at.is_root() && slot.siblings.len() > 1 && slot.siblings.iter().any(is_deleted)
+                at.is_root() && slot.visible().count() > 1 && slot.visible().any(is_deleted)
             });
             let waits_for_key = !path.is_root()
                 && is_torn
                 && found.lens.spec.update_delete != UpdateDelete::UpdateWins;
             let standing = Vec::from_iter(
                 slot.into_iter()
-                    .flat_map(|(_, slot)| slot.siblings.iter().cloned()),
+                    .flat_map(|(_, slot)| slot.visible().cloned()),
             );
             (
                 standing,

@@ -16,7 +16,7 @@ use atoll_core::conflict::conflict_id;
 use atoll_core::slot::Partner;
 use atoll_core::state::{ConflictId, LedgerRow, SlotName};
 use atoll_core::view;
-use atoll_core::{Content, Dot, Level, Path, ReplicaId, Slot, Timestamp};
+use atoll_core::{Content, Dot, Level, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 use super::{Violation, one_application};
 use crate::book::{Book, KeyBook, KeyName, SlotBook, Taking, Written};
@@ -32,7 +32,7 @@ pub(crate) fn check(region: &Snapshot, book: &Book, trimmed: Timestamp) -> Resul
     let mut rows: Rows = BTreeMap::new();
     for (name, key) in book.keys() {
         let slots = region.slots.get(name).map_or(&[][..], Vec::as_slice);
-        check_key(key, slots, book).map_err(|what| {
+        check_key(key, slots, book, &region.vector).map_err(|what| {
             let what = format!("r{}: {}/{}{what}", region.region, name.0, name.1);
             Violation::new(NAME, what)
         })?;
@@ -55,7 +55,12 @@ pub(crate) fn check(region: &Snapshot, book: &Book, trimmed: Timestamp) -> Resul
     Ok(())
 }
 
-fn check_key(key: &KeyBook, slots: &[(Path, Slot)], book: &Book) -> Result<(), String> {
+fn check_key(
+    key: &KeyBook,
+    slots: &[(Path, Slot)],
+    book: &Book,
+    applied: &VersionVector,
+) -> Result<(), String> {
     let nothing = Slot::default();
     for (path, written) in &key.slots {
         let found = slots.iter().find(|(p, _)| p == path);
@@ -70,7 +75,9 @@ fn check_key(key: &KeyBook, slots: &[(Path, Slot)], book: &Book) -> Result<(), S
         }
         for version in &slot.siblings {
             let said = key.version(path, version.dot);
-            if said.is_none_or(|w| w.content != version.content || w.time != version.time) {
+            if said.is_none_or(|w| w.content != version.content || w.time != version.time)
+                || version.provenance.retracted != written.retracted(version.dot, applied)
+            {
                 return Err(format!(
                     "{} holds {version:?}, not {said:?}",
                     path.pointer()
@@ -189,6 +196,15 @@ fn hidden_since(
         .min()
 }
 
+/// A conflict needs no resolution if retractions leave only one version to show.
+fn retracted_since(region: &Snapshot, lens: &view::Lens<'_>, row: &LedgerRow) -> Option<Timestamp> {
+    let slots = region
+        .slots
+        .get(&(row.at.collection.clone(), row.at.key.clone()))?;
+    let (_, slot) = slots.iter().find(|(path, _)| *path == row.at.path)?;
+    (slot.has_retracted() && view::choose(lens, slot).shown.len() < 2).then_some(row.second.time)
+}
+
 /// Whether `earlier` stood in the state that the writer of `later` met, and was not in its context.
 fn stood_unseen(key: &KeyBook, path: &Path, earlier: &Written, later: &Written) -> bool {
     let (context, dependencies) = (later.source.context(), later.source.dependencies());
@@ -221,7 +237,9 @@ fn check_ledger(region: &Snapshot, book: &Book, rows: &Rows) -> Result<(), Strin
         };
         let resolved = match view::verdict(&lens, row).winner {
             Some(_) => Some(row.first.time.max(row.second.time)),
-            None => saw_both.or_else(|| hidden_since(region, book, &lens, row)),
+            None => saw_both
+                .or_else(|| hidden_since(region, book, &lens, row))
+                .or_else(|| retracted_since(region, &lens, row)),
         };
         if found.resolved != resolved {
             let found = found.resolved;

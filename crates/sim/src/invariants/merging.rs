@@ -139,6 +139,7 @@ fn earlier_wins(
     let winner = key.version(root, view::choose(lens, slot).winner?.dot)?;
     let clock = |v: &Written| v.precedence().written.unwrap_or(v.time).millis();
     key.standing(root, applied)
+        .filter(|v| key.slots[root].retracted(v.dot, applied).is_none())
         .any(|v| v.content.is_live() && clock(v) > clock(winner))
         .then_some("the earlier write")
 }

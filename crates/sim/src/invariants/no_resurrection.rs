@@ -52,7 +52,9 @@ impl Gone {
                     SlotWrite::Assign { clear, .. } => *clear,
                     SlotWrite::Sweep { .. } => true,
                     SlotWrite::Mark { .. } | SlotWrite::Drop { .. } => false,
-                    SlotWrite::Add { .. } | SlotWrite::Reset { .. } => continue,
+                    SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Retract { .. } => {
+                        continue;
+                    }
                 };
                 take(taken, write.path(), context, clears);
             }

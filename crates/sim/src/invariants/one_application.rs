@@ -7,7 +7,8 @@
 //! Seen to fail: a region whose keys are lost (`Mischief::LoseKeys`), and one that forgets which additions of a
 //! counter are repeats (`Mischief::LoseDiscounts`).
 
-use atoll_core::{Dot, Entry, ReplicaId, SlotWrite, Timestamp};
+use atoll_core::retries::Retraction;
+use atoll_core::{Dot, Entry, Level, ReplicaId, SlotWrite, Timestamp};
 
 use super::Violation;
 use crate::book::{Addition, Book, SlotBook};
@@ -84,9 +85,23 @@ pub(crate) fn check_counters(region: &Snapshot, book: &Book) -> Result<(), Viola
 /// What a counter counts: the additions that no reset had seen, without those of repeats.
 pub(crate) fn sum(slot: &SlotBook, book: &Book) -> i128 {
     let is_reset = |a: &Addition| slot.resets.iter().any(|reset| reset.forgets(a));
-    let counts = |a: &&Addition| !is_reset(a) && !is_repeat(a, book);
+    let counts =
+        |a: &&Addition| !is_reset(a) && !is_repeat(a, book) && !is_retracted(a, slot, book);
     let counted = slot.additions.iter().filter(counts);
     counted.map(|addition| i128::from(addition.delta)).sum()
+}
+
+/// A retraction is valid only if a reset has seen another entry of the same request.
+fn is_retracted(addition: &Addition, slot: &SlotBook, book: &Book) -> bool {
+    let names_it = |(_, retraction): &(Dot, Retraction)| matches!(retraction, Retraction::Addition(one) if Dot::new(one.replica, one.position.seq) == addition.dot);
+    let is_reset = |twin: &Entry| {
+        let mut additions = slot.additions.iter().filter(|a| a.dot == twin.dot);
+        additions.any(|a| slot.resets.iter().any(|reset| reset.forgets(a)))
+    };
+    slot.retractions.iter().any(names_it)
+        && book
+            .original(addition.dot)
+            .is_some_and(|own| others(&own.entry, book).any(is_reset))
 }
 
 /// Whether an addition is of an entry with a smaller twin: same request, neither has seen the other.
@@ -116,7 +131,7 @@ fn adds(entry: &Entry) -> bool {
     writes.any(|write| matches!(write, SlotWrite::Add { .. }))
 }
 
-fn rank(entry: &Entry) -> (Timestamp, ReplicaId, u64) {
+fn rank(entry: &Entry) -> (bool, Timestamp, ReplicaId, u64) {
     let Dot { replica, seq } = entry.dot;
-    (entry.time, replica, seq)
+    (entry.level >= Level::RETRIES, entry.time, replica, seq)
 }

@@ -50,7 +50,9 @@ impl Shown {
                         let known = shown.counted.entry((path, entry.dot.replica)).or_default();
                         *known = position.max(*known);
                     }
-                    SlotWrite::Reset { .. } | SlotWrite::Sweep { .. } => {}
+                    SlotWrite::Reset { .. }
+                    | SlotWrite::Sweep { .. }
+                    | SlotWrite::Retract { .. } => {}
                 }
             }
             // What a later write of the same entry took is not there to be read.

@@ -55,6 +55,7 @@ fn write(action: Action, precondition: Option<Precondition>) -> Command {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            derived: None,
             merged: Vec::new(),
         }],
     }
@@ -339,6 +340,7 @@ fn commands() -> impl Strategy<Value = Command> {
             idempotency,
             generates_key: false,
             is_away: false,
+            derived: None,
             merged: Vec::new(),
         });
     let requests = prop::collection::vec(request, 0..3);

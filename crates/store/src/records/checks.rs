@@ -192,6 +192,7 @@ fn provenances() -> BoxedStrategy<Provenance> {
         births: births.into_iter().collect(),
         keeps: Keeps::Nothing,
         expires: None,
+        retracted: None,
     });
     prop_oneof![Just(Provenance::default()), second].boxed()
 }

@@ -3,6 +3,7 @@
 //! - `once/k/` · key → its entries, a message
 //! - `once/t/` · time (8) · replica id (8) · sequence (8) of such an entry → format byte · key: the oldest
 //!   are forgotten first
+//! - `once/p/` · the same, for expired entries that are retained for an evicted region
 
 use bytes::Bytes;
 use prost::Message;
@@ -17,6 +18,7 @@ pub(crate) const PREFIX: &[u8] = b"once/";
 pub(crate) const END: &[u8] = b"once0";
 const BY_KEY: &[u8] = b"once/k/";
 const BY_TIME: &[u8] = b"once/t/";
+pub(crate) const PINNED: &[u8] = b"once/p/";
 
 /// The key of the entries that carried an idempotency key.
 #[must_use]
@@ -36,6 +38,9 @@ pub fn encode(applications: &Applications) -> Vec<u8> {
             repeats,
             key,
             count,
+            missed_drop,
+            has_twins,
+            is_pinned,
         } = application;
         ApplicationPb {
             replica: dot.replica.0,
@@ -46,6 +51,9 @@ pub fn encode(applications: &Applications) -> Vec<u8> {
             repeats: *repeats,
             key: key.as_ref().map(Key::bytes),
             count: *count,
+            missed_drop: *missed_drop,
+            has_twins: *has_twins,
+            is_pinned: *is_pinned,
         }
     };
     super::encode(&ApplicationsPb {
@@ -70,6 +78,9 @@ pub fn decode(bytes: Bytes) -> Result<Applications, BadRecord> {
             counts: pb.counts,
             repeats: pb.repeats,
             count: pb.count,
+            missed_drop: pb.missed_drop,
+            has_twins: pb.has_twins,
+            is_pinned: pb.is_pinned,
             key: pb
                 .key
                 .map(Key::new)
@@ -89,6 +100,11 @@ pub fn time_key(time: Timestamp, dot: Dot) -> Vec<u8> {
         out.extend_from_slice(&number.to_be_bytes());
     }
     out
+}
+
+/// Replaces that key while the entry is pinned. [`decode_time_key`] reads both.
+pub(crate) fn pinned_key(time: Timestamp, dot: Dot) -> Vec<u8> {
+    [PINNED, &time_key(time, dot)[BY_TIME.len()..]].concat()
 }
 
 /// What all such keys begin with.
@@ -153,6 +169,12 @@ struct ApplicationPb {
     key: Option<Bytes>,
     #[prost(sint64, optional, tag = "8")]
     count: Option<i64>,
+    #[prost(bool, tag = "9")]
+    missed_drop: bool,
+    #[prost(bool, tag = "10")]
+    has_twins: bool,
+    #[prost(bool, tag = "11")]
+    is_pinned: bool,
 }
 
 #[cfg(test)]
@@ -174,6 +196,9 @@ mod tests {
             repeats,
             key: None,
             count: None,
+            missed_drop: false,
+            has_twins: false,
+            is_pinned: false,
         }
     }
 
@@ -221,6 +246,9 @@ mod tests {
             repeats,
             key: None,
             count: None,
+            missed_drop: false,
+            has_twins: false,
+            is_pinned: false,
         });
         holds(&prop::collection::vec(application, 0..4), |all| {
             let all = Applications(all);

@@ -34,6 +34,7 @@ pub mod slot;
 pub mod slot_key;
 pub mod superseded;
 pub mod topology;
+pub(crate) mod twins;
 
 use bytes::{Buf, Bytes};
 use prost::Message;

@@ -4,6 +4,7 @@ use prost::Message;
 
 use atoll_core::Timestamp;
 use atoll_core::provenance::{Precedence, Provenance};
+use atoll_core::retries::Retracted;
 use atoll_core::wire::{self, pb};
 
 use super::{BadRecord, damaged};
@@ -16,6 +17,7 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         births,
         keeps,
         expires,
+        retracted,
     } = provenance;
     (*provenance != Provenance::default()).then(|| ProvenancePb {
         level: level.0.into(),
@@ -24,6 +26,7 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         births: births.into(),
         keeps: keeps.into(),
         expires: *expires,
+        is_removed: retracted.map(|how| how == Retracted::Removed),
     })
 }
 
@@ -41,6 +44,10 @@ pub(super) fn from_pb(
         births: message.births.into(),
         keeps: message.keeps.into(),
         expires: message.expires,
+        retracted: message.is_removed.map(|is_removed| match is_removed {
+            true => Retracted::Removed,
+            false => Retracted::Replaced,
+        }),
     })
 }
 
@@ -74,6 +81,9 @@ pub(super) struct ProvenancePb {
     keeps: Option<Box<pb::Keeps>>,
     #[prost(uint64, optional, tag = "6")]
     expires: Option<u64>,
+    /// Present if the version is retracted.
+    #[prost(bool, optional, tag = "10")]
+    is_removed: Option<bool>,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]

@@ -47,10 +47,11 @@ impl Work<'_> {
         now: Timestamp,
         request: &Request,
     ) -> Result<Result<Written, Rejection>, StoreError> {
-        let idempotency = match self.meet(request)? {
-            ControlFlow::Continue(idempotency) => idempotency,
+        let (idempotency, part) = match self.meet(request)? {
+            ControlFlow::Continue(unmet) => unmet,
             ControlFlow::Break(answer) => return Ok(answer),
         };
+        let request = part.as_ref().unwrap_or(request);
         if let Some(dropping) = request.as_drop() {
             return self.drop_as_requested(now, request, dropping, idempotency);
         }
@@ -59,7 +60,13 @@ impl Work<'_> {
         let mut replies = Vec::new();
         let mut drafted = self.draft_atomically(|work| {
             answers.clear();
-            work.draft(now, request, &mut answers, &mut replies)
+            work.draft(
+                now,
+                request,
+                idempotency.as_ref(),
+                &mut answers,
+                &mut replies,
+            )
         });
         if self.tx.damage().times > damage_met && !matches!(drafted, Err(Failure::State(_))) {
             drafted = Err(Refusal::Damaged.because("a record of this key is corrupt in this region and will be repaired shortly; try again, or write to another region".into()).into());
@@ -73,7 +80,8 @@ impl Work<'_> {
             Err(Failure::State(error)) => return Err(error),
         };
         let first = entry.operations.first();
-        let named = first.map(|_| (entry.dot, entry.time));
+        let derived_count = idempotency.as_ref().and_then(|asked| asked.count);
+        let named = (first.is_some() || derived_count.is_some()).then_some((entry.dot, entry.time));
         let key = first
             .filter(|_| request.generates_key)
             .map(|operation| operation.key.clone());
@@ -81,9 +89,10 @@ impl Work<'_> {
         let tag = self.tag_after(&request.intents, &entry)?;
         if named.is_some() {
             entry.trace = request.trace;
-            let count = count.filter(|_| entry.level >= Level::FOURTH);
+            let count = derived_count.or(count.filter(|_| entry.level >= Level::FOURTH));
             entry.idempotency = idempotency.map(|asked| Idempotency { count, ..asked });
             self.conclude(entry, None, None)?;
+            self.retract_twins(now)?;
         }
         Ok(Ok(Written {
             entry: named,
@@ -102,6 +111,7 @@ impl Work<'_> {
         &mut self,
         now: Timestamp,
         request: &Request,
+        idempotency: Option<&Idempotency>,
         answers: &mut Vec<Answer>,
         replies: &mut Vec<Bytes>,
     ) -> Result<Entry, Failure<StoreError>> {
@@ -123,6 +133,7 @@ impl Work<'_> {
         self.check_stock_has_not_expired(now, &intents)?;
         self.clear_expired(now, &mut intents)?;
         let mut entry = self.next_entry(now);
+        entry.idempotency = idempotency.cloned();
         if request.generates_key
             && let [intent, ..] = &mut intents.to_mut()[..]
         {
@@ -313,6 +324,9 @@ impl Work<'_> {
                 }
                 let decided = self.agree(&entry);
                 self.conclude(entry, Some(sender), Some(frame.bytes().clone()))?;
+                if let Some(now) = now.filter(|now| self.may_write(*now).is_ok()) {
+                    self.retract_twins(now)?;
+                }
                 self.apply_decided(&decided, now)?;
                 merged.applied += 1;
                 if let Some(now) = now.filter(|_| !objections.is_empty()) {
@@ -354,7 +368,10 @@ impl Work<'_> {
         sender: Option<ReplicaId>,
         frame: Option<Bytes>,
     ) -> Result<(), StoreError> {
-        self.tx.remember_key(&entry)?;
+        match self.catalog.level >= Level::RETRIES {
+            true => self.tx.admit(&entry, sender.is_none())?,
+            false => self.tx.remember_key(&entry)?,
+        }
         self.index_revisions(&entry)?;
         self.index_mixed()?;
         for operation in &entry.operations {

@@ -1,60 +1,199 @@
-//! Writes that carry an idempotency key: one that was written before is answered and not repeated.
+//! Writes that carry an idempotency key: replays known requests, retracts replaced twins, and forgets old keys.
 
+use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use atoll_core::Idempotency;
-use atoll_core::idempotency::{Reused, request_hash};
-use atoll_core::intent::Rejection;
+use atoll_core::awaited::Awaited;
+use atoll_core::idempotency::{Application, Derived, request_hash};
+use atoll_core::intent::{Action, Parsed, Rejection};
+use atoll_core::retries::{self, TwinState};
 use atoll_core::wire::pb;
+use atoll_core::{CollectionName, Entry, Idempotency, Level, MemberState, Timestamp};
 use prost::Message;
 
 use super::{Work, Written};
 use crate::command::Request;
 use crate::error::StoreError;
+use crate::transaction::Retention;
 
-/// The answer to a write that is not to be done, or what its entry says of its request.
-type Met = ControlFlow<Result<Written, Rejection>, Option<Idempotency>>;
+/// Removing a version can leave another twin without a successor. Longer chains wait for the next write.
+const RETRACTION_ROUNDS: usize = 8;
+
+/// The response to a write that is not to be done. Otherwise what its entry says of its request, and the part of the
+/// request that is to be applied, if that is not all of it.
+type Met = ControlFlow<Result<Written, Rejection>, (Option<Idempotency>, Option<Request>)>;
 
 impl Work<'_> {
     /// Looks whether a request was written before. One without a key costs nothing.
     pub(super) fn meet(&mut self, request: &Request) -> Result<Met, StoreError> {
         let Some(key) = &request.idempotency else {
-            return Ok(ControlFlow::Continue(None));
+            return Ok(ControlFlow::Continue((None, None)));
         };
-        let intents = request
-            .intents
-            .iter()
-            .map(pb::Intent::from)
-            .enumerate()
-            .map(|(place, mut intent)| {
-                if request.generates_key && place == 0 {
-                    intent.key.clear(); // each attempt has drawn another
-                }
-                intent
-            });
-        let asked = request_hash(intents.map(|intent| intent.encode_to_vec()));
-        let applications = self.tx.applications(key)?;
-        let remembered = |dot| applications.0.iter().find(|one| one.dot == dot);
-        Ok(match applications.answer(asked) {
-            Ok(None) => ControlFlow::Continue(Some(Idempotency {
-                key: key.clone(),
-                request: asked,
-                count: None,
-            })),
-            Ok(Some(first)) => ControlFlow::Break(Ok(Written {
-                answers: Vec::new(),
-                replies: Vec::new(),
-                tag: None,
-                entry: Some(first),
-                session: self.next.vector.clone(),
-                repeats: true,
-                key: remembered(first.0).and_then(|one| one.key.clone()),
-                count: remembered(first.0).and_then(|one| one.count),
-            })),
-            Err(Reused) => {
-                let reused = Rejection::IdempotencyKeyReused(key.to_string());
-                ControlFlow::Break(Err(reused))
-            }
-        })
+        let has_retries = self.catalog.level >= Level::RETRIES;
+        let asked = match request.derived.as_deref() {
+            Some(derived) if has_retries => derived.clone(),
+            _ => Derived {
+                request: hash_of_intents(request),
+                ..Derived::default()
+            },
+        };
+        let named = Idempotency {
+            key: key.clone(),
+            request: asked.request,
+            count: asked.count,
+            next: asked.next,
+        };
+        let known = &self.tx.applications(key)?.0;
+        if known.is_empty() {
+            return Ok(ControlFlow::Continue((Some(named), None)));
+        }
+        let copies = Vec::from_iter(
+            known
+                .iter()
+                .filter(|one| one.request == named.request)
+                .cloned(),
+        );
+        let is_intact = |copy: &&Application| {
+            let mut intents = request.intents.iter();
+            has_retries
+                && !intents.any(|one| self.tx.may_be_dropped(&one.collection, &copy.as_twin()))
+        };
+        let intact = copies.iter().find(is_intact);
+        let Some(first) = intact.or(copies.first()) else {
+            return Ok(ControlFlow::Break(Err(Rejection::IdempotencyKeyReused(
+                key.to_string(),
+            ))));
+        };
+        if has_retries
+            && intact.is_none()
+            && let Some(part) = self.voided_part(request, &copies)?
+        {
+            return Ok(ControlFlow::Continue((Some(named), Some(part))));
+        }
+        Ok(ControlFlow::Break(Ok(Written {
+            entry: Some((first.dot, first.time)),
+            session: self.next.vector.clone(),
+            repeats: true,
+            key: first.key.clone(),
+            count: first.count,
+            ..Written::default()
+        })))
     }
+
+    /// Retracts the twins that the last entry has left behind. This happens in the same command, so no reader sees them.
+    pub(super) fn retract_twins(&mut self, now: Timestamp) -> Result<(), StoreError> {
+        let slots = self.tx.take_unchecked();
+        if slots.is_empty() || self.drafts_as.is_some() {
+            return Ok(());
+        }
+        for _ in 0..RETRACTION_ROUNDS {
+            let operations = retries::retractions(&self.tx, &slots)?;
+            if operations.is_empty() {
+                break;
+            }
+            self.originate_whole(Entry {
+                operations,
+                ..self.next_entry(now)
+            })?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn forget_keys(
+        &mut self,
+        before: Timestamp,
+        keys_max: u64,
+    ) -> Result<(), StoreError> {
+        let members = &self.catalog.regions;
+        let retention = if self.catalog.level < Level::RETRIES {
+            Retention::UnstableCounts
+        } else if self.awaits_anybody()
+            || members
+                .present()
+                .any(|one| one.state == MemberState::Joining)
+        {
+            Retention::Awaited(Awaited {
+                known: &self.retained.known_to_removed,
+                members,
+            })
+        } else {
+            Retention::Unstable
+        };
+        let (kept, stable) = (self.next.idempotency_keys, &self.next.stable);
+        self.tx
+            .forget_keys(before, keys_max, kept, stable, retention)
+    }
+
+    /// The request, reduced to the collections in which concurrent drops have voided all its copies.
+    fn voided_part(
+        &self,
+        request: &Request,
+        copies: &[Application],
+    ) -> Result<Option<Request>, StoreError> {
+        let mut voided = BTreeSet::new();
+        for collection in BTreeSet::from_iter(request.intents.iter().map(|one| &one.collection)) {
+            if self.are_voided(copies, collection)? {
+                voided.insert(collection);
+            }
+        }
+        let generated = request.intents.first().filter(|_| request.generates_key);
+        // Only a replay can return the key that an earlier copy generated.
+        if voided.is_empty() || generated.is_some_and(|first| !voided.contains(&first.collection)) {
+            return Ok(None);
+        }
+        let mut part = request.clone();
+        for intent in &mut part.intents {
+            if !voided.contains(&intent.collection) && intent.action != Action::Check {
+                (intent.action, intent.parsed) = (Action::Check, Parsed::default());
+                (intent.precondition, intent.context, intent.expiry) = (None, None, None);
+            }
+        }
+        Ok(Some(part))
+    }
+
+    /// A drop that has seen a copy has deleted the request, and a retry must not undo that.
+    fn are_voided(
+        &self,
+        copies: &[Application],
+        collection: &CollectionName,
+    ) -> Result<bool, StoreError> {
+        let Some(drops) = self.tx.drops.0.get(collection) else {
+            return Ok(false);
+        };
+        let is_void = |entry: &Entry| {
+            let operation = entry
+                .operations
+                .iter()
+                .find(|one| one.collection == *collection);
+            operation.map(|operation| self.tx.drops.voids(entry, operation))
+        };
+        let mut has_void = false;
+        for copy in copies {
+            match self.tx.with_entry(copy.dot, is_void)? {
+                None | Some(Some(false)) => return Ok(false),
+                Some(Some(true)) => has_void = true,
+                Some(None) => continue,
+            }
+            for dropped in drops.all.iter().filter(|one| one.time > copy.time) {
+                if self
+                    .tx
+                    .with_entry(dropped.dot, |entry| entry.dependencies.covers(copy.dot))?
+                    == Some(true)
+                {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(has_void)
+    }
+}
+
+fn hash_of_intents(request: &Request) -> u128 {
+    let intents = request.intents.iter().map(pb::Intent::from).enumerate();
+    request_hash(intents.map(|(place, mut intent)| {
+        if request.generates_key && place == 0 {
+            intent.key.clear(); // each attempt has drawn another
+        }
+        intent.encode_to_vec()
+    }))
 }

@@ -186,7 +186,8 @@ impl Work<'_> {
             return Ok(());
         }
         let mut repeats = false;
-        if let Some(named) = &old.idempotency {
+        let has_retries = self.catalog.level >= Level::RETRIES;
+        if let Some(named) = old.idempotency.as_ref().filter(|_| !has_retries) {
             let known = &self.tx.applications(&named.key)?.0;
             repeats = known
                 .iter()
@@ -220,7 +221,11 @@ impl Work<'_> {
         {
             *context = context.meet(&before);
         }
+        if has_retries {
+            self.tx.add_discounts(&mut entry)?;
+        }
         let conflicts = self.originate_whole(entry)?;
+        self.retract_twins(now)?;
         let recovery = Arc::make_mut(&mut self.recovery);
         recovery.returned += u64::from(is_of_client);
         recovery.conflicts += u64::from(conflicts > 0);

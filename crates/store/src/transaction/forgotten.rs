@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Place;
 
+use atoll_core::retries::{Retracted, Retraction};
 use atoll_core::{CollectionName, Dot, Entry, Level, Operation, SlotWrite, VersionVector, sweep};
 
 use super::Transaction;
@@ -34,7 +35,13 @@ impl Transaction<'_> {
                     SlotWrite::Sweep { tombstones, .. } => {
                         self.forgotten(collection)?.swept.merge(tombstones);
                     }
-                    SlotWrite::Drop { .. } => self.forgotten(collection)?.removed.raise(entry.dot),
+                    SlotWrite::Drop { .. }
+                    | SlotWrite::Retract {
+                        retraction: Retraction::Version(_, Retracted::Removed),
+                        ..
+                    } => {
+                        self.forgotten(collection)?.removed.raise(entry.dot);
+                    }
                     _ => {}
                 }
             }

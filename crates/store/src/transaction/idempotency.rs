@@ -3,13 +3,14 @@
 use std::collections::HashMap;
 use std::ops::ControlFlow;
 
-use atoll_core::idempotency::Applications;
+use atoll_core::awaited::Awaited;
+use atoll_core::idempotency::{Application, Applications};
 use atoll_core::{Dot, Entry, IdempotencyKey, Timestamp, VersionVector, apply};
 
 use super::Transaction;
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
-use crate::records::{damaged, idempotency};
+use crate::records::{damaged, idempotency, twins};
 
 /// Most keys that one call forgets.
 pub(crate) const KEYS_A_CALL: usize = 4096;
@@ -21,6 +22,17 @@ pub(super) struct Keys(HashMap<IdempotencyKey, CachedKey>);
 struct CachedKey {
     stored: Applications,
     now: Applications,
+}
+
+/// Which expired entries stay remembered, because a twin may still arrive.
+#[derive(Clone, Copy)]
+pub(crate) enum Retention<'a> {
+    /// Those that add to counters and are not stable. Below level 10.
+    UnstableCounts,
+    /// All that are not stable.
+    Unstable,
+    /// Also those from before an eviction. They are pinned, and do not count towards the limit.
+    Awaited(Awaited<'a>),
 }
 
 /// A remembered entry: in order of age.
@@ -67,14 +79,24 @@ impl Transaction<'_> {
     }
 
     /// Forgets entries older than `before`, and the oldest beyond `keys_max`, as far as one call goes; `kept`
-    /// is how many there were before this group. One that counts stays while a twin of it may still arrive.
+    /// is how many there were before this group.
     pub(crate) fn forget_keys(
         &mut self,
         before: Timestamp,
         keys_max: u64,
         kept: u64,
         stable: &VersionVector,
+        retention: Retention<'_>,
     ) -> Result<(), StoreError> {
+        let before = match retention {
+            Retention::UnstableCounts => before,
+            Retention::Unstable => {
+                self.forget_pinned_keys()?;
+                before
+            }
+            // Clients may still reach the evicted region, so only the limit applies.
+            Retention::Awaited(_) => Timestamp(0),
+        };
         let kept = kept.saturating_add_signed(self.key_growth());
         let surplus = usize::try_from(kept.saturating_sub(keys_max)).unwrap_or(usize::MAX);
         let stays = |n: usize, time: Timestamp| n >= surplus && time >= before;
@@ -82,9 +104,44 @@ impl Transaction<'_> {
             if stays(n, time) {
                 break;
             }
-            let may_go = |counts: bool| !counts || stable.covers(dot);
-            let applications = self.applications(&key)?;
-            applications.0.retain(|a| a.dot != dot || !may_go(a.counts));
+            match retention {
+                Retention::UnstableCounts if !stable.covers(dot) => {
+                    self.applications(&key)?
+                        .0
+                        .retain(|a| a.dot != dot || a.counts);
+                }
+                _ if !stable.covers(dot) => {}
+                Retention::Awaited(awaited) if awaited.may_have(dot) => {
+                    for one in &mut self.applications(&key)?.0 {
+                        one.is_pinned |= one.dot == dot;
+                    }
+                    self.set_record(
+                        idempotency::pinned_key(time, dot),
+                        Some(idempotency::encode_named(&key)),
+                    );
+                }
+                _ => self.forget_key(&key, dot)?,
+            }
+        }
+        Ok(())
+    }
+
+    fn forget_pinned_keys(&mut self) -> Result<(), StoreError> {
+        for (rest, named) in self.first_records(idempotency::PINNED, KEYS_A_CALL)? {
+            let record = [idempotency::PINNED, &rest].concat();
+            let (_, dot) = idempotency::decode_time_key(&record)?;
+            self.forget_key(&idempotency::decode_named(&named)?, dot)?;
+            self.set_record(record, None);
+        }
+        Ok(())
+    }
+
+    fn forget_key(&mut self, key: &IdempotencyKey, dot: Dot) -> Result<(), StoreError> {
+        let known = &mut self.applications(key)?.0;
+        let has_twins = known.iter().any(|a| a.dot == dot && a.has_twins);
+        known.retain(|a| a.dot != dot);
+        if has_twins {
+            self.set_record(twins::key(dot), None);
         }
         Ok(())
     }
@@ -96,11 +153,7 @@ impl Transaction<'_> {
     ) -> Result<Vec<Remembered>, StoreError> {
         let mut oldest: Vec<Remembered> = Vec::new();
         for (key, cached) in &self.keys.0 {
-            let fresh = cached
-                .now
-                .0
-                .iter()
-                .filter(|a| !holds(&cached.stored, a.dot));
+            let fresh = unpinned(&cached.now).filter(|a| !holds(&cached.stored, a.dot));
             oldest.extend(fresh.map(|a| (a.time, a.dot, key.clone())));
         }
         let (mut stored, mut failed) = (0, None);
@@ -138,7 +191,7 @@ impl Transaction<'_> {
 
     /// By how much the number of remembered entries grew.
     pub(crate) fn key_growth(&self) -> i64 {
-        let length = |all: &Applications| i64::try_from(all.0.len()).unwrap_or(i64::MAX);
+        let length = |all: &Applications| i64::try_from(unpinned(all).count()).unwrap_or(i64::MAX);
         let keys = self.keys.0.values();
         keys.map(|cached| length(&cached.now) - length(&cached.stored))
             .sum()
@@ -157,10 +210,10 @@ impl Keys {
             } else {
                 batch.put(Family::Meta, &place, &idempotency::encode(&now));
             }
-            for gone in stored.0.iter().filter(|a| !holds(&now, a.dot)) {
+            for gone in unpinned(&stored).filter(|a| !holds(&now, a.dot)) {
                 batch.delete(Family::Meta, &idempotency::time_key(gone.time, gone.dot));
             }
-            for new in now.0.iter().filter(|a| !holds(&stored, a.dot)) {
+            for new in unpinned(&now).filter(|a| !holds(&stored, a.dot)) {
                 let by_time = idempotency::time_key(new.time, new.dot);
                 batch.put(Family::Meta, &by_time, &idempotency::encode_named(&key));
             }
@@ -169,5 +222,10 @@ impl Keys {
 }
 
 fn holds(applications: &Applications, dot: Dot) -> bool {
-    applications.0.iter().any(|a| a.dot == dot)
+    unpinned(applications).any(|a| a.dot == dot)
+}
+
+/// The entries that are listed by age.
+fn unpinned(applications: &Applications) -> impl Iterator<Item = &Application> {
+    applications.0.iter().filter(|a| !a.is_pinned)
 }

@@ -11,7 +11,7 @@ use crate::entry::SlotWrite;
 use crate::level::Level;
 use crate::path::Path;
 use crate::provenance::{Births, Creation, Lineage};
-use crate::slot::{Slot, Version};
+use crate::slot::{Slot, Version, current};
 use crate::state::ReadState;
 use crate::view;
 use crate::writer::{Failure, Keyed};
@@ -42,8 +42,10 @@ pub(crate) fn members<'a>(
     slot: &'a Slot,
     parent: Option<&'a Births>,
 ) -> impl Iterator<Item = &'a Version> {
-    slot.current()
-        .filter(move |v| parent.is_none_or(|births| v.provenance.belongs_to(births)))
+    let belongs = move |v: &&Version| parent.is_none_or(|births| v.provenance.belongs_to(births));
+    // The fields of a retracted creation must not hide those of the object that is shown.
+    let competes = move |v: &&Version| v.provenance.level < Level::RETRIES || belongs(v);
+    current(slot.siblings.iter().filter(competes)).filter(belongs)
 }
 
 /// The births of the object that the marks among these versions stand for.

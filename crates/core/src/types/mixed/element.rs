@@ -113,7 +113,7 @@ pub(super) fn is_live(slot: &Slot) -> bool {
 impl Element {
     /// The latest value, with all that was counted on top of it.
     pub(super) fn of(kind: Kind, id: &Bytes, slot: &Slot) -> Option<Element> {
-        let live = slot.siblings.iter().filter(|one| one.content.is_live());
+        let live = slot.visible().filter(|one| one.content.is_live());
         let latest = live.max_by_key(|one| (one.written().millis(), one.as_partner().rank()));
         let mut value = latest.map(|version| match &version.content {
             Content::Value(value) => value.data.clone(),

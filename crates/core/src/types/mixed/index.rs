@@ -129,7 +129,7 @@ pub(super) fn hash(bytes: &[u8]) -> u64 {
 
 /// Of the writes that are live in a slot.
 pub(super) fn digest(name: &[u8], slot: &Slot) -> u64 {
-    let live = slot.siblings.iter().filter(|one| one.content.is_live());
+    let live = slot.visible().filter(|one| one.content.is_live());
     let versions = live.flat_map(|one| [one.dot.replica.0, one.dot.seq]);
     let sums = (slot.counter.contributions.iter())
         .flat_map(|sum| [sum.replica.0, sum.position.seq, sum.floor.seq]);

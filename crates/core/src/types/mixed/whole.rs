@@ -10,7 +10,7 @@ use super::{index, names, numbers, position};
 use crate::intent::Rejection;
 use crate::state::ReadState;
 use crate::writer::{Keyed, Writes};
-use crate::{Path, Slot, SlotWrite, Value};
+use crate::{Level, Path, Slot, SlotWrite, Value};
 
 pub(in crate::types) struct Whole {
     kind: Kind,
@@ -117,7 +117,16 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
     if let Some(Whole { kind, elements }) = whole {
         // An earlier PUT of the same entry has other positions: a piece is assigned once.
         let before = keyed.entry.operations.len() as u64;
-        let drawn = [keyed.entry.dot.replica.0, keyed.entry.time.0, before].map(u64::to_be_bytes);
+        let drawn = match &keyed.entry.idempotency {
+            // Copies of a retried request must write the same slots, or the list would have each element twice.
+            Some(named) if keyed.entry.level >= Level::RETRIES => [
+                index::hash(named.key.as_bytes()),
+                index::hash(&named.request.to_be_bytes()),
+                before,
+            ],
+            _ => [keyed.entry.dot.replica.0, keyed.entry.time.0, before],
+        };
+        let drawn = drawn.map(u64::to_be_bytes);
         for (one, position) in elements
             .iter()
             .zip(position::all(index::hash(drawn.as_flattened())))

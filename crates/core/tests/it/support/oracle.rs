@@ -78,7 +78,7 @@ impl Oracle {
             SlotWrite::Mark { .. } => (Some(Content::Object), false, false, true),
             SlotWrite::Sweep { .. } => (None, false, true, false),
             SlotWrite::Drop { .. } => (None, false, false, true),
-            SlotWrite::Add { .. } | SlotWrite::Reset { .. } => return,
+            SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Retract { .. } => return,
         };
         // Within an entry a set's marks come and go in order; other slots are written once.
         self.versions

@@ -1,0 +1,158 @@
+//! A retried request is one write; from level 10 on. See docs/develop/retries.md.
+//!
+//! *Twins* are concurrent entries of one request. A write that has replaced one twin must replace all of them, but its
+//! context cannot name twins that its region did not have. A region that finds such a surviving twin writes a
+//! [`Retraction`].
+//!
+//! Invariant: a retraction only raises the state of one version or addition that precedes it causally. It therefore
+//! commutes with every concurrent write, and regions converge whatever each of them decides to retract.
+
+mod additions;
+mod versions;
+
+pub use self::additions::{Addition, uncounted};
+use crate::counter::Discount;
+use crate::entry::{Entry, Operation, SlotWrite};
+use crate::hlc::Timestamp;
+use crate::ids::{CollectionName, Dot};
+use crate::slot::{Slot, Version};
+use crate::state::{ReadState, SlotName};
+
+/// Cancels what one twin wrote to a slot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Retraction {
+    /// Hides the version with this dot.
+    Version(Dot, Retracted),
+    /// Subtracts an addition from its counter.
+    Addition(Discount),
+}
+
+/// Why a version is hidden. It remains a sibling, so that the ledger does not depend on when a retraction arrives.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Retracted {
+    /// Another version replaces it. Two requests can replace each other, so it is visible if no other version is.
+    Replaced,
+    /// It was removed without a successor, and is never visible.
+    Removed,
+}
+
+/// Another entry of the same request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Twin {
+    /// The dot of its versions.
+    pub dot: Dot,
+    /// Its hybrid time.
+    pub time: Timestamp,
+    /// Whether a drop voided any of its operations on arrival.
+    pub missed_drop: bool,
+}
+
+/// What a region knows about twins. The methods fail if the storage does.
+pub trait TwinState: ReadState {
+    /// The twins of an entry.
+    fn twins(&self, dot: Dot) -> Result<Vec<Twin>, Self::Error>;
+
+    /// The entries of one origin that have twins, starting at `from`.
+    fn twins_from(&self, from: Dot) -> Result<Vec<(Dot, Vec<Twin>)>, Self::Error>;
+
+    /// Reads an entry. Twins leave the log early only if a region is evicted.
+    fn read_entry<T>(
+        &self,
+        dot: Dot,
+        read: impl FnOnce(&Entry) -> T,
+    ) -> Result<Option<T>, Self::Error>;
+
+    /// Whether a drop may have discarded what a twin wrote to the collection. Does not need the log.
+    fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool;
+}
+
+/// The operations that retract the surviving twins in these slots, which are sorted.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn retractions<'a, S: TwinState>(
+    state: &S,
+    slots: impl IntoIterator<Item = &'a SlotName>,
+) -> Result<Vec<Operation>, S::Error> {
+    let mut operations: Vec<Operation> = Vec::new();
+    for at in slots {
+        let slot = state.slot(at)?;
+        // Missing versions in a corrupt record are no evidence of a later write.
+        if slot.is_damaged {
+            continue;
+        }
+        let mut writes = versions::retractions(state, at, &slot)?;
+        writes.extend(additions::retractions(state, at, &slot.counter)?);
+        match operations.last_mut() {
+            Some(last) if is_on(last, at) => last.writes.extend(writes),
+            _ if writes.is_empty() => {}
+            _ => operations.push(at.operation(writes)),
+        }
+    }
+    Ok(operations)
+}
+
+impl Retraction {
+    /// As a write to a slot.
+    #[must_use]
+    pub fn write(self, at: &SlotName) -> SlotWrite {
+        SlotWrite::Retract {
+            path: at.path.clone(),
+            retraction: self,
+        }
+    }
+
+    pub(crate) fn apply(self, slot: &mut Slot) {
+        match self {
+            Retraction::Addition(discount) => slot.counter.discount(discount),
+            Retraction::Version(dot, how) => slot.siblings.retain_mut(|version| {
+                if version.dot != dot {
+                    return true;
+                }
+                version.provenance.retracted = version.provenance.retracted.max(Some(how));
+                // Marks have neither ledger rows nor garbage collection.
+                !(how == Retracted::Removed && versions::is_mark(version))
+            }),
+        }
+    }
+}
+
+impl Operation {
+    /// Whether the store wrote it to retract twins.
+    #[must_use]
+    pub fn is_retraction(&self) -> bool {
+        matches!(self.writes.first(), Some(SlotWrite::Retract { .. }))
+    }
+}
+
+/// The versions that no retraction hides.
+pub(crate) fn visible<'a>(
+    versions: impl Iterator<Item = &'a Version> + Clone,
+) -> impl Iterator<Item = &'a Version> + Clone {
+    let has_unretracted = versions.clone().any(|v| v.provenance.retracted.is_none());
+    let shown = (!has_unretracted).then_some(Retracted::Replaced);
+    versions.filter(move |v| v.provenance.retracted == shown)
+}
+
+fn is_on(operation: &Operation, at: &SlotName) -> bool {
+    operation.key == at.key && operation.collection == at.collection
+}
+
+/// The writes of an entry to one slot, except void ones.
+fn writes_to<'a, S: ReadState>(
+    state: &'a S,
+    entry: &'a Entry,
+    at: &'a SlotName,
+) -> impl Iterator<Item = &'a SlotWrite> {
+    let operations = entry.operations.iter();
+    operations
+        .filter(move |operation| is_on(operation, at) && !state.is_void(entry, operation))
+        .flat_map(|operation| &operation.writes)
+        .filter(move |write| *write.path() == at.path)
+}
+
+/// Whether a twin of `entry` that has left the log wrote the same key. Each twin generates a different key.
+fn shares_key<S: TwinState>(state: &S, entry: &Entry, twin: &Twin, at: &SlotName) -> bool {
+    let generated = entry.generated.as_ref().and(entry.operations.first());
+    !state.may_be_dropped(&at.collection, twin) && generated.is_none_or(|first| !is_on(first, at))
+}

@@ -1,0 +1,216 @@
+//! Decides which twin counts in a counter, and finds the additions whose request a reset has seen.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::{Retraction, Twin, TwinState, shares_key, writes_to};
+use crate::counter::{Contribution, Counter, Discount, Floor, Position};
+use crate::entry::{Entry, SlotWrite};
+use crate::ids::{CollectionName, Dot, Key, ReplicaId};
+use crate::level::Level;
+use crate::rights;
+use crate::state::{ReadState, SlotName};
+
+/// A counter, and the discount that cancels one addition to it.
+pub type Addition = (SlotName, Discount);
+
+/// The additions of `entry` and of `twin` that do not count, because the other entry does.
+///
+/// For each key, twins are totally ordered, so the first one counts in any order of arrival. The greatest amount comes
+/// first: setting a stock adds a different amount in each region, and a region may already have sold what it added.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn uncounted<S: TwinState>(
+    state: &S,
+    entry: &Entry,
+    twin: &Twin,
+) -> Result<Vec<Addition>, S::Error> {
+    let mut own = additions(state, entry);
+    let rank = |one: &Entry| (one.level >= Level::RETRIES, one.time, one.version_dot());
+    let Some((theirs, their_rank)) =
+        state.read_entry(twin.dot, |one| (additions(state, one), rank(one)))?
+    else {
+        own.retain(|(at, _)| shares_key(state, entry, twin, at));
+        return Ok(own);
+    };
+    let own_rank = rank(entry);
+    if !own_rank.0 && !their_rank.0 {
+        // Regions that are still at level 9 decide this pair too.
+        return Ok(if own_rank < their_rank { theirs } else { own });
+    }
+    let (own_amounts, their_amounts) = (amounts(&own), amounts(&theirs));
+    let own_counts = |at: &SlotName| {
+        let key = (&at.collection, &at.key);
+        let own = (own_rank.0, Reverse(own_amounts.get(&key)?), own_rank);
+        Some(own < (their_rank.0, Reverse(their_amounts.get(&key)?), their_rank))
+    };
+    let own_lost = own.iter().filter(|(at, _)| own_counts(at) == Some(false));
+    let their_lost = theirs.iter().filter(|(at, _)| own_counts(at) == Some(true));
+    Ok(own_lost.chain(their_lost).cloned().collect())
+}
+
+pub(super) fn retractions<S: TwinState>(
+    state: &S,
+    at: &SlotName,
+    counter: &Counter,
+) -> Result<Vec<SlotWrite>, S::Error> {
+    let mut writes = Vec::new();
+    if counter.contributions.iter().all(|sum| sum.floor.seq == 0) {
+        return Ok(writes);
+    }
+    for sum in counter
+        .contributions
+        .iter()
+        .filter(|sum| sum.position > sum.floor)
+    {
+        let mut reset = Vec::new();
+        for (dot, twins) in state.twins_from(Dot::new(sum.replica, sum.floor.seq))? {
+            if dot.seq <= sum.position.seq {
+                reset.extend(reset_through_twins(state, at, counter, dot, &twins)?);
+            }
+        }
+        reset.retain(|one| one.position > sum.floor);
+        let floor = floor_after(counter, sum, &reset);
+        reset.retain(|one| floor.is_some() || (one.delta != 0 && !counter.discounts.contains(one)));
+        writes.extend(
+            reset
+                .into_iter()
+                .map(|one| Retraction::Addition(one).write(at)),
+        );
+        writes.extend(floor.map(|floor| SlotWrite::Reset {
+            path: at.path.clone(),
+            floors: vec![floor],
+        }));
+    }
+    Ok(writes)
+}
+
+/// The additions of the entry `dot`, if a reset has seen those of a twin.
+fn reset_through_twins<S: TwinState>(
+    state: &S,
+    at: &SlotName,
+    counter: &Counter,
+    dot: Dot,
+    twins: &[Twin],
+) -> Result<Vec<Discount>, S::Error> {
+    let added = |entry: &Entry| {
+        let all = additions(state, entry).into_iter();
+        Vec::from_iter(all.filter(|(to, _)| to == at).map(|(_, one)| one))
+    };
+    // A twin that has left the log made the same additions as one that has not.
+    let added_by = |one: &Twin, other: Dot| -> Result<Vec<Discount>, S::Error> {
+        if let Some(known) = state.read_entry(one.dot, added)? {
+            return Ok(known);
+        }
+        let like = state.read_entry(other, |entry| {
+            shares_key(state, entry, one, at).then(|| added(entry))
+        })?;
+        let mut like = like.flatten().unwrap_or_default();
+        for addition in &mut like {
+            (addition.replica, addition.position.seq) = (one.dot.replica, one.dot.seq);
+        }
+        Ok(like)
+    };
+    for twin in twins {
+        let floor = floor_of(counter, twin.dot.replica);
+        if twin.dot.seq <= floor.seq
+            && added_by(twin, dot)?
+                .last()
+                .is_some_and(|last| last.position <= floor)
+            && !sets_cross(state, at, dot, Dot::new(twin.dot.replica, floor.seq + 1))?
+            && let Some(own) = state.twins(twin.dot)?.iter().find(|own| own.dot == dot)
+        {
+            return added_by(own, twin.dot);
+        }
+    }
+    Ok(Vec::new())
+}
+
+/// Whether `dot` sets the counter, and has seen a twin of an entry from `from` on that sets it too. Each of the two
+/// requests has then reset the other, and retracting both would leave neither value.
+fn sets_cross<S: TwinState>(
+    state: &S,
+    at: &SlotName,
+    dot: Dot,
+    from: Dot,
+) -> Result<bool, S::Error> {
+    let context_of_set = |entry: &Entry| {
+        let is_before_reset = |write: &&SlotWrite| !matches!(write, SlotWrite::Reset { .. });
+        let mut later = writes_to(state, entry, at).skip_while(is_before_reset);
+        later
+            .any(|write| matches!(write, SlotWrite::Add { .. }))
+            .then(|| entry.seen().clone())
+    };
+    let Some(seen) = state.read_entry(dot, context_of_set)?.flatten() else {
+        return Ok(false);
+    };
+    for (other, twins) in state.twins_from(from)? {
+        if twins.iter().any(|twin| seen.covers(twin.dot))
+            && state.read_entry(other, context_of_set)?.flatten().is_some()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Resets an origin that has added nothing else, so that a deleted counter is absent instead of zero.
+fn floor_after(counter: &Counter, sum: &Contribution, reset: &[Discount]) -> Option<Floor> {
+    let amount: i128 = reset.iter().map(|one| i128::from(one.delta)).sum();
+    let mut discounts = counter
+        .discounts
+        .iter()
+        .filter(|one| one.replica == sum.replica);
+    let is_all = reset.last()?.position == sum.position
+        && amount == sum.total - sum.floor_total
+        && discounts.all(|one| reset.contains(one));
+    is_all.then_some(Floor {
+        replica: sum.replica,
+        position: sum.position,
+        total: sum.total,
+    })
+}
+
+fn floor_of(counter: &Counter, origin: ReplicaId) -> Position {
+    let sum = counter
+        .contributions
+        .iter()
+        .find(|sum| sum.replica == origin);
+    sum.map(|sum| sum.floor).unwrap_or_default()
+}
+
+/// The additions of an entry, except void ones.
+fn additions<S: ReadState>(state: &S, entry: &Entry) -> Vec<Addition> {
+    let (Dot { replica, seq }, mut index, mut all) = (entry.version_dot(), 0, Vec::new());
+    for operation in &entry.operations {
+        for write in &operation.writes {
+            if let SlotWrite::Add { path, delta } = write {
+                index += 1;
+                let (position, delta) = (Position { seq, index }, *delta);
+                if !state.is_void(entry, operation) {
+                    all.push((
+                        operation.slot(path),
+                        Discount {
+                            replica,
+                            position,
+                            delta,
+                        },
+                    ));
+                }
+            }
+        }
+    }
+    all
+}
+
+fn amounts(additions: &[Addition]) -> BTreeMap<(&CollectionName, &Key), i128> {
+    let mut amounts = BTreeMap::new();
+    for (at, addition) in additions
+        .iter()
+        .filter(|(at, _)| !rights::is_gift(&at.path))
+    {
+        *amounts.entry((&at.collection, &at.key)).or_default() += i128::from(addition.delta);
+    }
+    amounts
+}

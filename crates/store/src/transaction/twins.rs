@@ -1,0 +1,175 @@
+//! Records [twins](atoll_core::retries) as they arrive, and collects the slots in which one may have to be retracted.
+
+use std::collections::BTreeSet;
+
+use atoll_core::idempotency::Application;
+use atoll_core::retries::{self, Retraction, Twin, TwinState};
+use atoll_core::state::{ReadState, SlotName, WriteState};
+use atoll_core::{CollectionName, Dot, Entry, Operation, SlotWrite, VersionVector, apply};
+
+use super::Transaction;
+use crate::error::StoreError;
+use crate::records::twins;
+
+#[derive(Default)]
+pub(super) struct Twins {
+    /// Caches [`twins::VECTOR`]. A write whose context covers the vector replaces all twins by itself.
+    vector: Option<VersionVector>,
+    /// The slots of the last entry that need a check.
+    unchecked: BTreeSet<SlotName>,
+}
+
+impl Transaction<'_> {
+    /// Remembers an applied entry under its idempotency key, and counts its request once.
+    pub(crate) fn admit(&mut self, entry: &Entry, is_local: bool) -> Result<(), StoreError> {
+        let has_twins = self.link_twins(entry)?;
+        self.twins.unchecked.clear();
+        for operation in &entry.operations {
+            let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
+            let has_seen_all = (is_local && operation.context.is_none())
+                || context.covers_all(self.twin_vector()?);
+            if has_seen_all || self.is_void(entry, operation) {
+                continue;
+            }
+            for write in &operation.writes {
+                let at = operation.slot(write.path());
+                if matches!(
+                    write,
+                    SlotWrite::Sweep { .. } | SlotWrite::Assign { clear: true, .. }
+                ) {
+                    let below = self.below(&at)?.into_iter();
+                    self.twins
+                        .unchecked
+                        .extend(below.map(|(path, _)| at.at(path)));
+                }
+                if has_twins || !matches!(write, SlotWrite::Add { .. }) {
+                    self.twins.unchecked.insert(at);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The slots in which the last admitted entry may have left a twin that has to be retracted.
+    pub(crate) fn take_unchecked(&mut self) -> BTreeSet<SlotName> {
+        std::mem::take(&mut self.twins.unchecked)
+    }
+
+    /// Makes a carrier count its request once. Its origin decides, because other regions may no longer know the twins.
+    pub(crate) fn add_discounts(&mut self, carrier: &mut Entry) -> Result<(), StoreError> {
+        let Some(named) = &carrier.idempotency else {
+            return Ok(());
+        };
+        let known = self.applications(&named.key)?.0.iter();
+        let known = known.filter(|one| {
+            one.request == named.request && one.counts && !carrier.seen().covers(one.dot)
+        });
+        for twin in Vec::from_iter(known.map(Application::as_twin)) {
+            for (at, discount) in retries::uncounted(self, carrier, &twin)? {
+                let is_on_key =
+                    |one: &&mut Operation| one.key == at.key && one.collection == at.collection;
+                if let Some(last) = carrier.operations.iter_mut().rfind(is_on_key) {
+                    last.writes.push(Retraction::Addition(discount).write(&at));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether the entry has twins.
+    fn link_twins(&mut self, entry: &Entry) -> Result<bool, StoreError> {
+        let Some(named) = &entry.idempotency else {
+            return Ok(false);
+        };
+        let mut new = Application::of(entry, named.request);
+        new.missed_drop = entry.operations.iter().any(|one| self.is_void(entry, one));
+        let (own, mut found) = (new.as_twin(), Vec::new());
+        let known = self.applications(&named.key)?;
+        for other in &mut known.0 {
+            if other.request == named.request && !entry.seen().covers(other.dot) {
+                (other.has_twins, new.has_twins) = (true, true);
+                found.push((other.as_twin(), other.counts && new.counts));
+            }
+        }
+        known.insert(new);
+        if entry.returns.is_some_and(|returned| returned.repeats) {
+            apply::discount(self, entry)?;
+        }
+        for &(twin, both_count) in &found {
+            self.link(own.dot, twin)?;
+            self.link(twin.dot, own)?;
+            // A concurrent twin is not stable, so every region has it and derives the same discounts.
+            if both_count && !entry.dependencies.covers(twin.dot) {
+                for (at, discount) in retries::uncounted(self, entry, &twin)? {
+                    let mut slot = self.slot(&at)?;
+                    slot.counter.discount(discount);
+                    self.put_slot(&at, slot);
+                }
+            }
+        }
+        Ok(!found.is_empty())
+    }
+
+    fn link(&mut self, dot: Dot, twin: Twin) -> Result<(), StoreError> {
+        let mut all = self.twins(dot)?;
+        all.push(twin);
+        all.sort_unstable_by_key(|one| one.dot);
+        self.set_record(twins::key(dot), Some(twins::encode(&all)));
+        let vector = self.twin_vector()?;
+        vector.raise(dot);
+        let record = twins::encode_vector(vector);
+        self.set_record(twins::VECTOR.to_vec(), Some(record));
+        Ok(())
+    }
+
+    fn twin_vector(&mut self) -> Result<&mut VersionVector, StoreError> {
+        if self.twins.vector.is_none() {
+            self.twins.vector = self
+                .record(twins::VECTOR)?
+                .map(twins::decode_vector)
+                .transpose()?;
+        }
+        Ok(self.twins.vector.get_or_insert_default())
+    }
+}
+
+impl TwinState for Transaction<'_> {
+    fn twins(&self, dot: Dot) -> Result<Vec<Twin>, StoreError> {
+        if self
+            .twins
+            .vector
+            .as_ref()
+            .is_some_and(|all| !all.covers(dot))
+        {
+            return Ok(Vec::new());
+        }
+        let record = self.record(&twins::key(dot))?;
+        Ok(record.map(twins::decode).transpose()?.unwrap_or_default())
+    }
+
+    fn twins_from(&self, from: Dot) -> Result<Vec<(Dot, Vec<Twin>)>, StoreError> {
+        let mut all = Vec::new();
+        for (rest, record) in
+            self.records_from(&twins::prefix(from.replica), &twins::key(from), usize::MAX)?
+        {
+            all.push((
+                Dot::new(from.replica, twins::decode_seq(&rest)?),
+                twins::decode(record)?,
+            ));
+        }
+        Ok(all)
+    }
+
+    fn read_entry<T>(
+        &self,
+        dot: Dot,
+        read: impl FnOnce(&Entry) -> T,
+    ) -> Result<Option<T>, StoreError> {
+        self.with_entry(dot, read)
+    }
+
+    fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool {
+        self.drops.have_taken(collection, twin.dot)
+            || (twin.missed_drop && self.drops.0.contains_key(collection))
+    }
+}
