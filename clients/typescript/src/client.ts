@@ -79,11 +79,12 @@ export class Client {
   }
 
   /** Deletes the keys with this prefix, one page at a time, and returns their number. An error can leave some keys deleted. */
-  async deletePrefix(collection: string, prefix: string, options: BulkOptions & Pick<Paging, "page"> = {}): Promise<number> {
-    checkNames(options, BULK, "page");
+  async deletePrefix(collection: string, prefix: string, options: BulkOptions & Pick<Paging, "page"> & Pick<WriteOptions, "idempotencyKey"> = {}): Promise<number> {
+    checkNames(options, BULK, "page", "idempotencyKey");
     const query = queryOf({ prefix, limit: options.page });
-    // The server does not deduplicate this request, so a repeat could delete keys that were written in between.
-    return total(this.#regions, { method: "DELETE", path: keysPath(collection), options, query, writes: true, repeat: "never" }, "deleted");
+    // Stores below feature level 10 ignore the key, so only the caller can know that a repeat is safe.
+    const repeat = options.idempotencyKey ? undefined : "never";
+    return total(this.#regions, { method: "DELETE", path: keysPath(collection), options, query, writes: true, repeat }, "deleted");
   }
 
   /** Applies all operations or none. */

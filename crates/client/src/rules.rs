@@ -38,8 +38,25 @@ impl Client {
         collection: &str,
         stays_declared: bool,
     ) -> Result<Receipt, ClientError> {
+        self.drop_collection_with(collection, stays_declared, &WriteOptions::default())
+            .await
+    }
+
+    /// [`Client::drop_collection`] with options. With an idempotency key, the request is retried after a lost response.
+    /// No key is generated, because stores below feature level 10 ignore it.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn drop_collection_with(
+        &self,
+        collection: &str,
+        stays_declared: bool,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
         let url = self.address(&["v1", "admin", "collections", collection])?;
-        let request = Request::new(Method::DELETE, url);
+        let request = Request::new(Method::DELETE, url)
+            .headers(options.headers()?)
+            .patience(options.timeout);
         let request = request.query("keepDeclared", stays_declared.then_some("true"));
         let answer = self.ask(request).await?;
         if !stays_declared {
@@ -59,8 +76,27 @@ impl Client {
         prefix: &str,
         start: Option<&str>,
     ) -> Result<DeletedKeys, ClientError> {
+        self.delete_keys_with(collection, prefix, start, &WriteOptions::default())
+            .await
+    }
+
+    /// [`Client::delete_keys`] with options. An idempotency key works as in [`Client::drop_collection_with`], and one
+    /// key serves all pages.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub async fn delete_keys_with(
+        &self,
+        collection: &str,
+        prefix: &str,
+        start: Option<&str>,
+        options: &WriteOptions,
+    ) -> Result<DeletedKeys, ClientError> {
         let url = self.address(&["v1", "collections", collection, "keys"])?;
-        let request = Request::new(Method::DELETE, url).query("prefix", Some(prefix));
+        let request = Request::new(Method::DELETE, url)
+            .headers(options.headers()?)
+            .patience(options.timeout)
+            .query("prefix", Some(prefix));
         self.json(&self.ask(request.query("start", start)).await?)
     }
 

@@ -18,6 +18,7 @@ use crate::ids::{Dot, ReplicaId};
 use crate::path::Path;
 use crate::piece::{self, Piece};
 use crate::slot::Slot;
+use crate::state::{ReadState, SlotName};
 use crate::version_vector::VersionVector;
 use crate::wire::pb;
 
@@ -127,7 +128,14 @@ impl Text {
             .filter_map(|(path, slot)| Some((Kind::of(path)?, path, slot)));
         let (deletes, mut parts): (Vec<_>, Vec<_>) = kinds
             .flat_map(|(kind, path, slot)| {
-                piece::of_slot(path, slot).map(move |piece| Part::of(kind, piece))
+                piece::of_slot(path, slot).map(move |piece| {
+                    let mut part = Part::of(kind, piece);
+                    // A delete has seen another copy of this update, so the update does not keep the text.
+                    if slot.has_retracted() {
+                        part.typed = VersionVector::new();
+                    }
+                    part
+                })
             })
             .partition(|part| part.kind == Kind::Delete);
         parts.sort_by_key(|part| (part.time, part.dot));
@@ -161,6 +169,18 @@ impl Text {
         };
         self.parts.iter().map(bytes).sum()
     }
+}
+
+/// The updates that the deletes of a text have seen. Empty unless `at` holds an update.
+pub(crate) fn deleted_updates<S: ReadState>(
+    state: &S,
+    at: &SlotName,
+) -> Result<VersionVector, S::Error> {
+    let root = at.at(Path::root());
+    if Kind::of(&at.path) != Some(Kind::Update) || state.slot(&root)?.siblings.is_empty() {
+        return Ok(VersionVector::new());
+    }
+    Ok(typed(&Text::of(&state.below(&root)?).deletes))
 }
 
 fn typed<'a>(parts: impl IntoIterator<Item = &'a Part>) -> VersionVector {

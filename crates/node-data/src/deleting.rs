@@ -1,8 +1,10 @@
 //! Deletes the keys of a prefix, a page at a time.
 
+use atoll_core::idempotency::{Derived, request_hash};
 use atoll_core::intent::{Action, Intent, Parsed, Refusal};
 use atoll_core::permission::Verb;
-use atoll_core::{CollectionName, Key, VersionVector};
+use atoll_core::{CollectionName, Key, Level, VersionVector};
+use atoll_store::Written;
 use atoll_store::query::PageBounds;
 use futures_util::{StreamExt, TryStreamExt, stream};
 
@@ -18,6 +20,22 @@ pub struct Deleted {
     pub next: Option<Key>,
     /// Covers the deletes.
     pub session: VersionVector,
+    /// Whether this is the result of an earlier request with the same idempotency key.
+    pub is_replayed: bool,
+}
+
+impl Deleted {
+    fn replayed(written: Written) -> Deleted {
+        Deleted {
+            keys: written
+                .count
+                .and_then(|count| count.try_into().ok())
+                .unwrap_or_default(),
+            next: written.key,
+            session: written.session,
+            is_replayed: true,
+        }
+    }
 }
 
 impl Data {
@@ -26,7 +44,7 @@ impl Data {
         &self,
         collection: CollectionName,
         bounds: PageBounds,
-        like: Write,
+        mut like: Write,
     ) -> Result<Deleted, DataError> {
         self.check_right(
             Verb::Write,
@@ -35,11 +53,26 @@ impl Data {
         )?;
         self.catch_up_with_consensus(&collection, Some(like.within))
             .await?;
+        if self.node().catalog().level < Level::RETRIES {
+            like.request.idempotency = None;
+        }
+        identify_page(&mut like, &collection, &bounds);
+        let is_named = like.request.idempotency.is_some();
+        if is_named {
+            // Without intents and a count, this only looks up the key. The keys of a retry may have other homes.
+            let written = Box::pin(self.write(like.clone())).await.result?.written;
+            if written.repeats {
+                return Ok(Deleted::replayed(written));
+            }
+        }
         let listed = self.list(collection.clone(), bounds, false, |_, keys, next| {
             (Vec::from_iter(keys.into_iter().map(|(key, _)| key)), next)
         });
         let ((keys, next), mut session) = listed.await?;
-        let delete = |keys: Vec<Key>| {
+        if let Some(derived) = &mut like.request.derived {
+            (derived.count, derived.next) = (keys.len().try_into().ok(), next.clone());
+        }
+        let delete = |keys: Vec<Key>, completes_page: bool| {
             let intent = |key| Intent {
                 collection: collection.clone(),
                 key,
@@ -51,26 +84,58 @@ impl Data {
             };
             let mut write = like.clone();
             write.request.intents = keys.into_iter().map(intent).collect();
+            if !completes_page {
+                (write.request.idempotency, write.request.derived) = (None, None);
+            }
             async { Box::pin(self.write(write)).await.result }
         };
-        let receipts = match keys.is_empty() {
+        let receipts = match keys.is_empty() && !is_named {
             true => Vec::new(),
-            false => match delete(keys.clone()).await {
+            false => match delete(keys.clone(), true).await {
                 Err(error) if error.refusal() == Some(Refusal::SeveralHomes) => {
-                    let each = Vec::from_iter(keys.iter().map(|key| delete(vec![key.clone()])));
-                    stream::iter(each).buffered(AT_ONCE).try_collect().await?
+                    let each =
+                        Vec::from_iter(keys.iter().map(|key| delete(vec![key.clone()], false)));
+                    let mut receipts: Vec<_> =
+                        stream::iter(each).buffered(AT_ONCE).try_collect().await?;
+                    if is_named {
+                        receipts.push(delete(Vec::new(), true).await?);
+                    }
+                    receipts
                 }
                 together => vec![together?],
             },
         };
-        for receipt in &receipts {
+        for receipt in receipts {
             session.merge(&receipt.written.session);
+            if receipt.written.repeats {
+                return Ok(Deleted {
+                    session,
+                    ..Deleted::replayed(receipt.written)
+                });
+            }
         }
         let keys = keys.len();
         Ok(Deleted {
             keys,
             next,
             session,
+            is_replayed: false,
         })
     }
+}
+
+/// Makes an idempotency key identify the page instead of its keys. A client may send one key with all pages.
+fn identify_page(write: &mut Write, collection: &CollectionName, bounds: &PageBounds) {
+    let Some(key) = &write.request.idempotency else {
+        return;
+    };
+    if !bounds.start.is_empty() {
+        let page = request_hash([key.as_bytes(), &bounds.start[..]]);
+        write.request.idempotency = format!("page-{page:x}").parse().ok();
+    }
+    let request = request_hash([collection.as_str().as_bytes(), &bounds.prefix[..]]);
+    write.request.derived = Some(Box::new(Derived {
+        request,
+        ..Derived::default()
+    }));
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use axum::extract::Request;
-use http::StatusCode;
+use http::{HeaderValue, StatusCode};
 
 use atoll_api::http::{DeletedKeys, KeyItem, ListPage, ListQuery, Reason};
 use atoll_api::manifest::{self, Moment};
@@ -80,15 +80,18 @@ pub(crate) async fn delete_keys(http: V1, request: Request) -> Answer {
         ..PageBounds::default()
     };
     session::reach(&http, &head).await?;
-    let mut like = head.write(Vec::new());
-    // A repeat finds other keys, or none.
-    like.request.idempotency = None;
+    let like = head.write(Vec::new());
     let deleted = Box::pin(http.data().delete_page(collection, bounds, like)).await?;
     let mut answer = DeletedKeys::default();
     answer.deleted = deleted.keys;
     answer.next = deleted.next.map(|key| key.as_str().to_owned());
     let mut response = reply::json(StatusCode::OK, &answer)?;
     reply::saw(&http, &mut response, &deleted.session);
+    if deleted.is_replayed {
+        response
+            .headers_mut()
+            .insert(reply::REPLAYED, HeaderValue::from_static("true"));
+    }
     Ok(response)
 }
 

@@ -78,7 +78,7 @@ export default {
       ["put", ["pages", key, 1], { timeoutMs: 0 }, "Timeout"],
       ["put", ["pages", key, { nested: { bytes: [1] } }]],
       ["batch", [[{ collection: "pages", key, put: 1, if_match: "*" }]], {}, "InvalidValue"],
-      ["deletePrefix", ["pages", key], { idempotencyKey: key }],
+      ["deletePrefix", ["pages", key], { ifMatch: "*" }],
       ["deletePrefix", ["pages", null], {}, "InvalidValue"],
       ["update", ["pages", key, { callback: "nothing" }]],
       ["settle", ["pages"], { delete: true, places: null }],
@@ -165,6 +165,18 @@ export default {
     assert.deepEqual(items.map((item) => item?.value), [{ n: 1 }, { n: 2 }, 3, { bytes: [255] }, { bytes: [7] }, undefined]);
     assert.deepEqual([items[3].mediaType, items[4].expires], ["image/png", expiresAt.getTime()]);
     await rejects(atoll("batch", [[{ ...check, ifMatch: "*" }]]), "PreconditionFailed");
+  },
+
+  async "a repeated delete by prefix returns the first result, and spares newer keys"({ atoll, key }) {
+    const write = (...names) => atoll("batch", [names.map((name) => ({ collection: "pages", key: key + name, put: name }))]);
+    const remove = (prefix, id) => atoll("deletePrefix", ["pages", key + prefix], { page: 2, idempotencyKey: id });
+    const [full, empty] = [crypto.randomUUID(), crypto.randomUUID()];
+    await write("a1", "a2", "a3");
+    assert.deepEqual([await remove("a", full), await remove("b", empty)], [3, 0]);
+    await write("a1", "a4", "b1");
+    assert.deepEqual([await remove("a", full), await remove("b", empty)], [3, 0]);
+    await rejects(remove("b", full), "IdempotencyKeyReused");
+    assert.equal((await atoll("items", ["pages"], { prefix: key })).length, 3);
   },
 
   async "a delete by prefix covers all pages, and soft-deleted Documents stay readable"({ atoll, key }) {

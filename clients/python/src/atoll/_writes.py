@@ -45,11 +45,15 @@ async def delete(regions: Regions, /, collection: str, key: str, **options: Unpa
     return await optional(regions, idempotent(Call("DELETE", key_path(collection, key), options))) is not None
 
 
-async def delete_prefix(regions: Regions, /, collection: str, prefix: str, *, page: int | None = None, **options: Unpack[BulkOptions]) -> int:
+async def delete_prefix(
+    regions: Regions, /, collection: str, prefix: str, *, page: int | None = None, idempotency_key: str | None = None, **options: Unpack[BulkOptions]
+) -> int:
     """Deletes the keys with this prefix, one page at a time, and returns their number. An error can leave some keys deleted."""
     check_names(options, BulkOptions)
-    # The server does not deduplicate this request, so a repeat could delete keys that were written in between.
+    # Stores below feature level 10 ignore the key, so only the caller can know that a repeat is safe.
     call = Call("DELETE", keys_path(collection), options, query_of({"prefix": prefix, "limit": page}), writes=True, repeat="never")
+    if idempotency_key is not None:
+        call = replace(call, options={**options, "idempotency_key": idempotency_key}, repeat="anywhere")
     return sum([int(body["deleted"]) async for body in pages(regions, call, "start", Limits.of(options))])
 
 

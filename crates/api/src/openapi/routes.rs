@@ -344,6 +344,7 @@ const OTHERS: &[Route] = &[
             "AtollSession",
             "AtollWriteConcern",
             "AtollTimeout",
+            "IdempotencyKey",
             "Traceparent",
         ],
         answers: &[ok(

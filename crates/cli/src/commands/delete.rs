@@ -34,6 +34,7 @@ impl DeleteCommand {
         };
         let allowed = WriteOptions {
             timeout: options.timeout,
+            idempotency_key: options.idempotency_key.clone(),
             ..WriteOptions::default()
         };
         if options != allowed {
@@ -47,7 +48,8 @@ impl DeleteCommand {
                 "{} deleted",
                 wording::counted(all.deleted as u64, "key", "keys")
             );
-            let page = client.delete_keys(&self.collection, prefix, all.next.as_deref());
+            let page =
+                client.delete_keys_with(&self.collection, prefix, all.next.as_deref(), &options);
             let page = page
                 .await
                 .map_err(|error| Failure::from(error).more_help(so_far))?;

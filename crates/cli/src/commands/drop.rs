@@ -1,5 +1,6 @@
 //! `atoll drop`: removes a collection with all its keys, in all regions.
 
+use atoll_client::WriteOptions;
 use clap::Args;
 
 use super::conditions;
@@ -16,6 +17,9 @@ pub(crate) struct DropCommand {
     /// Confirm the deletion. The keys can then only be recovered from a backup
     #[arg(long)]
     yes: bool,
+    /// Idempotency key: a drop that is retried with the same key is applied only once
+    #[arg(long, value_name = "KEY")]
+    idempotency_key: Option<String>,
 }
 
 impl DropCommand {
@@ -28,7 +32,11 @@ impl DropCommand {
             return Err(Failure::usage(what).help("add --yes to confirm"));
         }
         let client = target.client().await?;
-        let dropped = client.drop_collection(&self.collection, self.keep_declared);
+        let options = WriteOptions {
+            idempotency_key: self.idempotency_key,
+            ..WriteOptions::default()
+        };
+        let dropped = client.drop_collection_with(&self.collection, self.keep_declared, &options);
         conditions::show_receipt(target, &dropped.await?)
     }
 }

@@ -9,6 +9,7 @@ use crate::piece;
 use crate::provenance::Keeps;
 use crate::slot::{Slot, Version};
 use crate::state::SlotName;
+use crate::text;
 use crate::version_vector::VersionVector;
 
 pub(super) fn retractions<S: TwinState>(
@@ -17,12 +18,7 @@ pub(super) fn retractions<S: TwinState>(
     slot: &Slot,
 ) -> Result<Vec<SlotWrite>, S::Error> {
     let mut writes = Vec::new();
-    // Compaction removes single-writer records without replacing their content.
-    for version in slot
-        .siblings
-        .iter()
-        .filter(|v| !piece::is_piece(&v.content))
-    {
+    for version in &slot.siblings {
         let twins = state.twins(version.dot)?;
         if twins.is_empty() {
             continue;
@@ -59,6 +55,18 @@ struct Survivor<'a, S> {
 
 impl<S: TwinState> Survivor<'_, S> {
     fn verdict(&self) -> Result<Option<Retracted>, S::Error> {
+        // Twins write different single-writer records, and compaction removes those without replacing their content.
+        if piece::is_piece(&self.version.content) {
+            let deleted = text::deleted_updates(self.state, self.at)?;
+            let is_deleted = |twin: &Twin| {
+                deleted.covers(twin.dot) && !self.state.may_be_dropped(&self.at.collection, twin)
+            };
+            return Ok(self
+                .twins
+                .iter()
+                .any(is_deleted)
+                .then_some(Retracted::Replaced));
+        }
         let mut has_successor = false;
         for other in &self.slot.siblings {
             if let Some(context) = self.context_of_successor(other)? {

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use atoll_api::http::Restored;
-use atoll_core::idempotency::{IdempotencyKey, request_hash};
+use atoll_core::idempotency::{Derived, IdempotencyKey, request_hash};
 use atoll_core::intent::{Action, Intent, PARTS_MAX, Refusal, Rejection};
-use atoll_core::{CollectionName, Key};
+use atoll_core::{CollectionName, DataType, Key, Level};
 
 use super::reverting::Change;
 use crate::{Data, DataError, Write};
@@ -22,6 +22,8 @@ const WAITING_BYTES_MAX: usize = 64 << 20;
 const TOGETHER_BYTES_MAX: usize = 8 << 20;
 /// What a key costs beside its values.
 const KEY_BYTES: usize = 256;
+/// Restores of one key that get an idempotency key, while the earlier keys are remembered.
+const GENERATIONS_MAX: usize = 16;
 const PASSES_MAX: usize = 32;
 /// Writes of one key each that are on their way at once.
 const AT_ONCE: usize = 64;
@@ -206,18 +208,41 @@ async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
     }
 }
 
-/// A key may have been restored, and have come back to the same state since: a repeat is sent again, on its condition alone.
+/// Uses the first idempotency key that no earlier restore has used. The write's condition prevents a repeat.
 async fn send_once(data: Data, write: KeyWrite) -> Result<(KeyWrite, Sent), Failure> {
-    let condition = write.intents.first().map(|intent| intent.precondition);
-    let place = format!("{} {:?} {condition:?}", write.collection, write.key);
-    let hash = request_hash([place.as_bytes()].into_iter().chain(write.texts()));
-    let mut named = Write::of(write.intents.clone());
-    named.request.idempotency = IdempotencyKey::new(format!("restore-{hash:x}").into()).ok();
-    let sent = match send(&data, named).await? {
-        Sent::Repeated | Sent::Refused(Rejection::IdempotencyKeyReused(_)) => {
-            send(&data, Write::of(write.intents.clone())).await?
+    for key in idempotency_keys(&data, &write) {
+        let mut named = Write::of(write.intents.clone());
+        named.request.idempotency = IdempotencyKey::new(key.into()).ok();
+        if data.node().catalog().level >= Level::RETRIES {
+            named.request.derived = Some(Box::<Derived>::default());
         }
-        sent => sent,
-    };
+        match send(&data, named).await? {
+            Sent::Repeated | Sent::Refused(Rejection::IdempotencyKeyReused(_)) => {}
+            sent => return Ok((write, sent)),
+        }
+    }
+    let sent = send(&data, Write::of(write.intents.clone())).await?;
     Ok((write, sent))
+}
+
+/// From level 10 on, these do not depend on the key's current state, which differs between partitioned regions.
+fn idempotency_keys(data: &Data, write: &KeyWrite) -> Vec<String> {
+    let catalog = data.node().catalog();
+    let place = format!("{} {:?}", write.collection, write.key);
+    if catalog.level < Level::RETRIES {
+        let condition = write.intents.first().map(|intent| intent.precondition);
+        let place = format!("{place} {condition:?}");
+        let hash = request_hash([place.as_bytes()].into_iter().chain(write.texts()));
+        return vec![format!("restore-{hash:x}")];
+    }
+    // Restores of a Counter to different times must not add up either. Those of a Map may write different fields.
+    let is_map = catalog.is_of(&write.collection, DataType::Map);
+    let hash = request_hash(
+        [place.as_bytes()]
+            .into_iter()
+            .chain(write.texts().filter(|_| is_map)),
+    );
+    (0..GENERATIONS_MAX)
+        .map(|generation| format!("restore-{hash:x}-{generation}"))
+        .collect()
 }

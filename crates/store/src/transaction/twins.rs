@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Retraction, Twin, TwinState};
 use atoll_core::state::{ReadState, SlotName, WriteState};
+use atoll_core::text::Notice;
 use atoll_core::{CollectionName, Dot, Entry, Operation, SlotWrite, VersionVector, apply};
 
 use super::Transaction;
@@ -31,12 +32,15 @@ impl Transaction<'_> {
             if has_seen_all || self.is_void(entry, operation) {
                 continue;
             }
+            let deletes_text = matches!(Notice::of(operation), Some(Notice::Delete));
             for write in &operation.writes {
                 let at = operation.slot(write.path());
-                if matches!(
-                    write,
-                    SlotWrite::Sweep { .. } | SlotWrite::Assign { clear: true, .. }
-                ) {
+                if deletes_text
+                    || matches!(
+                        write,
+                        SlotWrite::Sweep { .. } | SlotWrite::Assign { clear: true, .. }
+                    )
+                {
                     let below = self.below(&at)?.into_iter();
                     self.twins
                         .unchecked
