@@ -35,6 +35,7 @@ mod regions;
 mod rejected;
 mod remote;
 mod repair;
+mod retries;
 mod revisions;
 mod rules;
 mod shown;
