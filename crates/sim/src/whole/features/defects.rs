@@ -9,6 +9,9 @@ use super::collection::{Change, Collection, Kind, Placement};
 use super::faults::Fault;
 
 pub(super) const FIXED: &[Defect] = &[
+    Defect::RetryThenDelete,
+    Defect::RetryAcrossDrop,
+    Defect::RetriedStockReset,
     Defect::RetriedDrop,
     Defect::MajorityDrop,
     Defect::OutdatedRules,
