@@ -233,6 +233,18 @@ mod features {
     }
 
     #[test]
+    fn a_request_that_is_retried_in_another_region_is_one_write() {
+        for (defect, seed) in [
+            ("retry-then-delete", 4),
+            ("retry-across-drop", 3),
+            ("retried-stock-reset", 3),
+        ] {
+            let played = play(seed, &["--scenario", "features", "--defect", defect]);
+            assert_eq!(played.violation, None, "{defect}");
+        }
+    }
+
+    #[test]
     fn a_retried_drop_keeps_later_writes() {
         let played = play(3, &["--scenario", "features", "--defect", "retried-drop"]);
         assert_eq!(played.violation, None);

@@ -236,7 +236,10 @@ fn idempotency_keys(data: &Data, write: &KeyWrite) -> Vec<String> {
         return vec![format!("restore-{hash:x}")];
     }
     // Restores of a Counter to different times must not add up either. Those of a Map may write different fields.
-    let is_map = catalog.is_of(&write.collection, DataType::Map);
+    let is_map = catalog
+        .collections
+        .get(&write.collection)
+        .is_some_and(|spec| spec.data_type == DataType::Map);
     let hash = request_hash(
         [place.as_bytes()]
             .into_iter()
