@@ -72,6 +72,20 @@ groups:
         annotations:
           summary: '{{ $value }} values violate a unique or foreign key constraint of collection {{ $labels.collection }}'
           runbook: 'atoll doctor explain AtollConstraintBroken'
+      - alert: AtollStockNegative
+        expr: 'max by (namespace, atoll_store, collection) (atoll_stock_keys{state="negative"}) > 0'
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} keys of collection {{ $labels.collection }} are below their minimum'
+          runbook: 'atoll doctor explain AtollStockNegative'
+      - alert: AtollStockStranded
+        expr: 'max by (namespace, atoll_store, collection) (atoll_stock_keys{state="stranded"}) > 0'
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} keys of collection {{ $labels.collection }} have stock that cannot be sold while a region is unreachable'
+          runbook: 'atoll doctor explain AtollStockStranded'
       - alert: AtollRulesPending
         expr: 'max by (namespace, atoll_store, atoll_region, collection) (atoll_rules_pending) == 1'
         for: 10m
