@@ -48,6 +48,9 @@ use arguments::Arguments;
 use failure::Failure;
 use kubectl::KubectlArguments;
 
+/// Luau allows 200 nested native calls, which take up to 2.5 MB in an unoptimised build. Rust's default is 2 MiB.
+const THREAD_STACK_BYTES: usize = 8 << 20;
+
 fn main() -> ExitCode {
     failure::init();
     if std::env::args()
@@ -67,6 +70,7 @@ fn main() -> ExitCode {
 fn run(threads: Option<usize>, work: impl Future<Output = Result<(), Failure>>) -> ExitCode {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     runtime.enable_all().thread_name("atoll");
+    runtime.thread_stack_size(THREAD_STACK_BYTES);
     if let Some(threads) = threads {
         runtime.worker_threads(threads);
     }
