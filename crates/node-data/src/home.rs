@@ -315,7 +315,7 @@ fn away(home: &RegionName) -> DataError {
 }
 
 /// Whether a home has written nothing for a reason that is its own, and not the request's.
-fn is_not_ready(error: &DataError) -> bool {
+pub(super) fn is_not_ready(error: &DataError) -> bool {
     use Rejection::{Joining, Leaving, Retired, RolledBack, UnknownCollection};
     use WriteError::{Behind, ClockSkew, DiskFull, Draining, NoLeader, ReadOnly, Rejected};
     matches!(

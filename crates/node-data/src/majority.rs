@@ -6,6 +6,7 @@ use atoll_api::http::WriteConcern;
 use atoll_core::intent::{Action, Intent, Parsed, Refusal, Rejection};
 use atoll_core::{CollectionName, RegionName};
 
+use super::home::is_not_ready;
 use super::{Data, DataError, Receipt, Write, WriteError};
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(50);
@@ -113,13 +114,12 @@ impl Data {
 /// Whether a node can return this error without a working consensus.
 fn precedes_consensus(error: &DataError) -> bool {
     use Rejection::{InvalidValue, TooLarge};
-    use WriteError::{Overloaded, ReadOnly, Rejected};
+    use WriteError::{Overloaded, Rejected};
     error.refusal() == Some(Refusal::SeveralHomes)
+        || is_not_ready(error)
         || matches!(
             error,
-            DataError::Write(
-                Overloaded | ReadOnly { .. } | Rejected(InvalidValue(_) | TooLarge(_))
-            )
+            DataError::Write(Overloaded | Rejected(InvalidValue(_) | TooLarge(_)))
         )
 }
 

@@ -5,6 +5,7 @@
 //! - Probes need a cause, so a healthy store writes none.
 //! - Only liveness depends on this module. Any vote is safe.
 
+mod outage;
 mod probe;
 mod stalls;
 
@@ -16,6 +17,7 @@ use atoll_core::home::Claims;
 use atoll_core::member::Regions;
 use atoll_core::{Dot, ReplicaId};
 
+use self::outage::Outage;
 use self::probe::{Probe, ProbeResult};
 use self::stalls::Stalls;
 use crate::knowledge::Knowledge;
@@ -36,6 +38,7 @@ pub struct Detector {
     /// When reachable leaders were replaced, oldest first.
     elections: VecDeque<Duration>,
     stalls: Stalls,
+    outage: Outage,
 }
 
 /// What a region knows at one instant.
@@ -99,8 +102,7 @@ struct Evidence {
     delayed_at: Option<Duration>,
     /// Since when requests have been delayed, and none was served.
     unserved_since: Option<Duration>,
-    has_failures: bool,
-    /// Since when the leader has missed every probe's deadline, and the first of those probes.
+    /// The first of the probes that the leader has missed in a row, and when a quorum had acknowledged it.
     late: Option<(Duration, Dot)>,
     /// The first and last sign of undecided work after `decided`.
     blocked: Option<(Duration, Duration)>,
@@ -122,6 +124,7 @@ impl Detector {
             evidence: Evidence::default(),
             elections: VecDeque::new(),
             stalls: Stalls::default(),
+            outage: Outage::default(),
         }
     }
 
@@ -138,13 +141,14 @@ impl Detector {
             .observe(seen, self.evidence.probe.as_ref().map(Probe::dot));
         let has_quorum = seen.is_quorum(seen.reachable);
         let Some(term) = self.term.filter(|_| has_quorum) else {
-            self.evidence = Evidence::default();
+            (self.evidence, self.outage) = (Evidence::default(), Outage::default());
             return Action::Continue(Failover::IfUnreachable);
         };
         self.collect(seen, term.leader);
         let margin = self.slow_after()..=self.failover_after * 2;
+        let has_stopped = self.has_stopped(seen, term.leader);
         if let Some(probe) = &mut self.evidence.probe {
-            if let Some(result) = probe.poll(seen, term.leader, &margin) {
+            if let Some(result) = probe.poll(seen, term.leader, &margin, has_stopped) {
                 self.record(seen.now, term.leader, &result);
                 if let Some(successor) = self.judge(seen, term.leader, &result) {
                     return Action::Continue(Failover::To(successor));
@@ -171,7 +175,8 @@ impl Detector {
         let limit = self.failover_after.max(REPORT_AFTER_MIN);
         Health {
             stalled: self.stalls.overdue(now, limit),
-            requests_fail: self.evidence.has_failures && self.evidence.unserved_for() >= limit,
+            // An outage counts against a new leader as soon as a request is delayed in its term.
+            requests_fail: self.evidence.delayed_at.is_some() && self.outage.has_lasted(limit),
         }
     }
 
@@ -204,16 +209,16 @@ impl Detector {
             failed,
             rejected,
         } = seen.requests;
+        self.outage.observe(seen.requests, now, memory);
         evidence.delayed_at = match delayed || failed || rejected {
             true => Some(now),
             false => evidence.delayed_at.filter(|at| now < *at + memory),
         };
         let is_delayed = evidence.delayed_at.is_some();
         if served || !is_delayed {
-            (evidence.unserved_since, evidence.has_failures) = (None, false);
+            evidence.unserved_since = None;
         } else if delayed || failed {
             evidence.unserved_since.get_or_insert(now);
-            evidence.has_failures |= failed;
         }
         evidence.late = evidence.late.filter(|_| is_delayed);
 
@@ -257,8 +262,20 @@ impl Detector {
         seen.has_lasted(self.evidence.vacant_since, grace)
     }
 
+    /// Since when a quorum has had a missed probe that the leader still lacks.
+    fn unresponsive_since(&self, seen: &Observation<'_>, leader: ReplicaId) -> Option<Duration> {
+        let (since, first) = self.evidence.late?;
+        (!seen.has(leader, first)).then_some(since)
+    }
+
+    /// The backoff protects a slow leader, but not one that has stopped.
+    fn has_stopped(&self, seen: &Observation<'_>, leader: ReplicaId) -> bool {
+        let limit = (self.failover_after * self.backoff()).min(self.failover_after * 3 / 2);
+        seen.has_lasted(self.unresponsive_since(seen, leader), limit)
+    }
+
     fn record(&mut self, now: Duration, leader: ReplicaId, result: &ProbeResult) {
-        let first_miss = (now.saturating_sub(self.slow_after()), result.dot);
+        let first_miss = (result.quorum_at, result.dot);
         let evidence = &mut self.evidence;
         (evidence.probe, evidence.probe_ended) = (None, Some(now));
         evidence.vacancy_probes = evidence.vacancy_probes.saturating_add(1);
@@ -281,18 +298,16 @@ impl Detector {
         // Otherwise the leader's decisions may be on their way here.
         let is_up_to_date = leader != seen.me() && seen.knowledge.has_safely(leader, result.dot);
 
+        let has_missed = (is_quorum_fast && evidence.late.is_some())
+            || self.unresponsive_since(seen, leader).is_some();
         // A leader that only appears unreachable, while links are rerouted, still acknowledges or is heard by others.
         let is_vacant = self.is_vacant(seen, leader)
             && (seen.reachable.contains(&leader)
-                || (is_quorum_fast && evidence.late.is_some() && !seen.is_heard(leader))
+                || (has_missed && !seen.is_heard(leader))
                 || seen.has_lasted(evidence.vacant_since, self.failover_after));
-        // The backoff protects a slow leader, but not one that has stopped.
+        // One missed probe is never enough, however long it took.
         let is_late = evidence.late.is_some_and(|(since, first)| {
-            let limit = match seen.has(leader, first) {
-                true => patience,
-                false => patience.min(self.failover_after * 3 / 2),
-            };
-            seen.now >= since + limit
+            first != result.dot && (seen.now >= since + patience || self.has_stopped(seen, leader))
         });
         // An election and a round take about four round trips.
         let limit = patience.max(result.quorum_after * 8);

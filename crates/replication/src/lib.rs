@@ -25,6 +25,7 @@
 mod asks;
 mod backlog;
 pub mod backoff;
+pub mod bypass;
 pub mod clock;
 pub mod clock_jump;
 mod codec;

@@ -362,6 +362,7 @@ impl Inbound {
             meter.offset_ms = offset;
             meter.rtt = open.clock.rtt();
             if let Some(rtt) = open.clock.rtt_last() {
+                self.pulls.direct.record_round_trip(from, rtt);
                 self.node.metrics.rtt(&self.node.board.name(from), rtt);
             }
         }

@@ -15,6 +15,7 @@ use atoll_replication::hearing::Row;
 use atoll_replication::message::Carries;
 use atoll_replication::report::Connection;
 
+use super::bypass::DirectLinks;
 use super::declared::Declared;
 use super::dial::{Dial, Event};
 use crate::node::LocalRegion;
@@ -24,6 +25,7 @@ pub(crate) struct Pulls {
     node: Arc<LocalRegion>,
     events: mpsc::Sender<Event>,
     healer: Option<Healer>,
+    pub(super) direct: DirectLinks,
     running: BTreeMap<RegionName, Running>,
 }
 
@@ -47,6 +49,7 @@ impl Pulls {
             node,
             events,
             healer: None,
+            direct: DirectLinks::default(),
             running: BTreeMap::new(),
         }
     }
@@ -76,6 +79,7 @@ impl Pulls {
     /// Ends all links: this node does not lead its region.
     pub(crate) fn end_all(&mut self) -> Vec<RegionName> {
         self.healer = None;
+        self.direct = DirectLinks::default();
         self.node.board.show_topology(None);
         let ended: Vec<RegionName> = self.running.keys().cloned().collect();
         ended.iter().for_each(|from| self.end(from));
@@ -179,7 +183,9 @@ impl Pulls {
         });
         healer.declare(topology);
         let rows = self.node.peers.knowledge().hearing();
-        let wanted = healer.decide(&rows, now.elapsed);
+        let mut wanted = healer.decide(&rows, now.elapsed);
+        self.direct
+            .add_to(&mut wanted, &self.node, healer.topology().regions());
         if let Some(mut row) = healer.beat(&rows, now) {
             row.offer = Some(self.node.group.offer());
             self.node

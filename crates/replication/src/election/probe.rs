@@ -8,11 +8,16 @@ use atoll_core::{Dot, ReplicaId};
 
 use super::Observation;
 
+/// The grace of a leader that lacks the probe is not shortened below this.
+const SHORTENED_GRACE_MIN: Duration = Duration::from_secs(5);
+
 #[derive(Debug)]
 pub(super) struct Probe {
     dot: Dot,
     began: Duration,
     polled: Duration,
+    /// The probe is not cut short before this time.
+    settles_at: Duration,
     quorum_after: Option<Duration>,
     /// The leader's last entry when it acknowledged the probe.
     leader_entry: Option<Dot>,
@@ -21,6 +26,7 @@ pub(super) struct Probe {
 pub(super) struct ProbeResult {
     pub(super) dot: Dot,
     pub(super) quorum_after: Duration,
+    pub(super) quorum_at: Duration,
     /// The regions that met the deadline. They include a quorum.
     pub(super) responsive: BTreeSet<ReplicaId>,
 }
@@ -31,6 +37,7 @@ impl Probe {
             dot,
             began,
             polled: began,
+            settles_at: began,
             quorum_after: None,
             leader_entry: None,
         }
@@ -41,15 +48,18 @@ impl Probe {
     }
 
     /// After a quorum has acknowledged, the others get twice as long again, within the bounds of `margin`.
+    /// If earlier probes show that the leader `has_stopped`, the quorum alone ends the probe.
     pub(super) fn poll(
         &mut self,
         seen: &Observation<'_>,
         leader: ReplicaId,
         margin: &RangeInclusive<Duration>,
+        has_stopped: bool,
     ) -> Option<ProbeResult> {
         // If this process was paused, acknowledgements may still be in its sockets.
         if seen.now > self.polled + *margin.start() {
             self.quorum_after = None;
+            self.settles_at = seen.now + *margin.start();
         }
         self.polled = seen.now;
         let has_acknowledged =
@@ -69,16 +79,22 @@ impl Probe {
         }
         let elapsed = seen.now.saturating_sub(self.began);
         let quorum_after = *self.quorum_after.get_or_insert(elapsed);
-        let grace = (quorum_after * 2).min(*margin.end());
+        let mut grace = (quorum_after * 2).min(*margin.end());
+        // Half of the upper bound is for the probe to reach the leader, and half for the leader's entries to reach a quorum.
+        if !seen.has(leader, self.dot) {
+            grace = grace.min((*margin.end() / 2).max(SHORTENED_GRACE_MIN));
+        }
         let has_ended = match is_complete {
             true => {
                 responsive.contains(&leader) || elapsed >= quorum_after + grace.min(*margin.start())
             }
             false => elapsed >= quorum_after + grace.max(*margin.start()),
         };
-        has_ended.then_some(ProbeResult {
+        let is_cut_short = has_stopped && seen.now >= self.settles_at;
+        (has_ended || is_cut_short).then_some(ProbeResult {
             dot: self.dot,
             quorum_after,
+            quorum_at: self.began + quorum_after,
             responsive,
         })
     }

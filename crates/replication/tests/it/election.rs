@@ -95,7 +95,11 @@ impl Store {
 
     /// Runs for a multiple of `failoverAfter`.
     fn run(&mut self, periods: u32) {
-        let end = self.now + FAILOVER_AFTER * periods;
+        self.run_for(FAILOVER_AFTER * periods);
+    }
+
+    fn run_for(&mut self, length: Duration) {
+        let end = self.now + length;
         while self.now < end {
             self.now += TICK;
             for place in 0..3 {
@@ -338,4 +342,54 @@ fn failing_requests_are_reported_until_one_is_served() {
     store.run(1);
     assert!(!store.regions[1].detector.health(store.now).requests_fail);
     assert_eq!(store.decided(1), (1, 0));
+}
+
+#[test]
+fn failing_requests_stay_reported_across_elections() {
+    let mut store = Store::new(0);
+    store.regions[1].requests.failed = true;
+    store.run(2);
+    store.regions[0].accepts_writes = false;
+    for _ in 0..200 {
+        store.run_for(TICK);
+        assert!(store.regions[1].detector.health(store.now).requests_fail);
+    }
+    assert_eq!(store.decided(1).0, 2);
+    store.regions[1].requests.failed = false;
+    store.run(3);
+    assert!(!store.regions[1].detector.health(store.now).requests_fail);
+}
+
+#[test]
+fn a_slow_quorum_adds_little_to_the_detection_of_a_stopped_leader() {
+    for millis in (600..=2_400).step_by(200) {
+        for is_partitioned in [false, true] {
+            let (mut store, delay) = (Store::new(0), Duration::from_millis(millis));
+            store.slow_down(1, delay);
+            store.slow_down(0, NEVER);
+            store.regions[0].is_old = true;
+            store.delay_requests(&[1]);
+            store.run(1);
+            if is_partitioned {
+                store.reachable.remove(&IDS[0]);
+                store.run_for(delay + Duration::from_secs(1));
+            } else {
+                store.run_for(delay * 2 + TICK * 2);
+            }
+            let term = store.regions[1].agreement.term().unwrap();
+            assert_eq!(term.number, 2, "{delay:?}, partitioned: {is_partitioned}");
+        }
+    }
+}
+
+#[test]
+fn one_long_stall_of_an_overloaded_leader_causes_no_election() {
+    let mut store = Store::new(0);
+    store.slow_down(1, Duration::from_secs(3));
+    store.slow_down(0, NEVER);
+    store.delay_requests(&[1]);
+    store.run(2);
+    store.slow_down(0, Duration::from_secs(3));
+    store.run(10);
+    assert_eq!(store.regions[1].agreement.term().unwrap().number, 1);
 }

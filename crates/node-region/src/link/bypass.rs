@@ -1,0 +1,95 @@
+//! Measures a region's relays for [`Bypass`], and adds the direct links that it asks for.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use atoll_core::{RegionName, VersionVector};
+use atoll_replication::bypass::{Bypass, RelayProgress};
+use atoll_replication::healing::{Pull, Role};
+use atoll_replication::message::Carries;
+
+use crate::node::LocalRegion;
+
+#[derive(Default)]
+pub(super) struct DirectLinks {
+    bypass: Option<Bypass>,
+    round_trips: BTreeMap<RegionName, Duration>,
+}
+
+impl DirectLinks {
+    pub(super) fn record_round_trip(&mut self, from: &RegionName, round_trip: Duration) {
+        self.round_trips.insert(from.clone(), round_trip);
+    }
+
+    /// While the relays among `pulls` are behind, adds a link from each reachable one of `regions` that has none.
+    pub(super) fn add_to(
+        &mut self,
+        pulls: &mut Vec<Pull>,
+        node: &LocalRegion,
+        regions: &[RegionName],
+    ) {
+        let is_relay =
+            |pull: &&Pull| pull.carries == Carries::Everything && pull.silent_since.is_none();
+        let relays = Vec::from_iter(pulls.iter().filter(is_relay).map(|pull| pull.from.clone()));
+        let progress = self.progress(node, regions, &relays);
+        let failover_after = node.config.failover_after.as_duration();
+        let bypass = self
+            .bypass
+            .get_or_insert_with(|| Bypass::new(failover_after));
+        let Some(since) = bypass.observe(progress.as_ref(), node.clock.elapsed()) else {
+            return;
+        };
+        let me = &node.identity.region;
+        let down = Vec::from_iter(relays.into_iter().map(|relay| (relay, me.clone())));
+        for member in node.catalog().regions.present() {
+            let from = &member.region;
+            let is_missing = from != me && pulls.iter().all(|pull| pull.from != *from);
+            if is_missing && regions.contains(from) && !node.is_away(from) {
+                pulls.push(Pull {
+                    from: from.clone(),
+                    carries: Carries::OwnEntries,
+                    role: Role::StandsIn {
+                        down: down.clone(),
+                        since,
+                    },
+                    is_quiet: false,
+                    silent_since: None,
+                });
+            }
+        }
+    }
+
+    fn progress(
+        &self,
+        node: &LocalRegion,
+        regions: &[RegionName],
+        relays: &[RegionName],
+    ) -> Option<RelayProgress> {
+        let round_trips = relays
+            .iter()
+            .filter_map(|relay| self.round_trips.get(relay));
+        let mut progress = RelayProgress {
+            written: VersionVector::new(),
+            relayed: VersionVector::new(),
+            round_trip: *round_trips.min()?,
+            regions: regions.len().try_into().ok()?,
+        };
+        for member in node.catalog().regions.present() {
+            // `is_away` locks the knowledge too.
+            let is_reachable = regions.contains(&member.region) && !node.is_away(&member.region);
+            let knowledge = node.peers.knowledge();
+            let Some(vector) = knowledge.durable(member.replica) else {
+                continue;
+            };
+            if relays.contains(&member.region) {
+                progress.relayed.merge(vector);
+            } else if is_reachable {
+                let own = vector
+                    .iter()
+                    .filter(|(origin, _)| *origin == member.replica);
+                progress.written.merge(&own.collect());
+            }
+        }
+        Some(progress)
+    }
+}
