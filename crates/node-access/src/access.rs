@@ -4,8 +4,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 
 use atoll_api::access::{AccessStatus, Administration, AnonymousUse};
-use atoll_core::CollectionName;
 use atoll_core::permission::{Rights, Verb};
+use atoll_core::{CollectionName, ReplicaId};
 use atoll_node_host::clock::Clock;
 use atoll_node_host::surroundings::Work;
 
@@ -70,7 +70,7 @@ impl Access {
         self.revision.fetch_add(1, Ordering::AcqRel);
         let is_closed = lock(&self.closed_start)
             .as_mut()
-            .is_some_and(|start| !start.observe(&book.opened_at_ms(), self.clock.wall_ms()))
+            .is_some_and(|start| !start.observe(&book.opened_after()))
             || book.is_closed();
         self.is_used
             .store(is_closed || !book.is_empty(), Ordering::Release);
@@ -79,7 +79,7 @@ impl Access {
 
     /// Applies the configuration's `access.closed`.
     pub fn configure(&self, closed: bool) {
-        *lock(&self.closed_start) = closed.then(|| ClosedStart::new(self.clock.wall_ms()));
+        *lock(&self.closed_start) = closed.then(ClosedStart::default);
         if closed {
             // The stored settings have not been read yet.
             self.is_used.store(true, Ordering::Release);
@@ -91,6 +91,20 @@ impl Access {
 
     pub fn is_configured_closed(&self) -> bool {
         lock(&self.closed_start).is_some()
+    }
+
+    /// Whether `access.closed` makes this node ignore every request of this region to disable authentication.
+    pub fn lacks_baseline(&self, replica: ReplicaId) -> bool {
+        lock(&self.closed_start)
+            .as_ref()
+            .is_some_and(|start| start.lacks_baseline(replica))
+    }
+
+    /// `sequence` must cover all that the region had committed when this node started. Takes effect with the next revision.
+    pub fn set_baseline(&self, replica: ReplicaId, sequence: u64) {
+        if let Some(start) = lock(&self.closed_start).as_mut() {
+            start.set_baseline(replica, sequence);
+        }
     }
 
     /// The state that this node enforces.

@@ -15,8 +15,8 @@ use atoll_api::manifest::Moment;
 
 use crate::jwt::{self, Jwk};
 use crate::records::{
-    ISSUERS, IssuerRecord, KEYS, KeysRecord, PASSWORDS, PasswordRecord, SETTINGS, Settings, TOKENS,
-    TokenRecord, USERS, UserRecord, token_key,
+    ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord, SETTINGS,
+    Settings, TOKENS, TokenRecord, USERS, UserRecord, token_key,
 };
 
 /// The values of a key's versions; a delete has none.
@@ -120,10 +120,10 @@ impl Book {
         self.is_closed
     }
 
-    /// The times at which the current versions of the settings disabled authentication.
-    pub(crate) fn opened_at_ms(&self) -> Vec<u64> {
+    /// The positions after which the current versions of the settings disabled authentication.
+    pub(crate) fn opened_after(&self) -> Vec<LogPosition> {
         let versions = self.versions::<Settings>(SETTINGS).into_iter().flatten();
-        versions.filter_map(|one| one.opened_at_ms).collect()
+        versions.filter_map(|one| one.opened_after).collect()
     }
 
     pub(crate) fn is_empty(&self) -> bool {

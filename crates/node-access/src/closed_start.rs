@@ -1,58 +1,75 @@
 //! Decides when a node that started with `access.closed` may disable authentication.
 //!
-//! Only a request from this node's lifetime counts. An older setting may come from an archive, an old volume or replayed history.
-//! If a wrong clock leaves the order in doubt, the node keeps requiring authentication.
+//! Only a request from this node's lifetime counts. An older setting may come from an archive, an old volume or replicated history.
+//! No clock is involved: after its start, the node learns where each region's log ends (the baseline), and obeys only later requests.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-/// How far the clock of the node that accepted the request may be ahead of this node's clock.
-const SKEW_MS_MAX: u64 = 5000;
+use atoll_core::ReplicaId;
 
+use crate::records::LogPosition;
+
+#[derive(Default)]
 pub(crate) struct ClosedStart {
-    started_ms: u64,
-    /// Request times that stay ignored, even when this node's clock reaches them. `None` until the stored settings are read.
-    ignored_ms: Option<BTreeSet<u64>>,
+    baselines: BTreeMap<ReplicaId, u64>,
+    /// The ignored requests that have been logged.
+    logged: Vec<LogPosition>,
 }
 
 impl ClosedStart {
-    pub(crate) fn new(started_ms: u64) -> Self {
-        Self {
-            started_ms,
-            ignored_ms: None,
-        }
+    pub(crate) fn lacks_baseline(&self, replica: ReplicaId) -> bool {
+        !self.baselines.contains_key(&replica)
     }
 
-    /// Whether the node is open, given the times at which the current versions of the settings disabled authentication.
-    /// The first call receives the settings that the node started with.
-    pub(crate) fn observe(&mut self, opened_ms: &[u64], now_ms: u64) -> bool {
-        let ignored = self
-            .ignored_ms
-            .get_or_insert_with(|| opened_ms.iter().copied().collect());
-        let lifetime = self.started_ms..=now_ms.saturating_add(SKEW_MS_MAX);
-        ignored.extend(opened_ms.iter().filter(|time| !lifetime.contains(*time)));
-        opened_ms.iter().any(|time| !ignored.contains(time))
+    /// The first baseline stays, so that a request that has opened the node remains valid.
+    pub(crate) fn set_baseline(&mut self, replica: ReplicaId, sequence: u64) {
+        self.baselines.entry(replica).or_insert(sequence);
+    }
+
+    /// Whether the node is open, given the positions after which the current versions of the settings disabled authentication.
+    pub(crate) fn observe(&mut self, requests: &[LogPosition]) -> bool {
+        let is_open = requests.iter().any(|request| {
+            let baseline = self.baselines.get(&ReplicaId(request.replica));
+            baseline.is_some_and(|baseline| request.sequence >= *baseline)
+        });
+        if !is_open && requests.iter().any(|one| !self.logged.contains(one)) {
+            tracing::warn!(
+                "ignoring an `atoll access open` that may predate this node's start, because the configuration has `access.closed`; to disable authentication, run the command again or remove the setting"
+            );
+            self.logged = requests.to_vec();
+        }
+        is_open
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::ClosedStart;
+    use super::*;
 
-    #[test]
-    fn a_setting_on_the_disk_never_opens_the_node() {
-        let mut node = ClosedStart::new(1000);
-        assert!(!node.observe(&[1001], 1002));
-        assert!(!node.observe(&[1001], 9000));
-        assert!(node.observe(&[9500], 9400));
+    fn after(replica: u64, sequence: u64) -> [LogPosition; 1] {
+        [LogPosition { replica, sequence }]
     }
 
     #[test]
-    fn a_restored_setting_does_not_open_a_node_with_a_correct_or_slow_clock() {
-        let mut node = ClosedStart::new(1000);
-        assert!(!node.observe(&[], 1000));
-        assert!(!node.observe(&[999], 2000));
-        assert!(!node.observe(&[3_600_000], 2000));
-        assert!(!node.observe(&[3_600_000], 7_200_000));
-        assert!(node.observe(&[7_200_001], 7_200_002));
+    fn only_a_request_after_the_baseline_opens_the_node() {
+        let mut node = ClosedStart::default();
+        assert!(!node.observe(&after(1, 6)));
+        assert_eq!(node.logged, after(1, 6));
+        node.set_baseline(ReplicaId(1), 7);
+        assert!(!node.observe(&after(1, 6)));
+        assert!(node.observe(&after(1, 7)));
+        node.set_baseline(ReplicaId(1), 8);
+        assert!(node.observe(&after(1, 7)));
+        assert!(!node.observe(&[]));
+    }
+
+    #[test]
+    fn late_history_of_a_restored_or_partitioned_region_does_not_open_the_node() {
+        let mut node = ClosedStart::default();
+        node.set_baseline(ReplicaId(1), 7);
+        assert!(!node.observe(&after(2, 50)));
+        node.set_baseline(ReplicaId(2), 90);
+        assert!(!node.observe(&after(2, 89)));
+        assert!(node.observe(&after(2, 90)));
     }
 }

@@ -11,8 +11,8 @@ use crate::actor::{NoAccess, Proof};
 use crate::book::{self, Book, Trusted};
 use crate::jwt::{self, Jwk};
 use crate::records::{
-    Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, PASSWORDS, PasswordRecord, SETTINGS, Settings,
-    TOKENS, TokenRecord, USERS, UserRecord, digest, hex, token_key,
+    Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord,
+    SETTINGS, Settings, TOKENS, TokenRecord, USERS, UserRecord, digest, hex, token_key,
 };
 
 const DAY_MS: u64 = 86_400_000;
@@ -92,13 +92,17 @@ pub(crate) fn id_of(digest: &str) -> &str {
 }
 
 impl Book {
-    pub fn close(closed: bool, now_ms: u64) -> Vec<Edit> {
-        let opened_at_ms = (!closed).then_some(now_ms);
+    /// `sequence` is the last entry of the writing region, `replica`.
+    pub fn close(closed: bool, replica: atoll_core::ReplicaId, sequence: u64) -> Vec<Edit> {
+        let opened_after = (!closed).then_some(LogPosition {
+            replica: replica.0,
+            sequence,
+        });
         vec![Edit::put(
             SETTINGS.to_owned(),
             &Settings {
                 closed,
-                opened_at_ms,
+                opened_after,
             },
         )]
     }

@@ -44,9 +44,16 @@ pub struct Edit {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Settings {
     pub(crate) closed: bool,
-    /// The writer's wall clock, if `closed` is false. Version 0.3.0 neither writes nor reads this field.
+    /// The end of the writing region's log before this write, if `closed` is false. Version 0.3.0 neither writes nor reads this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) opened_at_ms: Option<u64>,
+    pub(crate) opened_after: Option<LogPosition>,
+}
+
+/// A position in the log of one region.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct LogPosition {
+    pub(crate) replica: u64,
+    pub(crate) sequence: u64,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -3,11 +3,13 @@
 //! | file | does |
 //! |---|---|
 //! | this one | keeps the users in memory as they are applied |
+//! | [`baselines`] | tells new requests to disable authentication from old ones |
 //! | [`checks`] | refuses reads and writes |
 //! | [`signing_in`] | verifies credentials, and makes sessions |
 //! | [`users`] | shows and changes users and issuers |
 //! | [`upkeep`] | fetches keys, and deletes tokens that have ended |
 
+mod baselines;
 mod checks;
 mod signing_in;
 mod upkeep;

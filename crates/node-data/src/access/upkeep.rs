@@ -27,6 +27,14 @@ pub(super) struct Fetch {
 
 impl Data {
     pub async fn keep_access(self) {
+        futures_util::future::join(
+            Box::pin(self.learn_baselines()),
+            Box::pin(self.maintain_access()),
+        )
+        .await;
+    }
+
+    async fn maintain_access(&self) {
         let (data, node) = (self.as_node(), self.node());
         let (mut tidied, mut cleared, mut has_warned) = (Duration::ZERO, Duration::ZERO, false);
         loop {

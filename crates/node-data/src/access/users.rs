@@ -86,8 +86,14 @@ impl Data {
             let detail = format!("closed: {why}");
             return Err(NoAccess::new(Reason::InvalidValue, detail).into());
         }
-        self.edit_users(how, |_| Ok(Book::close(closed, node.clock.wall_ms())))
-            .await
+        if !closed {
+            self.learn_own_baseline().await?;
+        }
+        let replica = node.replica();
+        self.edit_users(how, |_| {
+            Ok(Book::close(closed, replica, node.vector().get(replica)))
+        })
+        .await
     }
 
     pub async fn put_user(&self, name: &str, spec: UserSpec, how: Change) -> Changed {

@@ -127,10 +127,11 @@ async fn nodes_that_start_closed_are_opened_only_by_a_later_request() {
         let state = root.access().await.unwrap();
         assert!(state.closed && !state.closed_by_config);
 
-        root.set_closed(false, &options).await.unwrap();
+        // A node ignores the request until the node has caught up and has reached `eu`.
         for place in &site.places {
             until("the node is open", async || {
-                write(site.client_of(place)).await.is_ok()
+                root.set_closed(false, &options).await.is_ok()
+                    && write(site.client_of(place)).await.is_ok()
             })
             .await;
         }
