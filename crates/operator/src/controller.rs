@@ -361,6 +361,7 @@ pub(crate) async fn tidy(tools: Arc<Tools>, stop: CancellationToken) {
         tools.pass_over_collections_without_store().await;
         tools.pass_over_jobs_without_store().await;
         tools.pass_over_users_without_store().await;
+        tools.report_unreadable_users().await;
         tools.tidy();
     }
 }

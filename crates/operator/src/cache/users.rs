@@ -69,13 +69,7 @@ impl Caches {
 
     /// The user name in a store of this namespace, and the uid, of each unreadable StoreUser.
     pub(crate) fn unread_users(&self, store_namespace: &str) -> Vec<(String, String)> {
-        let unread = self
-            .users
-            .all()
-            .into_iter()
-            .filter(|kept| !kept.is_deleted)
-            .filter_map(|kept| kept.object.clone().err());
-        unread
+        self.unreadable_users()
             .map(|[namespace, name, uid]| {
                 if namespace == store_namespace {
                     (name, uid)
@@ -84,6 +78,13 @@ impl Caches {
                 }
             })
             .collect()
+    }
+
+    /// The namespace, name and uid of each unreadable StoreUser that is not being deleted.
+    pub(crate) fn unreadable_users(&self) -> impl Iterator<Item = [String; 3]> {
+        let all = self.users.all().into_iter();
+        all.filter(|kept| !kept.is_deleted)
+            .filter_map(|kept| kept.object.clone().err())
     }
 
     pub(crate) fn users_without_store(&self) -> Vec<Arc<StoreUser>> {

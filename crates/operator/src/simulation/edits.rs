@@ -232,7 +232,7 @@ pub(super) fn delete(world: &mut World, kind: &str, name: &str) {
     retention::record_edit(world);
 }
 
-fn set(world: &mut World, kind: &str, name: &str, spec: &Value) {
+pub(super) fn set(world: &mut World, kind: &str, name: &str, spec: &Value) {
     let type_name = match kind {
         STORES => "GeoStore",
         COLLECTIONS => "Collection",

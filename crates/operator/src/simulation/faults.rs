@@ -121,7 +121,7 @@ pub(super) fn crash(world: &mut World) {
     inject(world, &[Fault::OperatorDown], "", 6);
 }
 
-fn inject(world: &mut World, faults: &[Fault], target: &'static str, seconds_max: u64) {
+pub(super) fn inject(world: &mut World, faults: &[Fault], target: &'static str, seconds_max: u64) {
     let duration = Duration::from_secs(world.dice.between(seconds_max / 3, seconds_max));
     for &fault in faults {
         if !world.faults.has(fault, target) {

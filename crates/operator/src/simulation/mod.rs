@@ -3,7 +3,7 @@
 //!
 //! - `cluster`, `api_server`, `controllers`: Kubernetes objects, their HTTP API, and the built-in controllers
 //! - `regions`, `admin_api`: the store, and its HTTP API
-//! - `edits`, `faults`: the random inputs; `schedule`: the phases of one run
+//! - `edits`, `faults`: the random inputs; `schedule`: the phases of one run; `scripted`: runs with fixed inputs
 //! - `retention`, `revocation`, `readiness`: the invariants
 //!
 //! `ATOLL_OPERATOR_SEEDS=7` runs one seed and prints its trace. `ATOLL_OPERATOR_SEEDS=0..500` runs a range.
@@ -19,6 +19,7 @@ mod regions;
 mod retention;
 mod revocation;
 mod schedule;
+mod scripted;
 mod world;
 
 use std::collections::BTreeSet;

@@ -246,15 +246,8 @@ pub(super) fn check_binding(world: &mut World, secret: &Value) {
         return;
     }
     if let Some(old) = published.iter().rfind(|known| known.owner == owner) {
-        // A token that no reachable region accepts is replaced at once.
-        let is_in_use = readiness::established(world).into_iter().any(|region| {
-            !world.faults.has(Fault::Unreachable, &region.name)
-                && grant(region, &user, &old.token).is_some()
-        });
         let is_locked_out = |region: &&Region| {
-            is_in_use
-                && grant(region, &user, &old.token).is_some()
-                && grant(region, &user, &token).is_none()
+            grant(region, &user, &old.token).is_some() && grant(region, &user, &token).is_none()
         };
         match readiness::established(world)
             .into_iter()

@@ -22,6 +22,11 @@ const QUIET: Duration = Duration::from_secs(21);
 const SETTLES_WITHIN: Duration = Duration::from_secs(240);
 
 pub(super) fn run(seed: u64) -> Log {
+    run_script(seed, phases)
+}
+
+/// Runs the operator until `script` ends.
+pub(super) fn run_script(seed: u64, script: impl AsyncFnOnce(&Shared) -> Option<()>) -> Log {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -29,7 +34,7 @@ pub(super) fn run(seed: u64) -> Log {
         .unwrap();
     runtime.block_on(async {
         let shared = Shared::new(seed);
-        futures_util::future::select(Box::pin(phases(&shared)), Box::pin(operate(&shared))).await;
+        futures_util::future::select(Box::pin(script(&shared)), Box::pin(operate(&shared))).await;
         shared.lock().log.clone()
     })
 }
@@ -124,7 +129,10 @@ async fn remove(shared: &Shared) -> Option<()> {
     Some(())
 }
 
-async fn wait_for(shared: &Shared, obstacle: fn(&World) -> Option<String>) -> Option<()> {
+pub(super) async fn wait_for(
+    shared: &Shared,
+    obstacle: fn(&World) -> Option<String>,
+) -> Option<()> {
     let start = Instant::now();
     loop {
         advance(shared, 2).await?;

@@ -2,6 +2,8 @@
 
 use jiff::Timestamp;
 use kube::ResourceExt as _;
+use kube::api::ObjectMeta;
+use serde_json::{from_value, json};
 
 use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
 use atoll_api::manifest::{SecretRef, StoreUser, StoreUserStatus, UserFault};
@@ -41,10 +43,68 @@ pub(super) fn of_fault(fault: &UserFault) -> Explanation {
 }
 
 impl Tools {
+    /// Writes the status of StoreUsers that cannot be parsed. The cache has only their names, so no reconcile covers them.
+    pub(crate) async fn report_unreadable_users(&self) {
+        let unreadable = Vec::from_iter(self.caches.unreadable_users());
+        for [namespace, name, _] in unreadable {
+            let live = match self.applier.live::<StoreUser>(&namespace, &name).await {
+                Ok(Some(live)) => live,
+                Ok(None) => continue,
+                Err(error) => {
+                    tracing::warn!(%error, "cannot update the status of a StoreUser");
+                    continue;
+                }
+            };
+            // The object may have been corrected since it was cached.
+            let Err(error) = from_value::<StoreUser>(json!(live)) else {
+                continue;
+            };
+            let message = format!(
+                "this version of the operator cannot read the object ({error}), and leaves the user unchanged: correct the object, or upgrade the operator"
+            );
+            let before: Option<StoreUserStatus> = from_value(live.data["status"].clone()).ok();
+            let outcome = Err(because(ConditionReason::Unreadable, message));
+            self.write_user_status(
+                &live.metadata,
+                before.as_ref(),
+                before.clone().unwrap_or_default(),
+                outcome,
+            )
+            .await;
+        }
+    }
+
     pub(super) async fn write_user(
         &self,
         object: &StoreUser,
         store: Option<&Declared>,
+        outcome: Result<(), Explanation>,
+    ) {
+        let (before, name) = (object.status.as_ref(), object.name_any());
+        let has_secret = self
+            .users
+            .bindings
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner)
+            .contains_key(&object.uid().unwrap_or_default());
+        let binding = has_secret.then(|| SecretRef {
+            name: format!("{name}-{}", object.spec.store_ref.name),
+        });
+        let status = StoreUserStatus {
+            binding: binding.or_else(|| before?.binding.clone()),
+            audience: store.map(issuers::audience),
+            ..StoreUserStatus::default()
+        };
+        self.write_user_status(&object.metadata, before, status, outcome)
+            .await;
+    }
+
+    /// Writes `status` with the conditions for `outcome`.
+    async fn write_user_status(
+        &self,
+        meta: &ObjectMeta,
+        before: Option<&StoreUserStatus>,
+        mut status: StoreUserStatus,
         outcome: Result<(), Explanation>,
     ) {
         let states = match &outcome {
@@ -68,33 +128,19 @@ impl Tools {
                 .into()
             }
         };
-        let (before, (namespace, name)) = (object.status.as_ref(), report::place(object));
-        let has_secret = self
-            .users
-            .bindings
-            .lock()
-            .unwrap_or_else(std::sync::PoisonError::into_inner)
-            .contains_key(&object.uid().unwrap_or_default());
-        let binding = has_secret.then(|| SecretRef {
-            name: format!("{name}-{}", object.spec.store_ref.name),
-        });
-        let status = StoreUserStatus {
-            observed_generation: object.metadata.generation,
-            binding: binding.or_else(|| before?.binding.clone()),
-            audience: store.map(issuers::audience),
-            conditions: report::dated(
-                states,
-                before.map_or(&[], |status| &status.conditions),
-                object.metadata.generation,
-                Timestamp::now(),
-            ),
-        };
+        status.observed_generation = meta.generation;
+        status.conditions = report::dated(
+            states,
+            before.map_or(&[], |status| &status.conditions),
+            meta.generation,
+            Timestamp::now(),
+        );
         let written = Written {
             kind: "StoreUser",
             plural: "storeusers",
-            namespace: &namespace,
-            name: &name,
-            version: object.metadata.resource_version.as_deref(),
+            namespace: meta.namespace.as_deref().unwrap_or_default(),
+            name: meta.name.as_deref().unwrap_or_default(),
+            version: meta.resource_version.as_deref(),
         };
         if let Err(error) = self
             .statuses

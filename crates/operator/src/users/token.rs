@@ -107,7 +107,6 @@ impl Tools {
                 .import_token(&holder.user.name, &token, &request)
         }))
         .await;
-        let is_rotation = regions().any(accepts_published);
         let waiting = holder
             .store
             .declared
@@ -118,7 +117,8 @@ impl Tools {
                     lacks_token(region)
                         && (accepts_published(region) || since.elapsed() < REPLICATION_WAIT)
                 }
-                None => is_rotation && holder.store.observed.may_serve(name),
+                // The published token may still work there, whatever the other regions say.
+                None => published.is_some() && holder.store.observed.may_serve(name),
             });
         let waiting = Vec::from_iter(waiting.map(RegionName::as_str)).join(", ");
         match waiting.is_empty() {
