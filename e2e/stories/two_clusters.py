@@ -6,6 +6,7 @@ In the end the region of one of them leaves, and nothing is left of the store th
 import json
 
 import shop
+from story import Story
 
 PATIENCE = 1200
 ALONE = True
@@ -43,6 +44,7 @@ def both(story, other):
     shop.is_read(story, ["eu"], "from-sa", "hello from sa")
     shop.is_read(other, ["sa"], "from-eu", "hello from eu", pod="shop-sa-0")
     differs(story, other, manifest, addresses)
+    drop_from_second_cluster(story, other)
     cut_off(story, other)
     leaves(story, other, addresses)
     for at in here.values():
@@ -91,6 +93,20 @@ def differs(story, other, manifest, addresses):
     for at in (story, other):
         at.eventually("they agree again", lambda at=at: agrees(at), 120)
         at.wait("Ready", "geostore/shop", 120)
+
+
+def drop_from_second_cluster(story: Story, other: Story) -> None:
+    """The first region's cluster keeps data that the other cluster declares. The last deletion drops the data."""
+    other.apply(shop.as_json("Collection", "carts", shop.REGISTER | {"deletionPolicy": "Delete"}))
+    other.wait("Ready", "collection/carts")
+    shop.create_droppable(story, "carts")
+    other.eventually("sa has the data", lambda: shop.has_sample(other, "carts", "sa"))
+    story.kubectl("delete", "collection/carts", "--timeout=150s", timeout=160)
+    shop.wait_for_event(story, "carts", "DropSkipped", "still declare or retain")
+    story.expect("both regions keep the data", shop.has_sample(story, "carts") and shop.has_sample(other, "carts", "sa"))
+    other.kubectl("delete", "collection/carts", "--timeout=150s", timeout=160)
+    shop.wait_for_event(other, "carts", "Dropped", "in all regions")
+    story.expect("no region has the data", not shop.has_sample(story, "carts") and not shop.has_sample(other, "carts", "sa"))
 
 
 def agrees(at):

@@ -110,6 +110,13 @@ pub(crate) async fn ask(
         .as_ref()
         .map(diagnosis::unreported)
         .unwrap_or_default();
+    for region in overview.iter().flat_map(|overview| &overview.regions) {
+        if let (Ok(name), Some(status)) = (region.region.parse::<RegionName>(), &region.status)
+            && observed.said(&name).is_none()
+        {
+            observed.relayed.insert(name, said(status.clone()));
+        }
+    }
     observed.findings = overview.map(|overview| overview.findings);
 }
 

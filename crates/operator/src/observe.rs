@@ -37,6 +37,9 @@ pub struct Observed {
     /// The regions that `findings` does not cover, because their response was missing or incomplete.
     #[serde(skip)]
     pub unreported: Vec<String>,
+    /// The status of regions that the operator cannot reach, as other regions report it.
+    #[serde(skip)]
+    pub relayed: BTreeMap<RegionName, NodeReport>,
     /// Whether a node has just started.
     #[serde(skip)]
     pub has_new_node: bool,

@@ -14,7 +14,7 @@ use super::MANAGER;
 /// The access rules that this cluster declares.
 #[derive(Debug, Default)]
 pub(super) struct Desired {
-    /// Whether this cluster manages users and settings. Other clusters manage only their own tokens and their own issuer.
+    /// Whether this cluster manages users and settings. Other clusters manage their own tokens and issuer, and suspend deleted users.
     pub(super) is_manager: bool,
     /// Whether a partition may keep the managing cluster from this cluster's regions. This cluster then makes the revocations that
     /// the managing cluster can undo.
@@ -137,13 +137,10 @@ impl Desired {
                 .tokens
                 .iter()
                 .filter(|token| owner.has_kept(token) && !token.note.starts_with(&owner.notes()));
-            // The token shows that the StoreUser existed in this cluster.
+            // The token shows that the StoreUser existed in this cluster. The managing cluster may be down without any partition, so
+            // every cluster suspends. That happens only once, because the token goes too, and so the managing cluster can undo it.
             let was_deleted = !users.contains_key(name) && orphaned.clone().next().is_some();
-            if was_deleted
-                && self.may_change(true)
-                && is_managed(has)
-                && may_exceed(has, &UserSpec::default())
-            {
+            if was_deleted && is_managed(has) && may_exceed(has, &UserSpec::default()) {
                 changes.revocations.push(Change::SuspendUser(name.clone()));
             }
             changes
@@ -313,7 +310,15 @@ mod tests {
             (|desired, _| desired.closed = Some(true), "SetClosed", ""),
         ];
         let connected: &[Row] = &[
-            (delete, "RevokeToken", ""),
+            (delete, "SuspendUser RevokeToken", ""),
+            (
+                |desired, user| {
+                    delete(desired, user);
+                    user.tokens.clear();
+                },
+                "",
+                "",
+            ),
             (|desired, _| declare(desired, "1", &[]), "", ""),
         ];
         let partitioned: &[Row] = &[

@@ -57,7 +57,12 @@ impl Tools {
         changes: Vec<Change<'_>>,
     ) {
         let mut has_changed = false;
+        let mut unconfirmed = Vec::new();
         for change in changes {
+            // Without the token, a later reconcile would not know that the user is still to be suspended.
+            if matches!(&change, Change::RevokeToken { user, .. } if unconfirmed.contains(user)) {
+                continue;
+            }
             // Credentials cannot be brought back.
             if let Change::RemoveUser(user)
             | Change::SuspendUser(user)
@@ -65,6 +70,7 @@ impl Tools {
                 && let Err(failure) = self.confirm_user(declared, wanted, desired, user).await
             {
                 region.errors.push(failure.to_string());
+                unconfirmed.push(user.clone());
                 continue;
             }
             let Err(error) = send(&region.client, &change).await else {

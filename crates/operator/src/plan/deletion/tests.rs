@@ -2,9 +2,10 @@
 
 use serde_json::{Value, json};
 
+use super::clusters::{CONSENT_FROM_LEVEL, CONSENT_WAIT};
 use super::*;
 use crate::observe::Answer;
-use crate::plan::scenarios::{STORE, at_rest, declared, world};
+use crate::plan::scenarios::{STORE, at_rest, declared, declared_in, settings, world};
 
 /// The Collection `pages` is deleted with `Delete`. The regions `eu` and `us` have the collection.
 struct Case {
@@ -108,31 +109,92 @@ fn the_finalizer_stays_until_every_region_that_can_return_has_the_drop() {
 }
 
 #[test]
-fn another_cluster_waits_for_the_drop_but_never_sends_one() {
-    let in_second_cluster = |case: &mut Case| {
-        case.declared.cluster = Some("west".into());
-        case.declared.manifest.regions[0].location = parse(json!({ "cluster": "east" }));
-        case.age = FOREIGN_DROP_WAIT;
-    };
+fn any_cluster_drops_but_only_with_the_consent_of_all() {
     check(
-        in_second_cluster,
+        Case::delete_in_both_clusters,
         &[
-            (|_| {}, "skip: collections are dropped by"),
-            (|case| case.age = Duration::ZERO, "wait: "),
+            (|_| {}, "drop in us"),
+            (|case| case.consent("us", false), "consent true in us"),
             (
-                |case| case.report("us").sides = parse(json!([["eu"], ["us"]])),
-                "wait: ",
+                |case| case.objects[0].deletes_data = false,
+                "consent false in us",
             ),
-            (|case| case.silence("us"), "wait: "),
+            (
+                |case| case.consent("eu", false),
+                "skip: other clusters still",
+            ),
             (
                 |case| {
-                    case.apply_drop("eu");
-                    case.apply_drop("us");
+                    case.consent("eu", false);
+                    case.age = Duration::ZERO;
                 },
-                "done",
+                "wait: other clusters still",
+            ),
+            (
+                |case| case.report("eu").newest_level = 9,
+                "blocked: cannot tell",
+            ),
+            (
+                |case| case.silence("eu"),
+                "wait: waiting for these regions to report",
+            ),
+            (
+                |case| {
+                    let report = case.report("eu").clone();
+                    case.observed.relayed.insert("eu".parse().unwrap(), report);
+                    case.silence("eu");
+                },
+                "drop in us",
             ),
         ],
     );
+}
+
+#[test]
+fn the_drop_of_another_cluster_is_awaited_and_not_repeated() {
+    const WAITS: &str = "wait: waiting for these regions to confirm the drop: us";
+    check(
+        |case| {
+            case.delete_in_both_clusters();
+            case.apply_drop("eu");
+        },
+        &[
+            (|_| {}, WAITS),
+            (|case| case.apply_drop("us"), "done"),
+            // The other cluster has recreated the collection.
+            (
+                |case| case.consent("eu", false),
+                "skip: other clusters still",
+            ),
+            // Both clusters have dropped, and only this cluster's drop has replicated.
+            (
+                |case| {
+                    let own = Vector::from([("us".to_owned(), 3)]);
+                    case.report("eu").vector.extend(own.clone());
+                    case.report("us").vector.extend(own.clone());
+                    case.report("us").collections.clear();
+                    case.progress
+                        .requests
+                        .insert("us".parse().unwrap(), DropRequest::Committed(own));
+                },
+                WAITS,
+            ),
+        ],
+    );
+}
+
+#[test]
+fn an_existing_object_gives_no_consent() {
+    let text = STORE
+        .replace("{ name: us }", "{ name: us, location: { cluster: west } }")
+        .replace("replicas: 3", "replicas: 3, location: { cluster: east }")
+        + "---\napiVersion: atoll.dev/v1alpha1\nkind: Collection\nmetadata: { name: pages }\n\
+           spec: { storeRef: { name: shop }, type: Set, deletionPolicy: Delete }\n";
+    let mut settings = settings();
+    settings.cluster = Some("east".to_owned());
+    assert!(!clusters::shows_consent(
+        &declared_in(&text, &settings).collections[0]
+    ));
 }
 
 fn check(setup: fn(&mut Case), rows: &[Row]) {
@@ -165,6 +227,9 @@ fn check(setup: fn(&mut Case), rows: &[Row]) {
                 "drop in {}",
                 Vec::from_iter(regions.iter().map(RegionName::as_str)).join(", ")
             ),
+            DeletionStep::Consent(regions, consents) => {
+                format!("consent {consents} in {}", regions[0])
+            }
             DeletionStep::Skip(why) => format!("skip: {why}"),
             DeletionStep::Wait(why) => format!("wait: {why}"),
             DeletionStep::Blocked(why) => format!("blocked: {why}"),
@@ -182,6 +247,23 @@ impl Case {
             "spec": { "storeRef": { "name": "shop" }, "type": "Document", "deletionPolicy": "Delete" },
         }))));
         self.objects.last_mut().unwrap()
+    }
+
+    /// This cluster runs `us`, and another cluster runs the first region.
+    fn delete_in_both_clusters(&mut self) {
+        self.declared.cluster = Some("west".into());
+        self.declared.manifest.regions[0].location = parse(json!({ "cluster": "east" }));
+        self.age = CONSENT_WAIT;
+        for region in ["eu", "us"] {
+            self.report(region).newest_level = CONSENT_FROM_LEVEL;
+            self.consent(region, true);
+        }
+    }
+
+    fn consent(&mut self, region: &str, consents: bool) {
+        let policy = consents.then_some("Delete");
+        self.report(region).collections =
+            parse(json!([{ "name": "pages", "type": "Document", "deletionPolicy": policy }]));
     }
 
     fn answer(&mut self, region: &str) -> &mut Answer {
