@@ -4,7 +4,7 @@
 
 use atoll_api::http::Reason;
 use atoll_node_access::Proof;
-use atoll_node_region::status;
+use atoll_node_region::{overview, status};
 
 use super::{Data, DataError};
 
@@ -12,6 +12,11 @@ impl Data {
     /// Whether the region is joining, rejoining or waiting for a restore.
     pub fn region_lacks_data(&self) -> bool {
         self.node().published.lacks_data() || self.node().awaits_restore()
+    }
+
+    /// Whether the region may lack a collection or key only because of a join or restore.
+    pub fn region_is_incomplete(&self) -> bool {
+        self.region_lacks_data() || overview::lacks_collections(self.node())
     }
 
     /// Whether this node has yet to apply what its Raft log, or its region, had at startup.
@@ -48,6 +53,9 @@ impl Data {
         };
         match complete {
             Err(incomplete) if depends_on_state => incomplete,
+            _ if error.reason() == Reason::UnknownCollection && self.region_is_incomplete() => {
+                DataError::Recovering
+            }
             _ => error,
         }
     }

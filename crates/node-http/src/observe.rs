@@ -107,7 +107,7 @@ where
         };
         // Checked before and after the handler, because a join can start or end in between.
         let is_data = admitted.is_ok() && visit.matter() == Some(Matter::Data);
-        let lacked_data = is_data && http.data().region_lacks_data();
+        let lacked_data = is_data && http.data().region_is_incomplete();
         let answer = match admitted {
             Ok(Admitted::Yes) => Either::Left(self.answer(request, None)),
             Err(known) => Either::Left(self.answer(request, Some(known))),
@@ -125,7 +125,9 @@ where
                 Either::Left(answer) => answer.await?,
                 Either::Right(waiting) => Box::pin(signed_in(http, &mut visit, *waiting)).await?,
             };
-            if is_data && is_negative(&response) && (lacked_data || http.data().region_lacks_data())
+            if is_data
+                && is_negative(&response)
+                && (lacked_data || http.data().region_is_incomplete())
             {
                 response = Refused::from(DataError::Recovering).into_response();
             }

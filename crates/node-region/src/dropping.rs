@@ -69,9 +69,10 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     );
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
+        joining::track_collections(&inner).await;
         let (catalog, me) = (inner.catalog(), inner.replica());
         let is_joining = inner.published.lacks_data();
-        has_joined |= is_joining;
+        has_joined |= is_joining || joining::lacks_collections(&inner);
         let is_announced = catalog.regions.state(me).is_some();
         if !inner.group.leads() || inner.published.is_recovering() || !is_announced {
             continue;

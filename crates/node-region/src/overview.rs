@@ -20,6 +20,7 @@ use atoll_api::http::{
 use atoll_client::{ClientError, NodeClient};
 use atoll_core::RegionName;
 
+pub use self::joining::lacks_collections;
 use self::probe::{is_link_up, probe};
 use crate::node::LocalRegion;
 use crate::relay::{Link, Relay};
@@ -36,6 +37,7 @@ const RELAYED_WITHIN: Duration = Duration::from_millis(1_400);
 pub struct Asking {
     last: tokio::sync::Mutex<Option<(Instant, Arc<Overview>)>>,
     regions: Mutex<BTreeMap<RegionName, NodeClient>>,
+    learning: joining::Learning,
 }
 
 impl LocalRegion {

@@ -1,5 +1,6 @@
 //! A joining region learns its collections from the status of an active region, even over a slow link.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -9,10 +10,46 @@ use atoll_api::http::{Status, StatusWithChores};
 use atoll_client::NodeClient;
 use atoll_core::{MemberState, RegionName};
 
-use super::fetch;
+use super::{fetch, regions_statuses};
 use crate::node::LocalRegion;
 
 const SLOW_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// What this node has observed since it started.
+#[derive(Default)]
+pub(super) struct Learning {
+    was_joining: AtomicBool,
+    /// The region has had collections, or the other regions have reported that they have none.
+    is_complete: AtomicBool,
+}
+
+/// Whether the region has joined without learning its collections. A join does not wait for them indefinitely.
+pub fn lacks_collections(node: &LocalRegion) -> bool {
+    let learning = &node.asking.learning;
+    !learning.is_complete.load(Ordering::Relaxed)
+        && (node.config.join || learning.was_joining.load(Ordering::Relaxed))
+        && !node.config.collections.as_ref().is_some_and(Vec::is_empty)
+        && node.catalog().collections.is_empty()
+        && !active_others(node).is_empty()
+}
+
+/// Keeps [`lacks_collections`] up to date. Every node calls this periodically.
+pub(crate) async fn track_collections(node: &LocalRegion) {
+    let learning = &node.asking.learning;
+    learning
+        .was_joining
+        .fetch_or(node.is_joiner(), Ordering::Relaxed);
+    let mut is_complete = !node.catalog().collections.is_empty();
+    if lacks_collections(node) {
+        let mut statuses = Box::pin(regions_statuses(node)).await;
+        statuses.retain(is_active);
+        is_complete =
+            !statuses.is_empty() && statuses.iter().all(|(_, one)| one.collections.is_empty());
+    }
+    learning
+        .is_complete
+        .fetch_or(is_complete, Ordering::Relaxed);
+}
 
 /// The active regions that this region can learn its collections from. Empty once it has joined and has collections.
 pub(crate) fn sources(node: &LocalRegion) -> Vec<RegionName> {
@@ -22,7 +59,11 @@ pub(crate) fn sources(node: &LocalRegion) -> Vec<RegionName> {
     if !is_learning {
         return Vec::new();
     }
-    catalog
+    active_others(node)
+}
+
+fn active_others(node: &LocalRegion) -> Vec<RegionName> {
+    node.catalog()
         .regions
         .present()
         .filter(|member| {

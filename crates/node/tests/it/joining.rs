@@ -2,12 +2,16 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use atoll_api::http::{Problem, Reason};
+use atoll_core::MemberState;
+use atoll_node::{Node, NodeConfig};
+use atoll_testkit::Port;
 use axum::http::StatusCode;
 use axum::{Json, Router, routing};
+use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
-use crate::support::alone;
+use crate::support::{alone, until};
 
 /// Serves what a starting node of 0.3.0 serves, until the test ends. Returns the configuration that makes it a peer.
 async fn starting_peer() -> String {
@@ -79,5 +83,40 @@ async fn a_joining_region_requires_credentials_but_calls_no_user_unknown() {
     assert_eq!(status().send().await.unwrap().status(), 401);
     let as_ann = status().basic_auth("ann", Some("long enough"));
     assert_eq!(as_ann.send().await.unwrap().status(), 503);
+    eu.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_joined_region_without_collections_denies_none_until_another_region_responds() {
+    let (data, names) = (tempfile::tempdir().unwrap(), ["eu", "us"]);
+    let ports = names.map(|_| Port::take());
+    let start = async |own: usize| {
+        let config = json!({
+            "store": {"name": "shop", "id": "00000000000000aa"},
+            "region": names[own],
+            "join": own == 1,
+            "listen": ports[own].address,
+            "data": data.path().join(names[own]),
+            "peers": [{"region": names[1 - own], "endpoint": format!("http://{}", ports[1 - own].address)}],
+            "topology": {"type": "AllToAll", "regions": names},
+        });
+        let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
+        Box::pin(Node::start(config)).await.unwrap()
+    };
+    let url = format!("http://{}/v1/collections/pages/keys/a", ports[1].address);
+    let read = async || reqwest::get(&url).await.unwrap().status();
+    let (eu, us) = (start(0).await, start(1).await);
+    until("us has joined", async || read().await == 404).await;
+    us.stop().await;
+    eu.stop().await;
+
+    let us = start(1).await;
+    until("us is ready", async || us.node().readiness().ready).await;
+    let state = us.node().catalog().regions.state(us.node().replica());
+    assert_eq!(state, Some(MemberState::Active));
+    assert_eq!(read().await, 503);
+    let eu = start(0).await;
+    until("eu confirms the absence", async || read().await == 404).await;
+    us.stop().await;
     eu.stop().await;
 }

@@ -78,7 +78,14 @@ pub(super) async fn available(floor: &Floor, journal: &Journal) -> anyhow::Resul
     loop {
         let running = JoinSet::from_iter(pending.into_iter().map(|(probe, place)| {
             let sending = probe.send(floor.clone(), place);
-            async move { sending.await.1.err().map(|error| ((probe, place), error)) }
+            async move {
+                let error = sending.await.1.err()?;
+                // A round is reported when its slowest probe ends, which can be long after this error.
+                Some((
+                    (probe, place),
+                    format!("{error} (at +{:.1?})", started.elapsed()),
+                ))
+            }
         }));
         let (failed, errors): (Vec<_>, Vec<_>) =
             running.join_all().await.into_iter().flatten().unzip();

@@ -4,6 +4,7 @@
 
 mod configuration;
 mod refusals;
+mod relay;
 mod rotation;
 mod site;
 mod sockets;
