@@ -37,6 +37,8 @@ pub(crate) struct Stage {
     pub(crate) progress: Arc<Progress>,
     pub(crate) log: Arc<FaultLog>,
     pub(crate) started: Instant,
+    /// A rolling restart continues with no further node after this time.
+    pub(crate) ends: Instant,
 }
 
 /// The faults that happened, by kind, and a file that tells when and to whom.
@@ -141,6 +143,9 @@ impl Stage {
                 for node in &self.cluster.nodes {
                     restart(node, Duration::ZERO).await?;
                     tokio::time::sleep(BETWEEN_RESTARTS).await;
+                    if Instant::now() >= self.ends {
+                        break;
+                    }
                 }
                 Ok(())
             }

@@ -175,13 +175,14 @@ async fn torture(
             clients.spawn(FeatureClient::new(floor.clone(), workload, region, dice.draw()).run());
         }
     }
+    let [first, second, _] = options.faults.divide(options.length);
     let stage = Stage {
         cluster: Arc::clone(&floor.cluster),
         progress: Arc::clone(&floor.progress),
         log: Arc::clone(log),
         started: floor.started,
+        ends: floor.started + first,
     };
-    let [first, second, _] = options.faults.divide(options.length);
     mischief::play(
         stage,
         faults::plan(seed, shape, first, &options.faults.brief),
