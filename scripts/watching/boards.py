@@ -198,7 +198,7 @@ NODES = Board("atoll-node", "Atoll: Node", "Requests, Raft, storage and resource
         Panel("Compactions and write stalls", "Running compactions. The stopped series is 1 during a write stall.", "timeseries", "short", [(f"sum by (instance) (atoll_rocksdb_compactions{{{N}}})", "{{instance}} compactions"), (f"max by (instance) (atoll_rocksdb_writes_stopped{{{N}}})", "{{instance}} stopped")], 8),
         Panel("Disk space", "Used and free disk space.", "timeseries", "bytes", [(f"sum by (instance) (atoll_disk_used_bytes{{{N}}})", "{{instance}} used"), (f"sum by (instance) (atoll_disk_free_bytes{{{N}}})", "{{instance}} free")], 8),
         Panel("Replication log size", "Bytes retained in the replication log.", "timeseries", "bytes", [(f"max by (instance) (atoll_log_retained_bytes{{{N}}})", "{{instance}}")], 8),
-        Panel("Disk stalls", "1 while a node's disk does not complete syncs within 5 seconds.", "timeseries", "short", [(f"max by (instance) (atoll_disk_stalled{{{N}}})", "{{instance}}")], 8),
+        Panel("Disk stalls", "1 while a node's disk does not complete I/O within 5 seconds (stalled), or syncs take a second or more (slow).", "timeseries", "short", [(f"max by (instance) (atoll_disk_stalled{{{N}}})", "{{instance}} stalled"), (f"max by (instance) (atoll_disk_slow{{{N}}})", "{{instance}} slow")], 8),
         Panel("State copied", "Bytes copied from other regions during the last recovery.", "timeseries", "bytes", [(f"max by (instance) (atoll_recovery_copied_bytes{{{N}}})", "{{instance}}")], 8),
         Panel("Recovered entries", "Unreplicated entries that the region sent to other regions when it last rejoined.", "timeseries", "short", [(f"max by (instance) (atoll_recovery_returned{{{N}}})", "{{instance}}")], 8),
     ]),

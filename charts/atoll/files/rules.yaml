@@ -135,6 +135,13 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within a day at the current rate'
           runbook: 'atoll doctor explain AtollDiskFullSoon'
+      - alert: AtollDiskSlow
+        expr: 'max by (namespace, atoll_store, atoll_region, instance) (atoll_disk_slow) == 1'
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Disk syncs on {{ $labels.instance }} in region {{ $labels.atoll_region }} take a second or more'
+          runbook: 'atoll doctor explain AtollDiskSlow'
       - alert: AtollDiskStalled
         expr: 'max by (namespace, atoll_store, atoll_region, instance) (atoll_disk_stalled) == 1'
         for: 30s

@@ -115,14 +115,17 @@ impl Command {
     /// Worker threads to run on; `None` leaves it to the runtime: one a CPU, or `TOKIO_WORKER_THREADS`.
     ///
     /// A node takes half the CPUs: flushing and compacting run on threads of their own, and with fewer workers a
-    /// request's hops between tasks wake nobody.
+    /// request's hops between tasks wake nobody. One more worker is reserved to take over when the disk blocks the others.
     pub(crate) fn worker_threads(&self) -> Option<usize> {
-        let is_set = std::env::var_os("TOKIO_WORKER_THREADS").is_some();
-        if is_set || !matches!(self, Command::Node(_)) {
+        if !matches!(self, Command::Node(_)) {
             return None;
         }
         let cpus = std::thread::available_parallelism().map_or(1, usize::from);
-        Some((cpus / 2).max(1))
+        let configured = std::env::var("TOKIO_WORKER_THREADS").ok();
+        let workers = configured
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(cpus / 2);
+        Some(workers.max(1) + 1)
     }
 
     /// Logs go to standard error; `ATOLL_LOG` says which (as `info` or `atoll_node=debug`),

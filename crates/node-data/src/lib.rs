@@ -201,7 +201,11 @@ impl Data {
     }
 
     /// Refuses while this node's state is being replaced by the leader's, and while its region joins: keys would seem absent.
+    /// Also rejects reads that would pile up behind a blocked disk.
     fn check_whole(&self) -> Result<(), DataError> {
+        if self.node().group.disk().is_saturated() {
+            return Err(atoll_node_raft::write_error::WriteError::DiskStalled.into());
+        }
         if self.node().published.is_replacing() {
             return Err(DataError::Lagging);
         }

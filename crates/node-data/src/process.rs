@@ -69,6 +69,11 @@ impl Data {
         self.node().group.levels().browser_origins()
     }
 
+    /// Whether this node may be missing its region's writes. An idle feed then ends, so that the client reconnects elsewhere.
+    pub fn is_detached(&self) -> bool {
+        self.node().group.is_detached()
+    }
+
     /// Whether this node was told to stop.
     pub fn is_leaving(&self) -> bool {
         self.node().is_leaving()

@@ -8,6 +8,8 @@
 //! A write that certainly had no effect is tried again until a leader takes it. One whose answer was lost is tried again
 //! only under an idempotency key. The node that is sent a write never sends it on.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use tokio::time::Instant;
 
@@ -44,10 +46,28 @@ impl Data {
 
     pub(super) async fn write_signed(&self, write: Write) -> WriteOutcome {
         if self.node().group.leads_alone() {
-            return self.commit(write).await.into();
+            return self.commit_in_time(write).await.into();
         }
-        let sent = Box::pin(self.write_at_leader(&write)).await;
-        sent.unwrap_or_else(|error| Err(error).into())
+        tokio::select! {
+            biased;
+            sent = Box::pin(self.write_at_leader(&write)) => sent.unwrap_or_else(|error| Err(error).into()),
+            error = self.overdue(write.within) => Err(error).into(),
+        }
+    }
+
+    async fn commit_in_time(&self, write: Write) -> Result<Receipt, DataError> {
+        let timeout = write.within;
+        tokio::select! {
+            biased;
+            result = self.commit(write) => result,
+            error = self.overdue(timeout) => Err(error),
+        }
+    }
+
+    /// Ends a write that a slow disk has delayed beyond its timeout. On a working disk, even a zero timeout lets a write commit.
+    async fn overdue(&self, timeout: Duration) -> DataError {
+        self.node().group.disk().slow_after(timeout).await;
+        WriteError::LeaderLost.into()
     }
 
     async fn write_at_leader(&self, write: &Write) -> Result<WriteOutcome, DataError> {
@@ -125,7 +145,7 @@ impl Data {
         if !self.node().group.leads() || self.other_leader(until).await?.is_some() {
             return Err(DataError::NoLeader);
         }
-        self.commit(write).await
+        self.commit_in_time(write).await
     }
 
     /// Makes the intents of a write by the collections as they are declared.

@@ -1,21 +1,23 @@
-//! Runs the node's disk syncs, and detects a disk that has stopped completing them.
+//! Runs the node's disk syncs, and detects a disk that has stopped completing syncs, reads or writes.
 //!
-//! - A sync never holds a worker thread for longer than [`WORKER_WAIT`].
+//! - A sync runs on a worker thread only while a [spare worker](crate::spare_worker) can take over.
 //! - Age is counted in timer ticks that the process has executed, so a frozen or starved process does not blame its disk.
 //! - A stall ends only when a sync completes in time, so a disk that is always too slow does not flap.
 
 use std::convert::Infallible;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::disk_calls::{Calls, SLOTS, Sampler};
+use crate::spare_worker::Spare;
 use crate::surroundings::Work;
 
-/// A disk is stalled once a sync has been outstanding for this long.
+/// A disk is stalled once a sync, read or write has made no progress for this long.
 pub const STALLED_AFTER: Duration = Duration::from_secs(5);
 const TICK: Duration = Duration::from_millis(250);
 /// Two ticks, because a sync can begin just before the first.
@@ -24,8 +26,10 @@ const SLOW_AFTER: Duration = Duration::from_millis(500);
 const HIGH_LATENCY: Duration = Duration::from_secs(1);
 /// Fewer consecutive syncs with a high latency are not reported.
 const HIGH_LATENCY_SYNCS: u32 = 3;
+/// The time after its timeout in which a request can still fail with a more specific error.
+const TIMEOUT_GRACE: Duration = Duration::from_millis(250);
 const PROBE_AFTER: Duration = Duration::from_secs(3);
-const WORKER_WAIT: Duration = Duration::from_millis(2);
+const BUSY_AFTER: Duration = Duration::from_millis(2);
 
 /// The health of the node's disk. Clones share their state, and no query performs I/O.
 #[derive(Clone)]
@@ -34,6 +38,8 @@ pub struct DiskHealth(Arc<Shared>);
 struct Shared {
     work: Work,
     syncs: Mutex<Syncs>,
+    calls: Calls,
+    spare: Spare,
     is_slow: AtomicBool,
     stall: watch::Sender<Option<Duration>>,
 }
@@ -46,6 +52,8 @@ struct Syncs {
     outstanding: Vec<Duration>,
     /// Since when syncs have been outstanding, more precisely than in ticks.
     busy_since: Option<Instant>,
+    /// The age of the oldest running read or write.
+    blocked_for: Duration,
     last_completed: Duration,
     last_latency: Duration,
     /// How many consecutive syncs, up to the last one, had a high latency.
@@ -66,6 +74,8 @@ impl DiskHealth {
         DiskHealth(Arc::new(Shared {
             work,
             syncs: Mutex::default(),
+            calls: Calls::new(),
+            spare: Spare::default(),
             is_slow: AtomicBool::new(false),
             stall: watch::Sender::new(None),
         }))
@@ -83,22 +93,16 @@ impl DiskHealth {
         outstanding.complete(self.0.work.run(sync).await)
     }
 
-    /// Like [`DiskHealth::sync`], but blocks the worker briefly, so that requests accumulate into a larger batch.
+    /// Like [`DiskHealth::sync`], but stays on the worker if possible, which saves two thread switches and makes batches larger.
     pub async fn sync_fast<T: Send + 'static>(
         &self,
         sync: impl FnOnce() -> T + Send + 'static,
     ) -> io::Result<T> {
-        if let Work::InLine { .. } = self.0.work {
+        if !self.0.spare.is_reserved() {
             return self.sync(sync).await;
         }
         let outstanding = self.begin();
-        let (done, result) = mpsc::sync_channel(1);
-        let task = tokio::task::spawn_blocking(move || done.send(sync()).is_ok());
-        if let Ok(value) = result.recv_timeout(WORKER_WAIT) {
-            return outstanding.complete(Ok(value));
-        }
-        task.await.map_err(io::Error::other)?;
-        outstanding.complete(result.try_recv().map_err(io::Error::other))
+        outstanding.complete(Ok(self.call(sync)))
     }
 
     /// For rare syncs in synchronous code: blocks the calling task, while another thread takes over the worker's other tasks.
@@ -110,10 +114,31 @@ impl DiskHealth {
 
     /// Runs a call that may touch the disk. While the disk is slow, another thread takes over the worker's other tasks.
     pub fn guard<T>(&self, call: impl FnOnce() -> T) -> T {
-        if self.is_slow() {
+        if self.may_block() {
             self.0.work.run_here(call)
         } else {
             call()
+        }
+    }
+
+    /// Like [`DiskHealth::guard`], for a call that is short on a working disk. The disk is stalled if the call does not return.
+    pub fn call<T>(&self, call: impl FnOnce() -> T) -> T {
+        self.guard(|| {
+            let _running = self.0.calls.begin();
+            call()
+        })
+    }
+
+    /// Whether so many threads wait for the disk that further reads must be rejected, or the runtime would run out of threads.
+    pub fn is_saturated(&self) -> bool {
+        self.may_block() && self.0.calls.running() == SLOTS
+    }
+
+    /// Waits until `timeout` has passed and the disk is slow.
+    pub async fn slow_after(&self, timeout: Duration) {
+        tokio::time::sleep(timeout.saturating_add(TIMEOUT_GRACE)).await;
+        while !self.is_slow() && self.latency() < HIGH_LATENCY {
+            tokio::time::sleep(TICK).await;
         }
     }
 
@@ -127,7 +152,7 @@ impl DiskHealth {
         }
     }
 
-    /// Whether the disk is stalled or a sync is overdue, so that other I/O may block too.
+    /// Whether the disk is stalled or a call is overdue, so that other I/O may block too.
     pub fn is_slow(&self) -> bool {
         self.0.is_slow.load(Ordering::Relaxed)
     }
@@ -153,10 +178,11 @@ impl DiskHealth {
         self.syncs().last_latency.min(STALLED_AFTER)
     }
 
-    /// How long the last sync took, if several consecutive syncs were slow enough for requests to time out.
+    /// How long the last sync took, if several consecutive syncs were slow enough for requests to time out. `None` during a stall.
     pub fn sustained_high_latency(&self) -> Option<Duration> {
         let syncs = self.syncs();
-        (syncs.high_latency_syncs >= HIGH_LATENCY_SYNCS).then_some(syncs.last_latency)
+        (syncs.high_latency_syncs >= HIGH_LATENCY_SYNCS && syncs.stalled_since.is_none())
+            .then_some(syncs.last_latency)
     }
 
     /// Waits until only an extra sync can reveal a stall, or the end of one.
@@ -166,12 +192,29 @@ impl DiskHealth {
         }
     }
 
-    /// Ages the outstanding syncs. Only one caller may run this at a time.
+    /// Ages the outstanding syncs and calls. Only one caller may run this at a time.
     pub async fn keep_time(&self) -> Infallible {
+        let mut sampler = Sampler::default();
         loop {
             tokio::time::sleep(TICK).await;
-            self.update(|syncs| syncs.now += TICK);
+            let blocked_for = TICK * sampler.oldest(&self.0.calls);
+            self.update(|syncs| {
+                syncs.now += TICK;
+                syncs.blocked_for = blocked_for;
+            });
         }
+    }
+
+    pub(crate) fn calls(&self) -> &Calls {
+        &self.0.calls
+    }
+
+    pub(crate) fn spare(&self) -> &Spare {
+        &self.0.spare
+    }
+
+    fn may_block(&self) -> bool {
+        self.is_slow() || self.0.spare.has_taken_over()
     }
 
     fn begin(&self) -> Outstanding<'_> {
@@ -207,17 +250,22 @@ impl DiskHealth {
 }
 
 impl Syncs {
-    /// When the oldest outstanding sync began, if that is at least `age` ago.
+    /// Since when a sync or call has made no progress, if that is at least `age` ago.
     fn older_than(&self, age: Duration) -> Option<Duration> {
-        let oldest = self.outstanding.first().copied();
-        oldest.filter(|began| self.now - *began >= age)
+        // Syncs queue behind each other, and time in a queue that advances is no stall.
+        let sync = self
+            .outstanding
+            .first()
+            .map_or(self.now, |began| self.last_completed.max(*began));
+        let since = sync.min(self.now.saturating_sub(self.blocked_for));
+        (self.now - since >= age).then_some(since)
     }
 
     fn is_busy(&self) -> bool {
         !self.outstanding.is_empty()
             && self
                 .busy_since
-                .is_some_and(|since| since.elapsed() >= WORKER_WAIT)
+                .is_some_and(|since| since.elapsed() >= BUSY_AFTER)
     }
 
     fn needs_probe(&self) -> bool {
@@ -257,6 +305,8 @@ impl Drop for Outstanding<'_> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::mpsc;
+
     use tokio::time::{advance, sleep, timeout};
 
     use super::*;
@@ -295,6 +345,40 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn queued_syncs_of_two_seconds_are_slow_but_not_stalled() {
+        let disk = disk(Work::Threads);
+        for sync in [(); 4].map(|()| disk.begin()) {
+            sleep(Duration::from_secs(2)).await;
+            assert_eq!(disk.stalled_for(), None);
+            sync.complete(());
+        }
+        assert!(disk.sustained_high_latency().is_some());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn blocked_reads_are_a_stall_although_syncs_complete() {
+        let disk = disk(Work::Threads);
+        let reads = [(); SLOTS].map(|()| disk.calls().begin());
+        assert!(!disk.is_saturated());
+        timeout(MINUTE, disk.stalled()).await.unwrap();
+        disk.begin().complete(());
+        assert!(disk.stalled_for().is_some() && disk.is_saturated());
+        drop(reads);
+        sleep(2 * TICK).await;
+        disk.begin().complete(());
+        assert!(!disk.is_slow());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_timeout_expires_only_on_a_slow_disk() {
+        let (disk, limit) = (disk(Work::Threads), Duration::from_secs(1));
+        assert!(timeout(MINUTE, disk.slow_after(limit)).await.is_err());
+        let _sync = disk.begin();
+        assert!(timeout(limit, disk.slow_after(limit)).await.is_err());
+        assert!(timeout(2 * limit, disk.slow_after(limit)).await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn a_frozen_process_does_not_blame_its_disk() {
         let disk = disk(Work::Threads);
         let _sync = disk.begin();
@@ -329,7 +413,7 @@ mod tests {
         let disk = DiskHealth::new(Work::Threads);
         let sync = disk.begin();
         assert!(!disk.syncs().is_busy());
-        advance(WORKER_WAIT).await;
+        advance(BUSY_AFTER).await;
         assert!(disk.syncs().is_busy());
         sync.complete(());
         assert!(!disk.syncs().is_busy());

@@ -1,9 +1,10 @@
-//! An engine whose calls leave the worker thread while the disk is slow.
+//! An engine whose calls are watched for stalls, and leave the worker thread while the disk is slow.
 //!
 //! Reads and unsynced writes normally run on a worker. Behind a hung sync they can block too, in the kernel or on a RocksDB lock.
+//! Flushes, compactions and callbacks can be long on a working disk, so their time never counts as a stall.
 //! Every method that an engine overrides must be forwarded here.
 
-use std::ops::Bound;
+use std::ops::{Bound, Deref};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -23,18 +24,35 @@ pub fn guarded(engine: Arc<dyn Engine>, health: &DiskHealth) -> Arc<dyn Engine> 
     })
 }
 
-struct Guarded {
-    engine: Arc<dyn Engine>,
+/// `E` points to an engine or to a snapshot.
+struct Guarded<E> {
+    engine: E,
     health: DiskHealth,
 }
 
-impl Read for Guarded {
+impl<E> Guarded<E> {
+    /// Tracks each step of a scan as a separate call.
+    fn stepwise<T>(&self, visit: &mut Visit<'_>, scan: impl FnOnce(&mut Visit<'_>) -> T) -> T {
+        let calls = self.health.calls();
+        self.health.guard(|| {
+            let mut step = calls.begin();
+            scan(&mut |key: &[u8], value: &[u8]| {
+                drop(step.take());
+                let flow = visit(key, value);
+                step = calls.begin();
+                flow
+            })
+        })
+    }
+}
+
+impl<E: Deref<Target: Read> + Send + Sync> Read for Guarded<E> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.health.guard(|| self.engine.get(family, key))
+        self.health.call(|| self.engine.get(family, key))
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        self.health.guard(|| self.engine.get_uncached(family, key))
+        self.health.call(|| self.engine.get_uncached(family, key))
     }
 
     fn scan(
@@ -45,8 +63,9 @@ impl Read for Guarded {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.health
-            .guard(|| self.engine.scan(family, from, to, direction, visit))
+        self.stepwise(visit, |visit| {
+            self.engine.scan(family, from, to, direction, visit)
+        })
     }
 
     fn scan_uncached(
@@ -56,8 +75,9 @@ impl Read for Guarded {
         to: Bound<&[u8]>,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.health
-            .guard(|| self.engine.scan_uncached(family, from, to, visit))
+        self.stepwise(visit, |visit| {
+            self.engine.scan_uncached(family, from, to, visit)
+        })
     }
 
     fn short_scan(
@@ -68,26 +88,42 @@ impl Read for Guarded {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.health
-            .guard(|| self.engine.short_scan(family, from, to, direction, visit))
+        self.stepwise(visit, |visit| {
+            self.engine.short_scan(family, from, to, direction, visit)
+        })
     }
 }
 
-impl Engine for Guarded {
+impl Engine for Guarded<Arc<dyn Engine>> {
     fn with_snapshot(&self, read: &mut dyn FnMut(&dyn Read)) {
-        self.health.guard(|| self.engine.with_snapshot(read));
+        self.health.guard(|| {
+            let mut opening = self.health.calls().begin();
+            self.engine.with_snapshot(&mut |engine| {
+                drop(opening.take());
+                read(&Guarded {
+                    engine,
+                    health: self.health.clone(),
+                });
+            });
+        });
     }
 
     fn commit(&self, batch: &Batch) -> Result<(), EngineError> {
-        self.health.guard(|| self.engine.commit(batch))
+        self.health.call(|| self.engine.commit(batch))
     }
 
     fn commit_owned(&self, batch: Batch) -> Result<(), EngineError> {
-        self.health.guard(|| self.engine.commit_owned(batch))
+        self.health.call(|| self.engine.commit_owned(batch))
     }
 
     fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError> {
-        self.health.guard(|| self.engine.append(batch, sync))
+        let append = || self.engine.append(batch, sync);
+        // Callers time their syncs through `DiskHealth::sync`.
+        if sync {
+            self.health.guard(append)
+        } else {
+            self.health.call(append)
+        }
     }
 
     fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
@@ -108,15 +144,15 @@ impl Engine for Guarded {
     }
 
     fn unflushed_bytes(&self) -> Result<u64, EngineError> {
-        self.health.guard(|| self.engine.unflushed_bytes())
+        self.health.call(|| self.engine.unflushed_bytes())
     }
 
     fn disk(&self) -> Result<Disk, EngineError> {
-        self.health.guard(|| self.engine.disk())
+        self.health.call(|| self.engine.disk())
     }
 
     fn figures(&self) -> Figures {
-        self.health.guard(|| self.engine.figures())
+        self.health.call(|| self.engine.figures())
     }
 
     fn raise_format(&self, level: Level) -> Result<(), EngineError> {
@@ -128,6 +164,38 @@ impl Engine for Guarded {
     }
 
     fn writable(&self) -> Result<(), EngineError> {
-        self.health.guard(|| self.engine.writable())
+        self.health.call(|| self.engine.writable())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::ControlFlow;
+
+    use atoll_store::engine::MemoryEngine;
+
+    use super::*;
+    use crate::surroundings::Work;
+
+    #[test]
+    fn time_in_a_callback_is_not_attributed_to_the_disk() {
+        let health = DiskHealth::new(Work::Threads);
+        let (engine, mut batch) = (
+            guarded(Arc::new(MemoryEngine::default()), &health),
+            Batch::new(),
+        );
+        batch.put(Family::State, b"a", b"1");
+        batch.put(Family::State, b"b", b"2");
+        engine.commit(&batch).unwrap();
+        let mut running = Vec::new();
+        engine.with_snapshot(&mut |snapshot| {
+            let all = Bound::Unbounded;
+            let scanned = snapshot.scan_uncached(Family::State, all, all, &mut |_, _| {
+                running.push(health.calls().running());
+                ControlFlow::Continue(())
+            });
+            scanned.unwrap();
+        });
+        assert_eq!(running, [0, 0]);
     }
 }

@@ -3,7 +3,7 @@
 //! - [`surroundings`]: network, disk, wall clock and threads, which a simulator replaces; [`clock`]: the time
 //! - [`tasks`] end with the node; [`chores`] are those that it needs for as long as it runs
 //! - [`config`]: what it is told; [`tls`]: certificates, who is taken, and who was not; [`telemetry`]: the instruments
-//! - [`disk_health`] detects a stalled disk; [`guarded_engine`] keeps such a disk from blocking worker threads
+//! - [`disk_health`] detects a stalled disk; [`guarded_engine`] and [`spare_worker`] keep such a disk from freezing the node
 //! - [`subscribers`]: who listens to what; [`limits`]: what the storage can do at best; [`sizing`]: what it takes
 #![allow(
     missing_docs,
@@ -13,10 +13,12 @@
 pub mod chores;
 pub mod clock;
 pub mod config;
+mod disk_calls;
 pub mod disk_health;
 pub mod guarded_engine;
 pub mod limits;
 pub mod sizing;
+pub mod spare_worker;
 pub mod subscribers;
 pub mod surroundings;
 pub mod tasks;

@@ -29,6 +29,8 @@ pub struct Surroundings {
     pub wall_ms: fn() -> u64,
     /// Where work that blocks is done.
     pub work: Work,
+    /// Whether the runtime has an extra worker for this node to [reserve](crate::spare_worker).
+    pub has_spare_worker: bool,
     /// Where the process says its log to, so that a collector may get it.
     pub logs: Outlet,
     /// Reads its configuration again, for a region that waits for a person before it begins.
@@ -81,6 +83,7 @@ impl Default for Surroundings {
             engine: None,
             wall_ms: system_ms,
             work: Work::Threads,
+            has_spare_worker: false,
             logs: Outlet::default(),
         }
     }

@@ -117,6 +117,11 @@ impl Group {
         self.disk_stalled().is_none() && self.has_leader()
     }
 
+    /// Whether the rest of the region may be committing writes that this node does not receive.
+    pub fn is_detached(&self) -> bool {
+        !self.can_commit() && !self.leads_alone()
+    }
+
     pub(super) async fn probe_disk(&self) -> io::Result<()> {
         let log = Arc::clone(&self.log);
         let probed = self.disk().sync(move || log.probe()).await?;

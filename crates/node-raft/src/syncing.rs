@@ -1,7 +1,7 @@
 //! Group commit: one `fdatasync` for all that was appended since the last, and then Raft is told.
 //!
-//! Syncs run on another thread, because any sync can hang. The worker waits briefly for a fast disk, and the requests that arrive
-//! meanwhile form the next group. The worker does not wait for a slower disk, which would delay reads and heartbeats.
+//! A fast disk is synced on the worker, and the requests that arrive meanwhile form the next group. A slower disk is synced on
+//! another thread, because it would delay reads and heartbeats.
 
 use std::io;
 use std::sync::{Arc, Weak};

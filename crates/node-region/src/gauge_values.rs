@@ -94,6 +94,7 @@ impl LocalRegion {
             open_conflicts: self.open_conflicts.load(Ordering::Relaxed),
             machine: MachineGauge {
                 raft: self.group.gauge(),
+                is_disk_slow: self.group.disk().sustained_high_latency().is_some(),
                 is_disk_stalled: self.group.disk_stalled().is_some(),
                 disk: disk.map(|disk| DiskGauge {
                     used: disk.used_bytes,

@@ -80,7 +80,7 @@ impl<T: Clone, K: Ord> LastRead<T, K> {
         if disk.is_slow() {
             return values().get(&key)?.clone();
         }
-        let value = read();
+        let value = disk.call(read);
         values().insert(key, value.clone());
         value
     }

@@ -37,10 +37,8 @@ impl LocalRegion {
         if status.status.leads != Some(true) {
             status.majority = status.majority.map(crate::majority::unconfirmed);
         }
-        if self.group.disk_stalled().is_none() {
-            let latency = self.group.disk().sustained_high_latency();
-            status.slow_sync_seconds = latency.as_ref().map(Duration::as_secs_f64);
-        }
+        let latency = self.group.disk().sustained_high_latency();
+        status.slow_sync_seconds = latency.as_ref().map(Duration::as_secs_f64);
         status.restore = self
             .group
             .levels()

@@ -13,7 +13,7 @@ use crate::{
     backup, comparing, ephemeral, expiry, level, members, nodes, pacing, recovery, retention,
     revisions, rollback, rules, status, wellbeing,
 };
-use atoll_node_host::chores;
+use atoll_node_host::{chores, spare_worker};
 use atoll_node_raft::proposer;
 use atoll_node_raft::{purging, stall, succession};
 
@@ -52,6 +52,10 @@ impl LocalRegion {
         self.chore("end-node-changes", nodes::change::end_what_was_begun(me()));
         self.chore("watch-disk", watch_disk(me()));
         self.chore("watch-syncs", stall::run(self.group.clone()));
+        if self.surroundings.has_spare_worker {
+            let (disk, stop) = (self.group.disk().clone(), self.tasks.token.clone());
+            self.tasks.spawn(spare_worker::run(disk, stop));
+        }
         self.chore("membership", members::drive(me()));
         self.chore("watch-rollback", rollback::watch(me()));
         self.chore("watch-health", wellbeing::watch(me()));

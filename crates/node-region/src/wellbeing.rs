@@ -163,7 +163,7 @@ impl LocalRegion {
             return Some(WritesStopped {
                 reason: Kind::DiskStalled.to_string(),
                 detail: format!(
-                    "a disk sync did not complete within {} s",
+                    "a sync, read or write did not complete within {} s",
                     STALLED_AFTER.as_secs()
                 ),
                 seconds: Some(stalled.as_secs_f64()),

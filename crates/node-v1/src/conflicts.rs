@@ -88,7 +88,7 @@ fn followed(http: V1, rows: NewConflicts) -> Response {
     let chunks = stream::try_unfold((http, rows), |(http, mut rows)| async move {
         let next = http
             .stopping()
-            .run_until_cancelled(next_lines(&mut rows))
+            .run_until_cancelled(next_lines(&http, &mut rows))
             .await
             .transpose()
             .map_err(|refused| refused.0)?;
@@ -98,12 +98,13 @@ fn followed(http: V1, rows: NewConflicts) -> Response {
 }
 
 /// An empty line when there was nothing for a while; `None` at the end.
-async fn next_lines(rows: &mut NewConflicts) -> Result<Option<Bytes>, Refused> {
+async fn next_lines(http: &V1, rows: &mut NewConflicts) -> Result<Option<Bytes>, Refused> {
     let (until, mut text) = (Instant::now() + SILENT_FOR, Vec::new());
     while text.is_empty() {
         match tokio::time::timeout_at(until, rows.wait()).await {
             Ok(true) => {}
             Ok(false) => return Ok(None),
+            Err(_) if http.data().is_detached() => return Ok(None),
             Err(_) => text.push(b'\n'),
         }
         for row in rows.read(shown).await? {

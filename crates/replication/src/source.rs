@@ -274,6 +274,19 @@ impl Source {
         knowledge: &Knowledge,
         now: Now,
     ) -> Result<Option<Downstream>, L::Error> {
+        self.next_with(log, || knowledge, now)
+    }
+
+    /// Like [`Source::next`], for knowledge behind a lock, which is never held while the log is read.
+    ///
+    /// # Errors
+    /// If the log cannot be read.
+    pub fn next_with<L: Log + ?Sized, K: std::ops::Deref<Target = Knowledge>>(
+        &mut self,
+        log: &L,
+        knowledge: impl Fn() -> K,
+        now: Now,
+    ) -> Result<Option<Downstream>, L::Error> {
         if !self.welcomed {
             self.welcomed = true;
             self.opened_at = Some(log.end());
@@ -292,7 +305,7 @@ impl Source {
             .at
             .is_none_or(|at| now.elapsed >= at + self.limits.heartbeat_every)
         {
-            return Ok(Some(self.heartbeat(log.vector(), knowledge, now)));
+            return Ok(Some(self.heartbeat(log.vector(), &knowledge(), now)));
         }
         if !self.is_held {
             if now.elapsed < self.lingers_until && self.backlog(log) > 0 {
@@ -311,10 +324,10 @@ impl Source {
         }
         let vector = log.vector();
         self.beat.outdated = vector != self.beat.vector
-            || knowledge.revision() != self.beat.revision
+            || knowledge().revision() != self.beat.revision
             || !self.ephemeral.is_empty();
         if self.beat.outdated && now.elapsed >= self.beat_earliest() {
-            return Ok(Some(self.heartbeat(vector, knowledge, now)));
+            return Ok(Some(self.heartbeat(vector, &knowledge(), now)));
         }
         Ok(None)
     }

@@ -38,6 +38,8 @@ impl NodeCommand {
         let scheme = config.client_scheme();
         let surroundings = Surroundings {
             logs,
+            // See `Command::worker_threads`.
+            has_spare_worker: true,
             // Not a pipe, which would never end.
             reread: Some(Arc::new(move || {
                 file.is_file().then(|| read(&file).ok())?

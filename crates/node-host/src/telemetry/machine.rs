@@ -17,6 +17,8 @@ pub struct MachineGauge {
     pub disk: Option<DiskGauge>,
     /// Whether the disk has stopped completing syncs.
     pub is_disk_stalled: bool,
+    /// Whether syncs complete, but slowly enough for writes to time out.
+    pub is_disk_slow: bool,
     /// What the storage tells of itself.
     pub storage: Figures,
 }
@@ -100,8 +102,14 @@ pub(super) fn register(meter: &Meter, sampled: &Sampled) {
     gauges.counts(
         "atoll.disk.stalled",
         "{state}",
-        "1 while the node's disk does not complete syncs within 5 seconds.",
+        "1 while the node's disk does not complete I/O within 5 seconds.",
         |gauges, tell| tell(gauges.machine.is_disk_stalled.into(), &[]),
+    );
+    gauges.counts(
+        "atoll.disk.slow",
+        "{state}",
+        "1 while the node's disk syncs persistently take a second or more.",
+        |gauges, tell| tell(gauges.machine.is_disk_slow.into(), &[]),
     );
     register_storage(&gauges);
 }

@@ -34,6 +34,7 @@ fn machine() -> MachineGauge {
             size: 100,
         }),
         is_disk_stalled: true,
+        is_disk_slow: false,
         storage: Figures {
             buffered_bytes: 1,
             cache_bytes: 2,

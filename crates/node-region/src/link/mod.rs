@@ -12,6 +12,7 @@ mod bypass;
 pub mod declared;
 mod dial;
 mod greeting;
+mod handover;
 pub(crate) mod inbound;
 mod last_batch;
 mod measuring;

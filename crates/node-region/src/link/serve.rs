@@ -17,6 +17,7 @@ use atoll_replication::message::{Batch, Downstream, Hello, Upstream, Welcome};
 use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
+use super::handover::Position;
 use crate::members::visitors::{OpenTo, Visitor};
 use crate::node::LocalRegion;
 use atoll_node_host::telemetry::EntryResult;
@@ -87,6 +88,7 @@ async fn converse(
     tracing::info!(target_region = %source.target_region(), "outgoing link opened");
 
     let mut shipped = Shipped::to(node, source.target_region());
+    let mut last_batch_at = node.clock.elapsed();
     let mut arrivals = node.published.arrivals();
     let mut revision = node.peers.revision();
     let mut flushes = node.peers.flushes.subscribe();
@@ -109,7 +111,7 @@ async fn converse(
         };
         loop {
             let (now, began) = (node.clock.now(), node.metrics.traces().begin());
-            let next = source.next(&log, &node.peers.knowledge(), now);
+            let next = source.next_with(&log, || node.peers.knowledge(), now);
             let Some(message) = next.map_err(|e| e.to_string())? else {
                 break;
             };
@@ -119,8 +121,10 @@ async fn converse(
             }
             if let Downstream::Batch(batch) = &message {
                 shipped.tell(node, &source, batch, began);
+                last_batch_at = node.clock.elapsed();
             }
         }
+        Position::of(&node.group).check(node.clock.elapsed().saturating_sub(last_batch_at))?;
         let wake = source.wakeup().saturating_sub(node.clock.elapsed());
         tokio::select! {
             chunk = upstream.next() => {

@@ -1,11 +1,16 @@
 //! How the agreement stands, for people, the operator and metrics.
 
+use std::time::Duration;
+
 use atoll_api::http::MajorityStatus;
 use atoll_core::{CollectionName, CollectionSpec, ReplicaId};
 use atoll_store::Catalog;
 
 use crate::node::LocalRegion;
 use atoll_node_raft::write_error::WriteError;
+
+/// A consensus write waits for several local commits, which then exceed the default timeout.
+const TOO_SLOW_SYNC: Duration = Duration::from_secs(2);
 
 impl LocalRegion {
     /// `None` in a store that leaves nothing to the majority.
@@ -69,6 +74,9 @@ fn local_problem(node: &LocalRegion, catalog: &Catalog) -> Option<String> {
     use WriteError::{Behind, ClockSkew, DiskFull, Failed};
     if !node.group.can_commit() {
         return Some("the region has no Raft quorum, or this node's disk is stalled".into());
+    }
+    if node.group.disk().sustained_high_latency() >= Some(TOO_SLOW_SYNC) {
+        return Some("disk syncs on the region's leader take seconds".into());
     }
     if let Err(error @ (Behind { .. } | ClockSkew { .. } | DiskFull(_) | Failed(_))) =
         node.may_originate()

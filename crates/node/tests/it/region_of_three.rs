@@ -467,6 +467,25 @@ async fn a_leader_with_a_hung_disk_responds_to_probes_is_replaced_and_recovers()
     }
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
+async fn a_blocked_call_other_than_a_sync_stalls_and_detaches_the_node() {
+    let region = Region::new();
+    let [(_, a), (_, b), (last, hung)] = region.ready().await;
+    let (disk, group) = (&region.disks[last], hung.node().group.clone());
+    disk.queries_hang.store(true, Ordering::Relaxed);
+    until("the stall is detected", async || {
+        group.disk_stalled().is_some()
+    })
+    .await;
+    assert!(group.is_detached());
+    assert_eq!(region.get(last, "/readyz").await.status(), 503);
+    disk.queries_hang.store(false, Ordering::Relaxed);
+    until("the node recovers", async || !group.is_detached()).await;
+    for node in [hung, b, a] {
+        node.stop().await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn an_idle_follower_detects_its_hung_disk_and_can_be_stopped() {
     let region = Region::new();

@@ -91,6 +91,7 @@ impl Machine {
         };
         let surroundings = Surroundings {
             reread: None,
+            has_spare_worker: false,
             network: Network::Other(card.clone()),
             listen: Some(card),
             engine: Some(Arc::new(engine)),
