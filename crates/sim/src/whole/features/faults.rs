@@ -18,8 +18,10 @@ use super::{administrator, diagnosis};
 
 /// Long enough for requests to miss their bound, and for `doctor` to notice.
 const OBSERVED_MS: u64 = liveness::BOUND_MS + 3000;
-/// The end of a hang is fixed in advance, so this includes time for the diagnosis.
-const HANG_MS: u64 = OBSERVED_MS + 4000;
+/// The end of a hang is fixed in advance, so a hang includes this time for the diagnosis.
+const DIAGNOSIS_MS: u64 = 4000;
+/// A leader with a hung disk commits through its followers until it detects the stall, so failures can begin this late.
+const STALL_DETECTION_MS: u64 = 6000;
 
 /// A fault of the `features` scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -63,6 +65,14 @@ pub enum Fault {
 }
 
 impl Fault {
+    fn observed_ms(self) -> u64 {
+        if self == Fault::HungLeaderDisk {
+            STALL_DETECTION_MS + OBSERVED_MS
+        } else {
+            OBSERVED_MS
+        }
+    }
+
     pub(super) fn needs_three_nodes(self) -> bool {
         matches!(
             self,
@@ -114,13 +124,13 @@ pub(super) async fn inject(world: &Rc<World>) -> Checked {
     let (began_ms, probes) = (now_ms(), Probes::start(world));
     begin(world).await?;
     if !matches!(fault, Fault::Crashes | Fault::TotalOutage) {
-        sleep_ms((began_ms + OBSERVED_MS).saturating_sub(now_ms())).await;
+        sleep_ms((began_ms + fault.observed_ms()).saturating_sub(now_ms())).await;
     }
     diagnosis::check_during_fault(world, probes.failing()).await;
     probes.stop();
     world.record(liveness::check_orders_during_fault(world).await);
     if matches!(fault, Fault::HungDisk | Fault::HungLeaderDisk) {
-        sleep_ms((began_ms + HANG_MS).saturating_sub(now_ms())).await;
+        sleep_ms((began_ms + fault.observed_ms() + DIAGNOSIS_MS).saturating_sub(now_ms())).await;
     }
     world.log("FAULT ends");
     store.network.heal();
@@ -145,7 +155,7 @@ pub(super) async fn inject(world: &Rc<World>) -> Checked {
 async fn begin(world: &World) -> Checked {
     let (store, network) = (&world.store, &world.store.network);
     let hung = Syncs::Hung {
-        until_ms: now_ms() + HANG_MS,
+        until_ms: now_ms() + world.plan.fault.observed_ms() + DIAGNOSIS_MS,
     };
     let cut = world.pick([Condition::Blackhole, Condition::Rejecting]);
     match world.plan.fault {
