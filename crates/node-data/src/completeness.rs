@@ -3,6 +3,7 @@
 //! Clients treat those responses as final, so such a node returns a retryable error instead. That error grants nothing.
 
 use atoll_api::http::Reason;
+use atoll_core::CollectionName;
 use atoll_node_access::Proof;
 use atoll_node_region::{overview, status};
 
@@ -30,6 +31,22 @@ impl Data {
         status::has_its_state(self.node())
             .then_some(())
             .ok_or(DataError::Lagging)
+    }
+
+    /// Returns a retryable error if this node may have yet to learn the collection, whose type decides which requests are valid.
+    pub fn check_knows_type(&self, collection: &CollectionName) -> Result<(), DataError> {
+        if self.node().catalog().collections.contains_key(collection) {
+            return Ok(());
+        }
+        if self.region_is_incomplete() {
+            return Err(DataError::Recovering);
+        }
+        self.check_complete()
+    }
+
+    /// Whether this node may ignore credentials only because it has yet to replay the entry that requires them.
+    pub fn may_ignore_credentials(&self) -> bool {
+        self.is_replaying() && !self.access().is_closed()
     }
 
     /// Replaces an error that incomplete state may have caused. A caller without credentials is still asked to authenticate.

@@ -99,6 +99,8 @@ where
         let page = Page::of(&protocol, &request);
         let preflight = page.as_ref().and_then(|page| page.preflight(&request));
         let known = preflight.or_else(|| refused.map(IntoResponse::into_response));
+        let ignored_credentials =
+            visit.matter() == Some(Matter::Data) && http.data().may_ignore_credentials();
         let admitted = match known {
             Some(known) => Err(known),
             None => visit
@@ -130,6 +132,8 @@ where
                 && (lacked_data || http.data().region_is_incomplete())
             {
                 response = Refused::from(DataError::Recovering).into_response();
+            } else if ignored_credentials && response.status() == StatusCode::UNAUTHORIZED {
+                response = Refused::from(DataError::Lagging).into_response();
             }
             let share = sending::share(http, &response).unwrap_or_else(|refused| {
                 response = refused.into_response();

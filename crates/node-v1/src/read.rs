@@ -36,7 +36,10 @@ pub(crate) async fn get_key(http: V1, request: Request) -> Answer {
         ))
         .await;
     }
-    let wanted: Wanted = super::query::read(&parts.uri)?;
+    let wanted: Wanted = super::query::read(&parts.uri).or_else(|invalid| {
+        http.data().check_knows_type(&collection)?;
+        Err(invalid)
+    })?;
     session::reach(&http, &head).await?;
     session::reach_homes(&http, &head, || {
         vec![(collection.clone(), Some(key.clone()))]

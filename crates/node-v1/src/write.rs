@@ -106,7 +106,10 @@ pub(crate) async fn operate_on_key(http: V1, request: Request) -> Answer {
     if http.node().catalog().has_texts(&target.collection) {
         return Box::pin(operate_on_text(&http, target, body)).await;
     }
-    target.head.media.json_only()?;
+    target.head.media.json_only().or_else(|invalid| {
+        http.data().check_knows_type(&target.collection)?;
+        Err(invalid)
+    })?;
     let body = body::read_json(
         &http,
         &target.head.media,

@@ -50,6 +50,11 @@ async fn a_joining_region_reports_nothing_as_absent() {
         client.get(url("/v1/collections/pages/keys/a")),
         client.put(url("/v1/collections/pages/keys/a")).json(&1),
         client.get(url("/v1/collections/pages/keys")),
+        client.get(url("/v1/collections/pads/keys/a?text=t")),
+        client
+            .post(url("/v1/collections/pads/keys/a/ops"))
+            .header("content-type", "application/octet-stream")
+            .body(vec![0_u8, 0]),
         client.get(url("/v1/changes?collection=pages")),
         client.get(url("/couch/notes/ann/a")),
     ] {
