@@ -151,7 +151,10 @@ fn play_whole(arguments: &Arguments, scenario: &str, schedules: u64) -> anyhow::
     let (program, begun) = (std::env::current_exe()?, Instant::now());
     let seeds = arguments.first_seed..arguments.first_seed.saturating_add(schedules);
     let shows_progress = std::io::stderr().is_terminal();
-    let played = process::play_many(&program, scenario, seeds, threads(arguments)?, |report| {
+    let tell = |report: &whole::Report, failed: Option<Failed>| {
+        if let Some(Failed { seed, violation }) = failed {
+            say(&format!("\nseed {seed} of whole nodes breaks {violation}"));
+        }
         if shows_progress {
             let _ = write!(
                 std::io::stderr(),
@@ -159,39 +162,36 @@ fn play_whole(arguments: &Arguments, scenario: &str, schedules: u64) -> anyhow::
                 report.schedules
             );
         }
-    })?;
+    };
+    let (report, failed) = process::play_many(&program, scenario, seeds, threads(arguments)?, tell);
     if shows_progress {
         let _ = writeln!(std::io::stderr());
     }
-    Ok(match played {
-        Ok(report) => {
-            let (schedules, seconds) = (report.schedules, begun.elapsed().as_secs_f64());
-            say(&format!(
-                "{schedules} schedules of whole nodes ({scenario}) in {seconds:.1} s, 0 violations"
-            ));
-            say(&whole_summary(&report));
-            if scenario == "features" && schedules >= features::COVERING_SCHEDULES {
-                let missing = report.coverage.missing();
-                anyhow::ensure!(
-                    missing.is_empty(),
-                    "never exercised: {}",
-                    missing.join(", ")
-                );
-                say("every fault, feature and audit was exercised");
-            }
-            ExitCode::SUCCESS
-        }
-        Err(Failed { seed, violation }) => {
-            say(&format!("seed {seed} of whole nodes breaks {violation}"));
-            say(&format!(
-                "replay it: atoll-sim --whole --scenario {scenario} --seed {seed} --trace"
-            ));
-            say(&format!(
-                "       or: make sim SEED={seed} SIM_ARGS='--whole --scenario {scenario} --trace'"
-            ));
-            ExitCode::FAILURE
-        }
-    })
+    let (seconds, violations) = (begun.elapsed().as_secs_f64(), failed.len());
+    say(&format!(
+        "{schedules} schedules of whole nodes ({scenario}) in {seconds:.1} s, {violations} violations"
+    ));
+    say(&whole_summary(&report));
+    if let Some(seed) = failed.first() {
+        say(&format!("failing seeds: {failed:?}"));
+        say(&format!(
+            "replay it: atoll-sim --whole --scenario {scenario} --seed {seed} --trace"
+        ));
+        say(&format!(
+            "       or: make sim SEED={seed} SIM_ARGS='--whole --scenario {scenario} --trace'"
+        ));
+        return Ok(ExitCode::FAILURE);
+    }
+    if scenario == "features" && schedules >= features::COVERING_SCHEDULES {
+        let missing = report.coverage.missing();
+        anyhow::ensure!(
+            missing.is_empty(),
+            "never exercised: {}",
+            missing.join(", ")
+        );
+        say("every fault, feature and audit was exercised");
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 fn whole_summary(report: &whole::Report) -> String {

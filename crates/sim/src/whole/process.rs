@@ -92,18 +92,17 @@ pub fn play_apart(
     })
 }
 
-/// Plays so many schedules, `threads` at a time; `tell` gets what happened so far after each.
+/// Plays so many schedules, `threads` at a time; `tell` gets what happened so far after each, and its violation.
 /// `selection` is the scenario, followed by its options.
 ///
-/// # Errors
-/// The violation with the smallest seed among those found by then; or why a process could not be had.
+/// Continues after a violation, and returns the failing seeds in order.
 pub fn play_many(
     program: &Path,
     selection: &str,
     seeds: Range<u64>,
     threads: usize,
-    mut tell: impl FnMut(&Report),
-) -> io::Result<Result<Report, Failed>> {
+    mut tell: impl FnMut(&Report, Option<Failed>),
+) -> (Report, Vec<u64>) {
     let next = AtomicU64::new(seeds.start);
     let (sender, played) = sync_channel(threads.max(1));
     std::thread::scope(|scope| {
@@ -125,19 +124,20 @@ pub fn play_many(
             });
         }
         drop(sender);
-        let (mut all, mut failed) = (Report::default(), None::<Failed>);
+        let (mut all, mut failed) = (Report::default(), Vec::new());
         for (seed, played) in played {
-            let played = played?;
-            all.add(&played.report);
-            tell(&all);
-            if let Some(violation) = played.violation {
-                next.store(seeds.end, Ordering::Relaxed);
-                if failed.as_ref().is_none_or(|known| seed < known.seed) {
-                    failed = Some(Failed { seed, violation });
+            let violation = match played {
+                Ok(played) => {
+                    all.add(&played.report);
+                    played.violation
                 }
-            }
+                Err(error) => Some(Violation::broken(error)),
+            };
+            failed.extend(violation.is_some().then_some(seed));
+            tell(&all, violation.map(|violation| Failed { seed, violation }));
         }
-        Ok(failed.map_or(Ok(all), Err))
+        failed.sort_unstable();
+        (all, failed)
     })
 }
 

@@ -166,8 +166,8 @@ async fn drop_collection(world: &World, collection: &Collection, keeps_declared:
 async fn restore(world: &World, collection: &Collection, backup_ms: u64) {
     let mut operation = begin(world, collection, None, Action::Restore { backup_ms }, US);
     operation.seen = world.store.applied_everywhere();
-    let job = json!({"name": collection.name(), "backup": EARLY_BACKUP, "collections": [collection.name()]});
-    if run_job(world, US, "restores", &job).await.is_ok() {
+    let restored = run_restore(world, collection).await;
+    if restored.is_ok() {
         operation.completion = Some(Completion {
             at_ms: now_ms(),
             vector: world.store.ever_applied(),
@@ -175,7 +175,24 @@ async fn restore(world: &World, collection: &Collection, backup_ms: u64) {
         });
         world.cover(Feature::Restore);
     }
+    world.record(restored);
     world.history.borrow_mut().operations.push(operation);
+}
+
+/// A restore may fail only if a node crashes or its writes need another region. A later attempt must then complete.
+async fn run_restore(world: &World, collection: &Collection) -> Checked {
+    let (name, deadline_ms) = (collection.name(), now_ms() + RECOVERY_MS);
+    loop {
+        let job = json!({"name": format!("{name}-{}", now_ms()), "backup": EARLY_BACKUP, "collections": [name]});
+        let restored = run_job(world, US, "restores", &job).await;
+        let may_fail = collection.placement != Placement::Anywhere
+            || world.plan.fault == Fault::TotalOutage
+            || world.report.borrow().kills > 0;
+        if restored.is_ok() || !may_fail || now_ms() > deadline_ms {
+            return restored;
+        }
+        sleep_ms(2000).await;
+    }
 }
 
 fn declaration(world: &World) -> Request {

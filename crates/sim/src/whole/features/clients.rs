@@ -346,9 +346,10 @@ impl Client<'_> {
             Reply::Lost if is_read => return,
             Reply::Lost => {}
             Reply::Error(error) => {
-                let is_documented = ["LOADING", "TRYAGAIN", "READONLY", "MISCONF"]
+                let is_documented = ["LOADING", "TRYAGAIN", "READONLY"]
                     .iter()
                     .any(|code| error.contains(code))
+                    || error.contains("MISCONF") && self.may_see_clock_skew()
                     || self.may_be_undeclared(collection, region);
                 return world.record(ensure(is_documented, "documented-errors", || {
                     format!("{}: {command} -> {error}", REGIONS[region])
@@ -356,6 +357,12 @@ impl Client<'_> {
             }
         }
         self.record(collection, operation);
+    }
+
+    fn may_see_clock_skew(&self) -> bool {
+        let plan = &self.world.plan;
+        plan.fault == Fault::WrongClock
+            || plan.fault.delays_packets() && !plan.allows(Defect::DelayAsClockSkew)
     }
 
     fn may_be_undeclared(&self, collection: &Collection, region: usize) -> bool {
@@ -373,9 +380,7 @@ impl Client<'_> {
     ) {
         let (fault, action) = (self.world.plan.fault, &operation.action);
         let has_cause = match response.reason().as_str() {
-            "ClockSkew" => {
-                fault == Fault::WrongClock || !self.world.plan.allows(Defect::DelayAsClockSkew)
-            }
+            "ClockSkew" => self.may_see_clock_skew(),
             "NotFound" => matches!(action, Action::Read(_) | Action::Delete),
             "PreconditionFailed" => matches!(action, Action::Create(_) | Action::Touch),
             "NotUnique" => collection.is_unique,

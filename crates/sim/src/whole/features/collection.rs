@@ -120,6 +120,8 @@ impl Collection {
         }
         let is_unique = kind == Document && !dice.one_in(3);
         let other = if is_unique { HomeByField } else { HomeOrHere };
+        // Few collections are unique, so `HomeByField` needs a larger share of them.
+        let home = if is_unique { HomeByField } else { Home };
         let changes = [
             Change::Truncate,
             Change::DropAndDeclare,
@@ -128,7 +130,7 @@ impl Collection {
         ];
         Collection {
             placement: *dice.pick(&[
-                Anywhere, Anywhere, Anywhere, Home, Home, Majority, Majority, other,
+                Anywhere, Anywhere, Anywhere, Home, home, Majority, Majority, other,
             ]),
             ttl_ms: (kind != Stock && dice.one_in(3)).then(|| dice.between(2, 6) * 1000),
             is_unique,
@@ -227,7 +229,9 @@ impl Collection {
         };
         let placement = match self.placement {
             Placement::Anywhere => Feature::Anywhere,
-            Placement::Home | Placement::HomeByField | Placement::HomeOrHere => Feature::Home,
+            Placement::Home => Feature::Home,
+            Placement::HomeByField => Feature::HomeByField,
+            Placement::HomeOrHere => Feature::HomeOrHere,
             Placement::Majority => Feature::Majority,
         };
         [data_type, placement]

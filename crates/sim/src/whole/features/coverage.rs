@@ -19,6 +19,8 @@ pub(super) enum Feature {
     Text,
     Anywhere,
     Home,
+    HomeByField,
+    HomeOrHere,
     Majority,
     Unique,
     Expiry,

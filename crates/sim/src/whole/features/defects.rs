@@ -8,7 +8,7 @@ use clap::ValueEnum;
 use super::collection::{Change, Collection, Kind, Placement};
 use super::faults::Fault;
 
-pub(super) const FIXED: &[Defect] = &[];
+pub(super) const FIXED: &[Defect] = &[Defect::SlowLeader];
 
 /// A known defect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

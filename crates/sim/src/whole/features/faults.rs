@@ -1,5 +1,6 @@
 //! The faults. Each affects the region `eu`, which usually leads cross-region consensus.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -80,6 +81,27 @@ impl Fault {
         )
     }
 
+    /// Whether the store is healthy again once it has handled the event.
+    fn is_single_event(self) -> bool {
+        matches!(
+            self,
+            Fault::StaleDisk | Fault::DiskLoss | Fault::JoinAndDrain | Fault::ForcedRemoval
+        )
+    }
+
+    /// Whether packets can arrive seconds late.
+    pub(super) fn delays_packets(self) -> bool {
+        matches!(
+            self,
+            Fault::Crashes
+                | Fault::Partition
+                | Fault::PairPartition
+                | Fault::OneWayPartition
+                | Fault::SlowLink
+                | Fault::Eviction
+        )
+    }
+
     pub(super) fn evicts(self) -> bool {
         matches!(self, Fault::Eviction | Fault::BackupRegionLoss)
     }
@@ -121,10 +143,14 @@ impl Fault {
 pub(super) async fn inject(world: &Rc<World>) -> Checked {
     let (fault, store) = (world.plan.fault, &world.store);
     world.log(&format!("FAULT {fault:?}"));
-    let (began_ms, probes) = (now_ms(), Probes::start(world));
+    let (began_ms, mut probes) = (now_ms(), Probes::start(world));
     begin(world).await?;
     if !matches!(fault, Fault::Crashes | Fault::TotalOutage) {
-        sleep_ms((began_ms + fault.observed_ms()).saturating_sub(now_ms())).await;
+        let end_ms = began_ms + fault.observed_ms();
+        probes.finish_by(end_ms).await;
+        if !fault.is_single_event() {
+            sleep_ms(end_ms.saturating_sub(now_ms())).await;
+        }
     }
     diagnosis::check_during_fault(world, probes.failing()).await;
     probes.stop();
@@ -152,7 +178,7 @@ pub(super) async fn inject(world: &Rc<World>) -> Checked {
     Ok(())
 }
 
-async fn begin(world: &World) -> Checked {
+async fn begin(world: &Rc<World>) -> Checked {
     let (store, network) = (&world.store, &world.store.network);
     let hung = Syncs::Hung {
         until_ms: now_ms() + world.plan.fault.observed_ms() + DIAGNOSIS_MS,
@@ -270,7 +296,8 @@ async fn crash(world: &World, host: &Host) {
     world.store.start_stopped_nodes();
 }
 
-async fn crash_repeatedly(world: &World, cut: Condition) {
+async fn crash_repeatedly(world: &Rc<World>, cut: Condition) {
+    let mut links = BTreeSet::from([(EU, US), (EU, AP), (US, AP)]);
     for _ in 0..8 {
         let (one, other) = world.pick([(EU, US), (EU, AP), (US, AP)]);
         let condition = world.pick([cut, Condition::Healthy]);
@@ -279,9 +306,17 @@ async fn crash_repeatedly(world: &World, cut: Condition) {
         ));
         world.store.network.set((one, other), condition);
         world.store.network.set((other, one), condition);
+        if condition == Condition::Healthy {
+            links.insert((one, other));
+        } else {
+            links.remove(&(one, other));
+        }
         crash(world, world.pick(world.store.members())).await;
         sleep_ms(world.between(0, 1200)).await;
     }
+    // Among three regions, all that have a working link reach each other.
+    let connected = links.into_iter().flat_map(|(one, other)| [one, other]);
+    liveness::check_after_crashes(world, &connected.collect()).await;
 }
 
 /// Writes faster than the links transmit, so that their queues grow to several seconds.

@@ -2,9 +2,10 @@
 //!
 //! Probes have their own collections, so every schedule probes every kind of coordination.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::time::Duration;
 
 use atoll_api::http::header;
 use serde_json::{Value, json};
@@ -18,6 +19,8 @@ use super::runtime::{now_ms, sleep_ms};
 use super::world::{Checked, RECOVERY_MS, World, ensure};
 
 pub(super) const BOUND_MS: u64 = 3 * FAILOVER_AFTER_MS;
+/// How long probes keep running while `doctor` waits for an unreachable region.
+const DOCTOR_MS: u64 = 1500;
 /// Each region's escrow share of the probed stock.
 const SHARE: usize = 10;
 
@@ -67,12 +70,14 @@ impl Probe {
     }
 }
 
-/// Requests that repeat for as long as the fault lasts.
+/// Requests that repeat for as long as they fail, or have the time to miss their bound.
 #[derive(Default)]
 pub(super) struct Probes {
     tasks: JoinSet<()>,
     /// Probes whose latest request missed the bound, whether or not their region is healthy.
     failing: Rc<RefCell<BTreeMap<(usize, Probe), String>>>,
+    /// When the observation ends, once that is known.
+    end_ms: Rc<Cell<Option<u64>>>,
 }
 
 impl Probes {
@@ -101,6 +106,7 @@ impl Probes {
                 Probe::Local | Probe::Majority | Probe::Home(_) => 1000,
             };
             let (world, failing) = (Rc::clone(world), Rc::clone(&probes.failing));
+            let end_ms = Rc::clone(&probes.end_ms);
             probes.tasks.spawn_local(async move {
                 loop {
                     let request = probe.request(&world, region).timeout_ms(timeout_ms);
@@ -111,6 +117,7 @@ impl Probes {
                             .borrow_mut()
                             .insert((region, probe), violation.what.clone()),
                     };
+                    let has_succeeded = checked.is_ok();
                     if is_required {
                         world.record(checked);
                     }
@@ -118,10 +125,22 @@ impl Probes {
                         return;
                     }
                     sleep_ms(world.between(500, 1500)).await;
+                    let is_too_late = |end_ms: u64| now_ms() + BOUND_MS > end_ms + DOCTOR_MS;
+                    if has_succeeded && end_ms.get().is_some_and(is_too_late) {
+                        return;
+                    }
                 }
             });
         }
         probes
+    }
+
+    /// Waits until the last request of every probe has succeeded, but not beyond `end_ms`.
+    pub(super) async fn finish_by(&mut self, end_ms: u64) {
+        self.end_ms.set(Some(end_ms));
+        let left = Duration::from_millis(end_ms.saturating_sub(now_ms()));
+        let all = async { while self.tasks.join_next().await.is_some() {} };
+        let _ = tokio::time::timeout(left, all).await;
     }
 
     /// Describes a request that keeps failing.
@@ -134,7 +153,7 @@ impl Probes {
     }
 }
 
-/// Retries after any error, until the bound. Attempts go to the region's nodes in turn.
+/// Retries after any error, until the bound or the removal of the region. Attempts go to the region's nodes in turn.
 pub(super) async fn complete(
     world: &World,
     region: usize,
@@ -147,6 +166,9 @@ pub(super) async fn complete(
     );
     for host in hosts.iter().cycle().skip(world.pick(0..hosts.len())) {
         let response = request.send_to(world, host).await;
+        if !world.store.regions().contains(&region) {
+            break;
+        }
         ensure(now_ms() <= deadline_ms, invariant, || {
             format!(
                 "{}: {request} did not complete within {BOUND_MS} ms: {response}",
@@ -181,6 +203,23 @@ pub(super) async fn prepare(world: &World) -> Checked {
     ensure(leader == planned, "setup", || {
         format!("{leader} leads consensus instead of {planned}")
     })
+}
+
+/// While links are still down, every region writes locally, and the `connected` regions coordinate.
+pub(super) async fn check_after_crashes(world: &Rc<World>, connected: &BTreeSet<usize>) {
+    let mut probes = Vec::from([EU, US, AP].map(|region| (region, Probe::Local)));
+    for (&region, &home) in connected.iter().zip(connected.iter().cycle().skip(1)) {
+        probes.extend([(region, Probe::Majority), (region, Probe::Home(home))]);
+    }
+    let mut tasks = JoinSet::new();
+    for (region, probe) in probes {
+        let world = Rc::clone(world);
+        tasks.spawn_local(async move {
+            let request = probe.request(&world, region).timeout_ms(1000);
+            world.record(complete(&world, region, request, probe.invariant()).await);
+        });
+    }
+    while tasks.join_next().await.is_some() {}
 }
 
 /// A joining region returns only temporary errors, until it accepts writes.

@@ -68,6 +68,9 @@ pub(super) fn play(seed: u64, options: Options, is_shown: bool) -> Played {
             .without_time()
             .with_ansi(false)
             .init();
+    } else {
+        // Without a subscriber, every span is offered to the `log` crate, which is slower.
+        let _ = tracing::dispatcher::set_global_default(tracing::Dispatch::none());
     }
     let mut dice = Dice::new(seed);
     let world = Rc::new(World::new(Plan::draw(seed, options, &mut dice), dice));

@@ -1,7 +1,8 @@
 //! After the fault: the history matches the model, and the ledger, constraints, stock and change feed match the data.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 
 use super::clients::read_key;
@@ -40,13 +41,15 @@ async fn check_collection(world: &World, collection: &Collection, region: usize)
     let ledger = Request::get(&format!("/v1/conflicts?collection={name}&limit=1000"))
         .require(world, region)
         .await?;
+    let rows = ledger.array("conflicts");
+    let ledger = ledger.body + &binary_values(&rows);
     for key in 0..KEYS {
         let read = read_key(world, collection, key, region).await?;
         world.history.borrow().check(collection, key)?;
         match read {
             Action::Read(current) if collection.ttl_ms.is_none() => {
                 let unreplaced = world.history.borrow().unreplaced(collection, key);
-                let lost = &(&unreplaced - &current) - &items_in(key, &ledger.body);
+                let lost = &(&unreplaced - &current) - &items_in(key, &ledger);
                 ensure(lost.is_empty(), "no-loss", || {
                     format!("{name}/k{key}: {lost:?} were overwritten without a ledger row")
                 })?;
@@ -62,7 +65,6 @@ async fn check_collection(world: &World, collection: &Collection, region: usize)
             _ => {}
         }
     }
-    let rows = ledger.array("conflicts");
     for row in &rows {
         let is_allowed = match row["kind"].as_str() {
             Some("drop") => collection.is_dropped(),
@@ -80,16 +82,47 @@ async fn check_collection(world: &World, collection: &Collection, region: usize)
             ensure(indexed == values, "index", || {
                 format!("{name} has {values:?}, but its index has {indexed:?}")
             })?;
-            let seats =
-                BTreeSet::from_iter(values.values().map(|document| document["seat"].as_u64()));
-            let is_reported = rows.iter().any(|row| row["kind"] == "unique");
-            ensure(
-                !collection.is_unique || seats.len() == values.len() || is_reported,
-                "unique",
-                || format!("{name} has duplicates without a ledger row: {values:?}"),
-            )?;
+            if collection.is_unique {
+                check_duplicates(&name, &values, &rows)?;
+            }
         }
         check_feed(world, collection, region, &values).await?;
+    }
+    Ok(())
+}
+
+fn versions(row: &Value) -> impl Iterator<Item = &Value> {
+    row["versions"].as_array().into_iter().flatten()
+}
+
+/// The values that ledger rows show in Base64, such as Redis strings.
+fn binary_values(rows: &[Value]) -> String {
+    let decoded = rows.iter().flat_map(versions).filter_map(|version| {
+        String::from_utf8(
+            BASE64_STANDARD
+                .decode(version["valueBase64"].as_str()?)
+                .ok()?,
+        )
+        .ok()
+    });
+    Vec::from_iter(decoded).join(" ")
+}
+
+/// All keys that share a unique value are in one ledger row for that value.
+fn check_duplicates(name: &str, values: &BTreeMap<String, Value>, rows: &[Value]) -> Checked {
+    for seat in values.values().map(|document| &document["seat"]) {
+        let keys = Vec::from_iter(values.keys().filter(|key| values[*key]["seat"] == *seat));
+        let reports = |row: &Value| {
+            row["kind"] == "unique"
+                && keys.iter().all(|key| {
+                    versions(row).any(|one| one["key"] == **key && one["value"] == *seat)
+                })
+        };
+        ensure(
+            keys.len() == 1 || rows.iter().any(reports),
+            "unique",
+            || format!("{name}: {keys:?} share the seat {seat} without a ledger row"),
+        )?;
     }
     Ok(())
 }
@@ -171,4 +204,18 @@ pub(super) async fn check_nodes_are_equal(world: &World) -> Checked {
         super::runtime::sleep_ms(170).await;
     }
     compared
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ledger_row_excuses_only_its_own_duplicates() {
+        let values = BTreeMap::from(["a", "b"].map(|key| (key.to_owned(), json!({"seat": 1}))));
+        for (key, seat, is_excused) in [("b", 1, true), ("c", 1, false), ("b", 2, false)] {
+            let row = json!({"kind": "unique", "versions": [{"key": "a", "value": seat}, {"key": key, "value": seat}]});
+            assert_eq!(check_duplicates("c0", &values, &[row]).is_ok(), is_excused);
+        }
+    }
 }
