@@ -48,12 +48,9 @@ pub(crate) async fn play(
     scenarios: &[Scenario],
 ) -> Played {
     let (cluster, mut dice, mut played) = (&*floor.cluster, Dice::new(seed), Played::default());
-    if !scenarios.is_empty() {
-        let mesh = declaration(cluster.shape, Ways::AllToAll);
-        let declared =
-            patiently(async || Ok(cluster.nodes[0].client.put_topology(&mesh).await?)).await;
-        journal.require("recovery", declared.context("cannot declare a full mesh"));
-    }
+    let mesh = declaration(cluster.shape, Ways::AllToAll);
+    let declared = patiently(async || Ok(cluster.nodes[0].client.put_topology(&mesh).await?)).await;
+    journal.require("recovery", declared.context("cannot declare a full mesh"));
     journal.require("recovery", available(floor, journal).await);
     for (number, &scenario) in scenarios.iter().enumerate() {
         let leader = journal
