@@ -100,7 +100,7 @@ impl Changes {
                 match tokio::time::timeout(silent_for, woken).await {
                     Ok(Some(passed)) => feed.pass(&passed.unwrap_or_default()),
                     Ok(None) => return Ok(More::End),
-                    Err(_) if self.data.is_detached() => return Ok(More::End),
+                    Err(_) if self.data.is_detached() => return Err(DataError::Lagging),
                     Err(_) => {
                         feed.pass(&sleep.end());
                         self.awaited = Some(feed.next_index());
@@ -111,7 +111,7 @@ impl Changes {
                 match tokio::time::timeout(silent_for, self.wait_for(next)).await {
                     Ok(true) => {}
                     Ok(false) => return Ok(More::End),
-                    Err(_) if self.data.is_detached() => return Ok(More::End),
+                    Err(_) if self.data.is_detached() => return Err(DataError::Lagging),
                     Err(_) => return Ok(More::Silence),
                 }
             }

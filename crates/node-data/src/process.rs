@@ -1,6 +1,7 @@
 //! What a protocol needs of its node beside data. It never gets the region itself, so it cannot pass [`Data`] by.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -20,6 +21,8 @@ pub struct Health {
     pub ledger_rows: u64,
     pub open_conflicts: u64,
 }
+
+const IDLE_CHECK_EVERY: Duration = Duration::from_secs(20);
 
 impl Data {
     pub fn health(&self) -> Result<Health, super::DataError> {
@@ -72,6 +75,16 @@ impl Data {
     /// Whether this node may be missing its region's writes. An idle feed then ends, so that the client reconnects elsewhere.
     pub fn is_detached(&self) -> bool {
         self.node().group.is_detached()
+    }
+
+    /// Waits until a periodic check finds this node [detached](Data::is_detached).
+    pub async fn detached(&self) {
+        loop {
+            tokio::time::sleep(IDLE_CHECK_EVERY).await;
+            if self.is_detached() {
+                return;
+            }
+        }
     }
 
     /// Whether this node was told to stop.

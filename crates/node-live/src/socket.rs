@@ -91,6 +91,9 @@ impl Socket {
                     conversation.hear(&message).await?;
                 }
                 now = ticks.tick() => {
+                    if self.stream.get_ref().http.data().is_detached() {
+                        return Err(Some(Code::Restart.because("this node has a stalled disk or no Raft quorum")));
+                    }
                     // Tokens expire.
                     conversation.check_rights()?;
                     if conversation.has_texts() && conversation.has_spoken {

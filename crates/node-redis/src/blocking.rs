@@ -112,6 +112,7 @@ impl Connection {
                 () = redis.stopping.cancelled() => break,
                 exchanged = self.socket.exchange() => exchanged?,
                 ended = &mut waiting => return Ok(ended),
+                () = self.client.data.detached() => break,
             }
             self.count_memory()?;
         }

@@ -74,11 +74,13 @@ impl Connection {
                 tokio::task::yield_now().await;
                 continue;
             }
+            let is_subscribed = self.subscriptions.is_some();
             tokio::select! {
                 biased;
                 _ = &mut ended => return Ok(()),
                 exchanged = self.socket.exchange() => exchanged?,
                 message = Subscriptions::next(&mut self.subscriptions) => self.deliver(message)?,
+                () = self.client.data.detached(), if is_subscribed => return Ok(()),
             }
         }
     }

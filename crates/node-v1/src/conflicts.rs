@@ -104,7 +104,9 @@ async fn next_lines(http: &V1, rows: &mut NewConflicts) -> Result<Option<Bytes>,
         match tokio::time::timeout_at(until, rows.wait()).await {
             Ok(true) => {}
             Ok(false) => return Ok(None),
-            Err(_) if http.data().is_detached() => return Ok(None),
+            Err(_) if http.data().is_detached() => {
+                return Err(atoll_node_data::DataError::Lagging.into());
+            }
             Err(_) => text.push(b'\n'),
         }
         for row in rows.read(shown).await? {
