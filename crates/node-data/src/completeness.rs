@@ -3,8 +3,9 @@
 //! Clients treat those responses as final, so such a node returns a retryable error instead. That error grants nothing.
 
 use atoll_api::http::Reason;
+use atoll_core::CollectionName;
 use atoll_node_access::Proof;
-use atoll_node_region::status;
+use atoll_node_region::{overview, status};
 
 use super::{Data, DataError};
 
@@ -12,6 +13,11 @@ impl Data {
     /// Whether the region is joining, rejoining or waiting for a restore.
     pub fn region_lacks_data(&self) -> bool {
         self.node().published.lacks_data() || self.node().awaits_restore()
+    }
+
+    /// Whether the region may lack a collection or key only because of a join or restore.
+    pub fn region_is_incomplete(&self) -> bool {
+        self.region_lacks_data() || overview::lacks_collections(self.node())
     }
 
     /// Whether this node has yet to apply what its Raft log, or its region, had at startup.
@@ -25,6 +31,22 @@ impl Data {
         status::has_its_state(self.node())
             .then_some(())
             .ok_or(DataError::Lagging)
+    }
+
+    /// Returns a retryable error if this node may have yet to learn the collection, whose type decides which requests are valid.
+    pub fn check_knows_type(&self, collection: &CollectionName) -> Result<(), DataError> {
+        if self.node().catalog().collections.contains_key(collection) {
+            return Ok(());
+        }
+        if self.region_is_incomplete() {
+            return Err(DataError::Recovering);
+        }
+        self.check_complete()
+    }
+
+    /// Whether this node may ignore credentials only because it has yet to replay the entry that requires them.
+    pub fn may_ignore_credentials(&self) -> bool {
+        self.is_replaying() && !self.access().is_closed()
     }
 
     /// Replaces an error that incomplete state may have caused. A caller without credentials is still asked to authenticate.
@@ -48,6 +70,9 @@ impl Data {
         };
         match complete {
             Err(incomplete) if depends_on_state => incomplete,
+            _ if error.reason() == Reason::UnknownCollection && self.region_is_incomplete() => {
+                DataError::Recovering
+            }
             _ => error,
         }
     }

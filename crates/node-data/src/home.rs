@@ -328,7 +328,7 @@ fn is_dropped_already(write: &Write, error: &DataError) -> bool {
 }
 
 /// Whether a home has written nothing for a reason that is its own, and not the request's.
-fn is_not_ready(error: &DataError) -> bool {
+pub(super) fn is_not_ready(error: &DataError) -> bool {
     use Rejection::{Joining, Leaving, Retired, RolledBack, UnknownCollection};
     use WriteError::{Behind, ClockSkew, DiskFull, Draining, NoLeader, ReadOnly, Rejected};
     matches!(

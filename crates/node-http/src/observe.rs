@@ -99,6 +99,8 @@ where
         let page = Page::of(&protocol, &request);
         let preflight = page.as_ref().and_then(|page| page.preflight(&request));
         let known = preflight.or_else(|| refused.map(IntoResponse::into_response));
+        let ignored_credentials =
+            visit.matter() == Some(Matter::Data) && http.data().may_ignore_credentials();
         let admitted = match known {
             Some(known) => Err(known),
             None => visit
@@ -107,7 +109,7 @@ where
         };
         // Checked before and after the handler, because a join can start or end in between.
         let is_data = admitted.is_ok() && visit.matter() == Some(Matter::Data);
-        let lacked_data = is_data && http.data().region_lacks_data();
+        let lacked_data = is_data && http.data().region_is_incomplete();
         let answer = match admitted {
             Ok(Admitted::Yes) => Either::Left(self.answer(request, None)),
             Err(known) => Either::Left(self.answer(request, Some(known))),
@@ -125,9 +127,13 @@ where
                 Either::Left(answer) => answer.await?,
                 Either::Right(waiting) => Box::pin(signed_in(http, &mut visit, *waiting)).await?,
             };
-            if is_data && is_negative(&response) && (lacked_data || http.data().region_lacks_data())
+            if is_data
+                && is_negative(&response)
+                && (lacked_data || http.data().region_is_incomplete())
             {
                 response = Refused::from(DataError::Recovering).into_response();
+            } else if ignored_credentials && response.status() == StatusCode::UNAUTHORIZED {
+                response = Refused::from(DataError::Lagging).into_response();
             }
             let share = sending::share(http, &response).unwrap_or_else(|refused| {
                 response = refused.into_response();

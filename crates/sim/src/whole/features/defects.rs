@@ -22,6 +22,7 @@ pub(super) const FIXED: &[Defect] = &[
     Defect::ExpiryBeforeMinimum,
     Defect::ShareAfterLeaderChange,
     Defect::ExpiryWithWrongClock,
+    Defect::SlowLeader,
 ];
 
 /// A known defect.
