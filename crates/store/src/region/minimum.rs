@@ -49,7 +49,7 @@ impl Work<'_> {
     /// A key can have an expiry from before its minimum. Sweeping the key for a write would cancel the stock, but not the sales that
     /// are still in flight. Garbage collection waits for those sales.
     pub(super) fn check_stock_has_not_expired(
-        &self,
+        &mut self,
         now: Timestamp,
         intents: &[Intent],
     ) -> Result<(), Failure<StoreError>> {
