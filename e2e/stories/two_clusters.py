@@ -44,7 +44,7 @@ def both(story, other):
     shop.is_read(story, ["eu"], "from-sa", "hello from sa")
     shop.is_read(other, ["sa"], "from-eu", "hello from eu", pod="shop-sa-0")
     differs(story, other, manifest, addresses)
-    drop_from_second_cluster(story, other)
+    drop_across_clusters(story, other)
     cut_off(story, other)
     leaves(story, other, addresses)
     for at in here.values():
@@ -95,18 +95,22 @@ def differs(story, other, manifest, addresses):
         at.wait("Ready", "geostore/shop", 120)
 
 
-def drop_from_second_cluster(story: Story, other: Story) -> None:
-    """The first region's cluster keeps data that the other cluster declares. The last deletion drops the data."""
-    other.apply(shop.as_json("Collection", "carts", shop.REGISTER | {"deletionPolicy": "Delete"}))
-    other.wait("Ready", "collection/carts")
+def drop_across_clusters(story: Story, other: Story) -> None:
+    """A deletion in the first region's cluster drops the data everywhere, but not while the other cluster retains the data."""
+    other.apply(shop.as_json("Collection", "carts", shop.REGISTER))
     shop.create_droppable(story, "carts")
+    other.wait("Ready", "collection/carts")
     other.eventually("sa has the data", lambda: shop.has_sample(other, "carts", "sa"))
-    story.kubectl("delete", "collection/carts", "--timeout=150s", timeout=160)
-    shop.wait_for_event(story, "carts", "DropSkipped", "still declare or retain")
+    story.kubectl("delete", "collection/carts", "--wait=false")
+    story.eventually("the drop is blocked", lambda: "region sa retains" in json.dumps(story.get("collection/carts")["status"]), 90)
     story.expect("both regions keep the data", shop.has_sample(story, "carts") and shop.has_sample(other, "carts", "sa"))
-    other.kubectl("delete", "collection/carts", "--timeout=150s", timeout=160)
-    shop.wait_for_event(other, "carts", "Dropped", "in all regions")
+    shop.patch(other, "collection/carts", deletionPolicy="Delete")
+    story.eventually("the object disappears", lambda: "carts" not in story.names("collections"), 120)
+    shop.wait_for_event(story, "carts", "Dropped", "in all regions")
     story.expect("no region has the data", not shop.has_sample(story, "carts") and not shop.has_sample(other, "carts", "sa"))
+    # The second cluster has recreated the collection empty. Without the object, the regions' definitions would differ.
+    story.apply(shop.as_json("Collection", "carts", shop.REGISTER | {"deletionPolicy": "Delete"}))
+    story.wait("Ready", "collection/carts")
 
 
 def agrees(at):

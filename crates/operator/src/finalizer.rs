@@ -7,12 +7,9 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use atoll_api::http::{CollectionStatus, DefinitionList};
 use atoll_api::manifest::conditions::ConditionReason;
-use atoll_api::manifest::{
-    Collection, CollectionDefinition, CollectionDeletionPolicy, GeoStore, RegionName,
-};
-use atoll_client::ClientError;
+use atoll_api::manifest::{Collection, GeoStore, RegionName};
+use atoll_client::WriteOptions;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{Api, ListParams, Patch, PatchParams};
@@ -25,7 +22,6 @@ use crate::error::PassError;
 use crate::events::Weight;
 use crate::names::{DROP_FINALIZER, DROP_PROGRESS};
 use crate::pass::{Store, Tools};
-use crate::plan::deletion::clusters::shows_consent;
 use crate::plan::deletion::{Deletion, DeletionStep, DropProgress, DropRequest};
 use crate::report;
 use crate::validate::{Declared, judge_all};
@@ -158,27 +154,9 @@ impl Tools {
             }
             DeletionStep::Drop(regions) => (
                 ConditionReason::Dropping,
-                self.send_drop(store, &mut object, &mut progress, &regions)
+                self.send_drop(store, deletion, &mut object, &mut progress, &regions)
                     .await?,
             ),
-            DeletionStep::Consent(regions, consents) => {
-                // The write proves that the object's policy is unchanged.
-                object = self.annotate(&object, &progress).await?;
-                for region in &regions {
-                    self.send_consent(store, region, &object.collection, consents)
-                        .await
-                        .map_err(|error| {
-                            PassError::node(
-                                format!("applying the deletion policy to region {region}"),
-                                error,
-                            )
-                        })?;
-                }
-                (
-                    ConditionReason::Dropping,
-                    "comparing the deletion with the other clusters".to_owned(),
-                )
-            }
             DeletionStep::Wait(message) => (ConditionReason::Dropping, message),
             DeletionStep::Blocked(message) => (ConditionReason::DropBlocked, message),
         };
@@ -237,41 +215,11 @@ impl Tools {
             .map(|_| "the namespace is being deleted too"))
     }
 
-    /// Reads a region's definitions again, because they may have changed during this reconcile.
-    async fn current_definitions(
-        &self,
-        store: Store<'_>,
-        region: &RegionName,
-    ) -> Result<Vec<CollectionDefinition>, ClientError> {
-        let status = self.client_of(store, region)?.status().await?;
-        Ok(status
-            .collections
-            .iter()
-            .filter_map(CollectionStatus::definition)
-            .collect())
-    }
-
-    async fn send_consent(
-        &self,
-        store: Store<'_>,
-        region: &RegionName,
-        name: &str,
-        consents: bool,
-    ) -> Result<(), ClientError> {
-        let mut collections = self.current_definitions(store, region).await?;
-        let Some(definition) = collections.iter_mut().find(|one| one.name.as_str() == name) else {
-            return Ok(());
-        };
-        definition.deletion_policy = consents.then_some(CollectionDeletionPolicy::Delete);
-        self.client_of(store, region)?
-            .define_collections(&DefinitionList { collections })
-            .await
-    }
-
     /// Returns the message for the status.
     async fn send_drop(
         &self,
         store: Store<'_>,
+        deletion: &Deletion<'_>,
         object: &mut CollectionObject,
         progress: &mut DropProgress,
         regions: &[RegionName],
@@ -283,29 +231,13 @@ impl Tools {
                 .insert(region.clone(), DropRequest::Unknown);
             // Written even if unchanged, because the write proves that the object still says Delete.
             *object = self.annotate(object, progress).await?;
-            if store.declared.spans_clusters() {
-                // Another cluster may have dropped and recreated the collection since the regions were observed.
-                let current = self
-                    .current_definitions(store, region)
-                    .await
-                    .map_err(|error| {
-                        PassError::node(
-                            format!("reading the collections of region {region}"),
-                            error,
-                        )
-                    })?;
-                if !current
-                    .iter()
-                    .any(|one| one.name.as_str() == object.collection && shows_consent(one))
-                {
-                    return Ok(format!(
-                        "another cluster has changed the collection in region {region}"
-                    ));
-                }
-            }
+            let options = WriteOptions {
+                idempotency_key: Some(deletion.idempotency_key(region, progress)),
+                ..WriteOptions::default()
+            };
             let request = async {
                 self.client_of(store, region)?
-                    .drop_collection(&object.collection, false)
+                    .drop_collection_with(&object.collection, false, &options)
                     .await
             };
             match request.await {

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use atoll_api::certificate::StoreId;
 use atoll_api::manifest::{
     ClientTls, Collection, CollectionDefinition, DataType, DeclaredRegion, DeletionPolicy,
-    Endpoint, GeoStore, ManifestError, Names, RegionName, SecretRef, StoreManifest, TimeSpan,
+    Endpoint, GeoStore, ManifestError, Names, RegionName, Role, SecretRef, StoreManifest, TimeSpan,
     TlsMode, TlsSpec, UpdateStrategySpec, declare_store,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -116,7 +116,7 @@ pub(crate) fn validate(
     let (mut good, told) = judge_all(collections, &regions);
     good.sort_by(|a, b| a.name.as_str().cmp(b.name.as_str()));
     let version = store.spec.version.as_ref().unwrap_or(&settings.version);
-    let mut declared = Declared {
+    let declared = Declared {
         store_id: store
             .spec
             .store_id
@@ -139,12 +139,6 @@ pub(crate) fn validate(
         manifest,
         tls,
     };
-    if declared.spans_clusters() {
-        // Other clusters read `Delete` in a region's definition as consent to a drop, so only the finalizer sets it.
-        for collection in &mut declared.collections {
-            collection.deletion_policy = None;
-        }
-    }
     Ok((declared, told))
 }
 
@@ -317,12 +311,14 @@ impl Declared {
         store.uid.as_ref() == Some(&self.uid) && store.generation == self.generation
     }
 
-    /// Whether another cluster runs some of the regions.
-    pub(crate) fn spans_clusters(&self) -> bool {
-        self.manifest
+    /// Whether this cluster's Collections can drop data. Only one cluster's can, so that removing another cluster drops nothing.
+    pub(crate) fn drops_collections(&self) -> bool {
+        let first = self
+            .manifest
             .regions
             .iter()
-            .any(|region| !self.is_here(region))
+            .find(|region| region.role == Role::Leader);
+        first.is_none_or(|region| self.is_here(region))
     }
 
     /// Stops declaring collections whose deletion is in progress, even if another object has taken the name.

@@ -108,17 +108,8 @@ fn way(collection: &CollectionStatus) -> String {
             way.push_str(&format!(", {update_delete:?}"));
         }
     }
-    if let Some(rules) = &collection.rules
-        && let serde_json::Value::Object(mut fields) = serde_json::json!(rules.definition)
-    {
-        // Each cluster sets the deletion policy of its own regions, and the policy affects no data.
-        fields.retain(|field, _| field != "deletionPolicy");
-        if fields
-            .keys()
-            .any(|field| !matches!(field.as_str(), "name" | "type" | "conflicts"))
-        {
-            way.push_str(&format!(", {}", serde_json::Value::Object(fields)));
-        }
+    if let Some(rules) = &collection.rules {
+        way.push_str(&format!(", {}", serde_json::json!(rules.definition)));
     }
     way
 }

@@ -4,14 +4,13 @@
 //! - A drop voids every write that has not seen the drop. The finalizer therefore stays until all regions have applied every drop
 //!   that may have been committed, so that nobody can recreate the collection earlier.
 //! - Each request is recorded in the object before it is sent, because the response can be lost and the operator can restart.
-
-pub(crate) mod clusters;
+//! - With several clusters, only the object in the first writable region's cluster causes a drop. Other clusters can only prevent one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use atoll_api::http::{MajorityStatus, MemberState, RecoveryPhase, Vector};
-use atoll_api::manifest::{CollectionDefinition, RegionName};
+use atoll_api::manifest::{CollectionDefinition, CollectionDeletionPolicy, RegionName};
 use serde::{Deserialize, Serialize};
 
 use crate::cache::collections::CollectionObject;
@@ -20,6 +19,8 @@ use crate::observe::{NodeReport, Observed};
 use crate::validate::Declared;
 
 const DROPS_FROM_LEVEL: u8 = 9;
+/// How long a connected cluster waits for the drop of the cluster that drops collections.
+const FOREIGN_DROP_WAIT: Duration = Duration::from_secs(60);
 
 /// The next step of a deletion.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,8 +29,6 @@ pub(crate) enum DeletionStep {
     Skip(String),
     /// Send the drop to these regions in turn, until one accepts.
     Drop(Vec<RegionName>),
-    /// Record in these regions whether this cluster consents to the drop.
-    Consent(Vec<RegionName>, bool),
     /// Wait for this.
     Wait(String),
     /// Wait until somebody does this.
@@ -44,9 +43,6 @@ pub(crate) struct DropProgress {
     /// The object's uid, because annotations are copied with manifests.
     uid: String,
     pub(crate) requests: BTreeMap<RegionName, DropRequest>,
-    /// For each region that has lost the collection, a vector that covers the drops that other clusters sent there.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    foreign: BTreeMap<RegionName, Vector>,
 }
 
 /// The outcome of the requests to one region.
@@ -77,33 +73,30 @@ pub(crate) struct Deletion<'a> {
 impl Deletion<'_> {
     /// Updates `progress` from the regions' reports, and returns the next step.
     pub(crate) fn next(&self, progress: &mut DropProgress) -> DeletionStep {
+        if self.object.deletes_data
+            && !self.declared.drops_collections()
+            && progress.requests.is_empty()
+        {
+            return self.await_foreign_drop();
+        }
         let (regions, retained) = (self.regions(), self.reason_to_retain());
         progress
             .requests
             .retain(|region, _| self.is_in_store(region));
-        // A region that has lost its volumes may be the only one that ever had these entries.
-        progress.foreign.retain(|region, vector| {
-            self.is_in_store(region)
-                && self
-                    .report(region)
-                    .is_none_or(|report| covers(&report.vector, vector))
-        });
         for (region, request) in &mut progress.requests {
             self.resolve(region, request, retained.is_some());
         }
-        if let (None, Err(error)) = (&retained, &self.object.parsed) {
-            return DeletionStep::Blocked(format!(
-                "this version of the operator cannot read the object ({error}): correct the object"
-            ));
-        }
-        if self.declared.spans_clusters() {
-            return self.next_across_clusters(progress, retained);
-        }
         if retained.is_none() {
+            if let Err(error) = &self.object.parsed {
+                return DeletionStep::Blocked(format!(
+                    "this version of the operator cannot read the object ({error}): correct the object"
+                ));
+            }
             let targets = self.targets(progress);
             if !targets.is_empty() {
                 return self
                     .obstacle(&targets)
+                    .or_else(|| self.veto().filter(|_| progress.requests.is_empty()))
                     .unwrap_or(DeletionStep::Drop(targets));
             }
         }
@@ -133,10 +126,46 @@ impl Deletion<'_> {
             .map_or(DeletionStep::Done, DeletionStep::Skip)
     }
 
+    /// Keeps the name taken while another cluster's drop may be on its way, which would void the writes to a recreated collection.
+    fn await_foreign_drop(&self) -> DeletionStep {
+        let mut pending = self.regions();
+        pending.retain(|region| {
+            self.is_here(region)
+                && self
+                    .report(region)
+                    .is_none_or(|report| self.definition(report).is_some())
+        });
+        let lag_seconds_max = self
+            .declared
+            .manifest
+            .objectives
+            .max_lag
+            .as_duration()
+            .as_secs_f64();
+        let is_current = |region: &&RegionName| {
+            self.report(region)
+                .is_some_and(|report| report.sides.is_empty() && report.is_in_step(lag_seconds_max))
+        };
+        if pending.is_empty() && self.definitions().next().is_none() {
+            DeletionStep::Done
+        } else if self.age >= FOREIGN_DROP_WAIT && pending.iter().all(is_current) {
+            DeletionStep::Skip(
+                "collections are dropped by the cluster of the first writable region".to_owned(),
+            )
+        } else {
+            DeletionStep::Wait("waiting for a drop by the cluster of the first writable region, for one minute or until all regions are connected".to_owned())
+        }
+    }
+
     fn reason_to_retain(&self) -> Option<String> {
         let object = self.object;
         if !object.deletes_data {
             return Some("deletionPolicy is Retain".to_owned());
+        }
+        if !self.declared.drops_collections() {
+            return Some(
+                "collections are dropped by the cluster of the first writable region".to_owned(),
+            );
         }
         // The type is immutable, so an object of another type has never owned this data.
         let other_type = self
@@ -191,32 +220,66 @@ impl Deletion<'_> {
             match progress.requests.get(*region) {
                 Some(DropRequest::Committed(_)) => false,
                 Some(DropRequest::Unknown) if is_caught_up => true,
-                _ => reached.is_none_or(|reached| is_caught_up || side(region) > reached),
+                // Another cluster that still has the object declares the collection again after every drop.
+                _ => reached.is_none_or(|reached| {
+                    if is_caught_up {
+                        self.is_here(region)
+                    } else {
+                        side(region) > reached
+                    }
+                }),
             }
         });
         targets.into_iter().cloned().collect()
     }
 
-    /// Why these regions can get neither a drop nor this cluster's consent at the moment.
-    fn delay(&self, targets: &[RegionName]) -> Option<DeletionStep> {
-        if let Some(why) = self.postponed {
-            return Some(DeletionStep::Wait(why.to_owned()));
+    /// Blocks the drop of a collection that another cluster is known to retain.
+    fn veto(&self) -> Option<DeletionStep> {
+        let mut remote = self
+            .regions()
+            .into_iter()
+            .filter(|region| !self.is_here(region));
+        let region = remote.find(|region| {
+            let report = self
+                .observed
+                .said(region)
+                .or(self.observed.relayed.get(*region));
+            report
+                .and_then(|report| self.definition(report))
+                .is_some_and(|has| has.deletion_policy != Some(CollectionDeletionPolicy::Delete))
+        })?;
+        Some(DeletionStep::Blocked(format!(
+            "region {region} retains the collection: apply the Collection with deletionPolicy Delete in that region's cluster, or run `atoll drop`"
+        )))
+    }
+
+    /// All requests share one key, so that a delayed copy spares a recreated collection. The exception is a region of this cluster
+    /// that has the collection again after the drop, and so needs another drop.
+    pub(crate) fn idempotency_key(&self, region: &RegionName, progress: &DropProgress) -> String {
+        let has_drop = self.report(region).is_some_and(|report| {
+            progress.requests.values().any(|request| {
+                matches!(request, DropRequest::Committed(drop) if covers(&report.vector, drop))
+            })
+        });
+        match has_drop && self.is_here(region) {
+            true => format!("drop-{}-{region}", self.object.uid()),
+            false => format!("drop-{}", self.object.uid()),
         }
-        (self.report(targets.first()?)?.level < DROPS_FROM_LEVEL).then(|| {
-            DeletionStep::Blocked(format!(
-                "drops require feature level {DROPS_FROM_LEVEL}: upgrade every node"
-            ))
-        })
     }
 
     fn obstacle(&self, targets: &[RegionName]) -> Option<DeletionStep> {
-        if let Some(step) = self.delay(targets) {
-            return Some(step);
+        if let Some(why) = self.postponed {
+            return Some(DeletionStep::Wait(why.to_owned()));
         }
         let (report, name) = (
             self.report(targets.first()?)?,
             self.object.collection.as_str(),
         );
+        if report.level < DROPS_FROM_LEVEL {
+            return Some(DeletionStep::Blocked(format!(
+                "drops require feature level {DROPS_FROM_LEVEL}: upgrade every node"
+            )));
+        }
         let referrer = referrer_of(name, report)?;
         let message = format!(
             "collection {} has a foreign key to {name}, and must be dropped or changed first",
@@ -297,17 +360,14 @@ impl Deletion<'_> {
 
     /// The report of a region whose state is complete and current.
     fn report(&self, region: &RegionName) -> Option<&NodeReport> {
-        let relayed = self
+        let seen = self
             .observed
-            .relayed
+            .regions
             .get(region)
-            .filter(|_| !self.is_here(region));
-        self.observed.said(region).or(relayed).filter(|report| {
+            .filter(|seen| seen.is_active())?;
+        seen.said().filter(|report| {
             let recovery = report.recovery.as_ref();
-            report
-                .state
-                .is_none_or(|state| state == MemberState::Active)
-                && report.leader.is_some()
+            report.leader.is_some()
                 && report.restoring.is_none()
                 && recovery.is_none_or(|recovery| recovery.phase == RecoveryPhase::Done)
         })
@@ -339,15 +399,12 @@ impl DropProgress {
             .filter(|stored| stored.uid == object.uid())
             .unwrap_or_else(|| DropProgress {
                 uid: object.uid().to_owned(),
-                ..DropProgress::default()
+                requests: BTreeMap::new(),
             })
     }
 
     fn vectors(&self) -> impl Iterator<Item = &Vector> {
-        self.requests
-            .values()
-            .filter_map(DropRequest::vector)
-            .chain(self.foreign.values())
+        self.requests.values().filter_map(DropRequest::vector)
     }
 
     fn committed(&self) -> impl Iterator<Item = &RegionName> {

@@ -2,10 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::clusters::{CONSENT_FROM_LEVEL, CONSENT_WAIT};
 use super::*;
 use crate::observe::Answer;
-use crate::plan::scenarios::{STORE, at_rest, declared, declared_in, settings, world};
+use crate::plan::scenarios::{STORE, at_rest, declared, world};
 
 /// The Collection `pages` is deleted with `Delete`. The regions `eu` and `us` have the collection.
 struct Case {
@@ -109,96 +108,104 @@ fn the_finalizer_stays_until_every_region_that_can_return_has_the_drop() {
 }
 
 #[test]
-fn any_cluster_drops_but_only_with_the_consent_of_all() {
+fn another_cluster_waits_for_the_drop_but_never_sends_one() {
+    let in_second_cluster = |case: &mut Case| {
+        case.declared.cluster = Some("west".into());
+        case.declared.manifest.regions[0].location = parse(json!({ "cluster": "east" }));
+        case.age = FOREIGN_DROP_WAIT;
+    };
     check(
-        Case::delete_in_both_clusters,
+        in_second_cluster,
         &[
-            (|_| {}, "drop in us"),
-            (|case| case.consent("us", false), "consent true in us"),
+            (|_| {}, "skip: collections are dropped by"),
+            (|case| case.age = Duration::ZERO, "wait: "),
             (
-                |case| case.objects[0].deletes_data = false,
-                "consent false in us",
+                |case| case.report("us").sides = parse(json!([["eu"], ["us"]])),
+                "wait: ",
             ),
-            (
-                |case| case.consent("eu", false),
-                "skip: other clusters still",
-            ),
+            (|case| case.silence("us"), "wait: "),
             (
                 |case| {
-                    case.consent("eu", false);
-                    case.age = Duration::ZERO;
+                    case.apply_drop("eu");
+                    case.apply_drop("us");
                 },
-                "wait: other clusters still",
+                "done",
             ),
-            (
-                |case| case.report("eu").newest_level = 9,
-                "blocked: cannot tell",
-            ),
-            (
-                |case| case.silence("eu"),
-                "wait: waiting for these regions to report",
-            ),
+        ],
+    );
+}
+
+#[test]
+fn the_first_cluster_drops_unless_another_cluster_retains() {
+    fn allow(case: &mut Case) {
+        case.report("us").collections[0].deletion_policy = Some(CollectionDeletionPolicy::Delete);
+    }
+    check(
+        Case::move_us_to_another_cluster,
+        &[
+            (|_| {}, "blocked: region us retains"),
             (
                 |case| {
-                    let report = case.report("eu").clone();
-                    case.observed.relayed.insert("eu".parse().unwrap(), report);
+                    let report = case.report("us").clone();
+                    case.observed.relayed.insert("us".parse().unwrap(), report);
+                    case.silence("us");
+                },
+                "blocked: region us retains",
+            ),
+            (allow, "drop in eu, us"),
+            (
+                |case| {
+                    allow(case);
                     case.silence("eu");
                 },
                 "drop in us",
             ),
+            (|case| case.silence("us"), "drop in eu"),
         ],
     );
 }
 
 #[test]
-fn the_drop_of_another_cluster_is_awaited_and_not_repeated() {
-    const WAITS: &str = "wait: waiting for these regions to confirm the drop: us";
-    check(
-        |case| {
-            case.delete_in_both_clusters();
-            case.apply_drop("eu");
-        },
-        &[
-            (|_| {}, WAITS),
-            (|case| case.apply_drop("us"), "done"),
-            // The other cluster has recreated the collection.
-            (
-                |case| case.consent("eu", false),
-                "skip: other clusters still",
-            ),
-            // Both clusters have dropped, and only this cluster's drop has replicated.
-            (
-                |case| {
-                    let own = Vector::from([("us".to_owned(), 3)]);
-                    case.report("eu").vector.extend(own.clone());
-                    case.report("us").vector.extend(own.clone());
-                    case.report("us").collections.clear();
-                    case.progress
-                        .requests
-                        .insert("us".parse().unwrap(), DropRequest::Committed(own));
-                },
-                WAITS,
-            ),
-        ],
-    );
-}
-
-#[test]
-fn an_existing_object_gives_no_consent() {
-    let text = STORE
-        .replace("{ name: us }", "{ name: us, location: { cluster: west } }")
-        .replace("replicas: 3", "replicas: 3, location: { cluster: east }")
-        + "---\napiVersion: atoll.dev/v1alpha1\nkind: Collection\nmetadata: { name: pages }\n\
-           spec: { storeRef: { name: shop }, type: Set, deletionPolicy: Delete }\n";
-    let mut settings = settings();
-    settings.cluster = Some("east".to_owned());
-    assert!(!clusters::shows_consent(
-        &declared_in(&text, &settings).collections[0]
-    ));
+fn all_copies_of_a_drop_share_one_idempotency_key() {
+    let key = |case: &Case, region: &str| {
+        case.deletion()
+            .idempotency_key(&region.parse().unwrap(), &case.progress)
+    };
+    let mut case = Case::new();
+    case.objects[0].meta.uid = Some("1".into());
+    assert_eq!(key(&case, "eu"), "drop-1");
+    case.progress
+        .requests
+        .insert("eu".parse().unwrap(), DropRequest::Committed(drop_vector()));
+    assert_eq!(key(&case, "us"), "drop-1");
+    // The region has the collection again after the drop.
+    case.report("us").vector = drop_vector();
+    assert_eq!(key(&case, "us"), "drop-1-us");
+    case.move_us_to_another_cluster();
+    assert_eq!(key(&case, "us"), "drop-1");
 }
 
 fn check(setup: fn(&mut Case), rows: &[Row]) {
     for (row, (change, expected)) in rows.iter().enumerate() {
+        let mut case = Case::new();
+        setup(&mut case);
+        change(&mut case);
+        let step = match case.deletion().next(&mut case.progress.clone()) {
+            DeletionStep::Drop(regions) => format!(
+                "drop in {}",
+                Vec::from_iter(regions.iter().map(RegionName::as_str)).join(", ")
+            ),
+            DeletionStep::Skip(why) => format!("skip: {why}"),
+            DeletionStep::Wait(why) => format!("wait: {why}"),
+            DeletionStep::Blocked(why) => format!("blocked: {why}"),
+            DeletionStep::Done => "done".to_owned(),
+        };
+        assert!(step.starts_with(expected), "row {row}: {step}");
+    }
+}
+
+impl Case {
+    fn new() -> Self {
         let mut case = Case {
             objects: Vec::new(),
             declared: declared(STORE),
@@ -212,34 +219,25 @@ fn check(setup: fn(&mut Case), rows: &[Row]) {
             case.report(region).collections =
                 parse(json!([{ "name": "pages", "type": "Document" }]));
         }
-        setup(&mut case);
-        change(&mut case);
-        let deletion = Deletion {
-            object: &case.objects[0],
-            siblings: &case.objects,
-            declared: &case.declared,
-            observed: &case.observed,
-            postponed: None,
-            age: case.age,
-        };
-        let step = match deletion.next(&mut case.progress) {
-            DeletionStep::Drop(regions) => format!(
-                "drop in {}",
-                Vec::from_iter(regions.iter().map(RegionName::as_str)).join(", ")
-            ),
-            DeletionStep::Consent(regions, consents) => {
-                format!("consent {consents} in {}", regions[0])
-            }
-            DeletionStep::Skip(why) => format!("skip: {why}"),
-            DeletionStep::Wait(why) => format!("wait: {why}"),
-            DeletionStep::Blocked(why) => format!("blocked: {why}"),
-            DeletionStep::Done => "done".to_owned(),
-        };
-        assert!(step.starts_with(expected), "row {row}: {step}");
+        case
     }
-}
 
-impl Case {
+    fn deletion(&self) -> Deletion<'_> {
+        Deletion {
+            object: &self.objects[0],
+            siblings: &self.objects,
+            declared: &self.declared,
+            observed: &self.observed,
+            postponed: None,
+            age: self.age,
+        }
+    }
+
+    fn move_us_to_another_cluster(&mut self) {
+        self.declared.cluster = Some("west".into());
+        self.declared.manifest.regions[1].location = parse(json!({ "cluster": "east" }));
+    }
+
     /// Adds a Collection that is deleted with `Delete`.
     fn add(&mut self, name: &str) -> &mut CollectionObject {
         self.objects.push(CollectionObject::of(parse(json!({
@@ -247,23 +245,6 @@ impl Case {
             "spec": { "storeRef": { "name": "shop" }, "type": "Document", "deletionPolicy": "Delete" },
         }))));
         self.objects.last_mut().unwrap()
-    }
-
-    /// This cluster runs `us`, and another cluster runs the first region.
-    fn delete_in_both_clusters(&mut self) {
-        self.declared.cluster = Some("west".into());
-        self.declared.manifest.regions[0].location = parse(json!({ "cluster": "east" }));
-        self.age = CONSENT_WAIT;
-        for region in ["eu", "us"] {
-            self.report(region).newest_level = CONSENT_FROM_LEVEL;
-            self.consent(region, true);
-        }
-    }
-
-    fn consent(&mut self, region: &str, consents: bool) {
-        let policy = consents.then_some("Delete");
-        self.report(region).collections =
-            parse(json!([{ "name": "pages", "type": "Document", "deletionPolicy": policy }]));
     }
 
     fn answer(&mut self, region: &str) -> &mut Answer {
