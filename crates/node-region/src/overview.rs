@@ -71,15 +71,7 @@ impl LocalRegion {
     /// With the chores that keep failing there.
     async fn ask(&self, region: &RegionName) -> (RegionOverview, Vec<Finding>) {
         let is_own = *region == self.identity.region;
-        let addresses = if is_own {
-            let standings = self.group.standings().into_iter();
-            let others = standings.filter(|standing| standing.id != self.group.me);
-            others
-                .map(|standing| self.group.address_of(&standing.member))
-                .collect()
-        } else {
-            self.addresses_of(region)
-        };
+        let addresses = other_nodes(self, region);
         let client = self.client_to(region);
         let ask = |within| statuses(&client, &addresses, within);
         let (mut answers, is_unresponsive) =
@@ -126,6 +118,33 @@ impl LocalRegion {
         asked.take(nodes, put_nodes);
         (asked.0, failing)
     }
+}
+
+/// The addresses of a region's nodes, except this node.
+fn other_nodes(node: &LocalRegion, region: &RegionName) -> Vec<String> {
+    if *region != node.identity.region {
+        return node.addresses_of(region);
+    }
+    let standings = node.group.standings().into_iter();
+    let others = standings.filter(|standing| standing.id != node.group.me);
+    others
+        .map(|standing| node.group.address_of(&standing.member))
+        .collect()
+}
+
+/// The current status of each node of a region that responds in time.
+pub async fn node_statuses(
+    node: &LocalRegion,
+    region: &RegionName,
+    within: Duration,
+) -> Vec<StatusWithChores> {
+    let responses = statuses(&node.client_to(region), &other_nodes(node, region), within).await;
+    let own = (*region == node.identity.region).then(|| node.status_with_chores());
+    responses
+        .into_iter()
+        .filter_map(|(_, status)| status.ok())
+        .chain(own)
+        .collect()
 }
 
 /// Asks through a relay if only the direct connection may have failed. A certificate or endpoint fault stays visible.

@@ -90,10 +90,21 @@ impl Data {
             self.learn_own_baseline().await?;
         }
         let replica = node.replica();
-        self.edit_users(how, |_| {
-            Ok(Book::close(closed, replica, node.vector().get(replica)))
+        let outcome = self
+            .edit_users(how, |_| {
+                Ok(Book::close(closed, replica, node.vector().get(replica)))
+            })
+            .await;
+        if let Ok(Receipt {
+            seen_by: Some(seen_by),
+            ..
         })
-        .await
+        | Err(DataError::ConcernNotMet { seen_by, .. }) = &outcome
+            && !closed
+        {
+            Box::pin(self.check_opened(seen_by)).await?;
+        }
+        outcome
     }
 
     pub async fn put_user(&self, name: &str, spec: UserSpec, how: Change) -> Changed {

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use atoll_api::access::{TokenRequest, UserSpec};
-use atoll_api::http::Reason;
+use atoll_api::http::{Reason, WriteConcern};
 use atoll_client::{Client, ClientError, Settings, WriteOptions};
 use atoll_node::{Node, NodeConfig};
 use atoll_testkit::authority::{Authority, Leaf};
@@ -127,11 +127,18 @@ async fn nodes_that_start_closed_are_opened_only_by_a_later_request() {
         let state = root.access().await.unwrap();
         assert!(state.closed && !state.closed_by_config);
 
-        // A node ignores the request until the node has caught up and has reached `eu`.
+        // The request fails until every node has caught up and has reached `eu`.
+        let everywhere = WriteOptions {
+            write_concern: WriteConcern::All,
+            ..WriteOptions::default()
+        };
+        until("no node ignores the request", async || {
+            root.set_closed(false, &everywhere).await.is_ok()
+        })
+        .await;
         for place in &site.places {
             until("the node is open", async || {
-                root.set_closed(false, &options).await.is_ok()
-                    && write(site.client_of(place)).await.is_ok()
+                write(site.client_of(place)).await.is_ok()
             })
             .await;
         }
