@@ -61,6 +61,8 @@ impl Level {
     pub const AGREED_RULES: Level = Level::TENTH;
     /// Consensus deletes expired keys that would make a write violate a constraint.
     pub const EXPIRED_HOLDERS: Level = Level::TENTH;
+    /// An entry that apply writes in reaction to another entry does not advance the hybrid clock to the leader's wall time.
+    pub const REACTION_TIME: Level = Level::TENTH;
     /// A rejected write removes no expired key.
     pub const TENTATIVE_SWEEPS: Level = Level::TENTH;
     /// Routine repairs do not displace the record of a repair that removed the last copy of a value.

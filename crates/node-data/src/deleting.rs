@@ -65,9 +65,14 @@ impl Data {
                 return Ok(Deleted::replayed(written));
             }
         }
-        let listed = self.list(collection.clone(), bounds, false, |_, keys, next| {
-            (Vec::from_iter(keys.into_iter().map(|(key, _)| key)), next)
-        });
+        let now_ms = self.bulk_delete_time_ms();
+        let listed = self.list_as_of(
+            now_ms,
+            collection.clone(),
+            bounds,
+            false,
+            |_, keys, next| (Vec::from_iter(keys.into_iter().map(|(key, _)| key)), next),
+        );
         let ((keys, next), mut session) = listed.await?;
         if let Some(derived) = &mut like.request.derived {
             (derived.count, derived.next) = (keys.len().try_into().ok(), next.clone());

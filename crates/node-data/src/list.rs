@@ -20,6 +20,32 @@ impl Data {
     pub async fn list<T: Send + 'static>(
         &self,
         collection: CollectionName,
+        bounds: PageBounds,
+        with_values: bool,
+        show: impl FnOnce(&Lens<'_>, Keys, Option<Key>) -> T + Send + 'static,
+    ) -> Result<(T, VersionVector), DataError> {
+        self.list_as_of(
+            self.node().expiry_time(),
+            collection,
+            bounds,
+            with_values,
+            show,
+        )
+        .await
+    }
+
+    /// The time at which a bulk delete lists keys. Keys that only an unconfirmed clock hides would otherwise survive the delete.
+    pub fn bulk_delete_time_ms(&self) -> u64 {
+        self.node()
+            .expiry_time()
+            .min(self.node().clock.estimate().discardable_ms())
+    }
+
+    /// Like [`Data::list`], without the keys that have expired by `now_ms`.
+    pub(crate) async fn list_as_of<T: Send + 'static>(
+        &self,
+        now_ms: u64,
+        collection: CollectionName,
         mut bounds: PageBounds,
         with_values: bool,
         show: impl FnOnce(&Lens<'_>, Keys, Option<Key>) -> T + Send + 'static,
@@ -29,7 +55,7 @@ impl Data {
             &collection,
             &String::from_utf8_lossy(&bounds.prefix),
         )?;
-        bounds.now_ms = self.node().expiry_time();
+        bounds.now_ms = now_ms;
         self.page(
             collection,
             bounds.limit,

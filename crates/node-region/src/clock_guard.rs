@@ -6,12 +6,13 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use atoll_core::expiry::Expiry;
 use atoll_core::types::mixed::{Batch, Call};
-use atoll_core::{Dot, Slot};
+use atoll_core::{CollectionName, Dot, Slot};
 use atoll_node_raft::write_error::WriteError;
 use atoll_replication::Now;
 use atoll_replication::clock_floor::Estimate;
-use atoll_store::{Request, query};
+use atoll_store::{Catalog, Request, query};
 
 use crate::clock_witnesses::refresh;
 use crate::node::LocalRegion;
@@ -65,7 +66,7 @@ impl ClockGuard {
         }
     }
 
-    /// Admits a request unless its result depends on the unconfirmed clock.
+    /// Gives the clock a chance to be confirmed, then runs [`ClockGuard::check`].
     pub(crate) async fn admit(
         &self,
         region: &LocalRegion,
@@ -83,6 +84,15 @@ impl ClockGuard {
         }
         self.await_sample(region).await;
         region.may_write(request)?;
+        self.check(region, request).await
+    }
+
+    /// Fails if the request would discard a value that may not have expired.
+    pub(crate) async fn check(
+        &self,
+        region: &LocalRegion,
+        request: &Request,
+    ) -> Result<(), WriteError> {
         if region.clock.estimate().is_confirmed {
             return Ok(());
         }
@@ -91,23 +101,38 @@ impl ClockGuard {
             .iter()
             .map(|intent| (intent.collection.clone(), intent.key.clone()))
             .collect();
+        let constrained = constrained_by(&region.catalog(), request);
         let roots = region.read_aside(move |engine| {
+            let may_free_values = constrained
+                .iter()
+                .any(|name| query::has_expiry(engine, name).unwrap_or(true));
             // Apply reports an unreadable record, and starts its repair.
             let roots = keys.iter().flat_map(|(collection, key)| {
                 query::root(engine, collection, key).unwrap_or_default()
             });
-            Ok(roots
-                .filter_map(|(_, root)| expiry_of(&root))
-                .collect::<Vec<_>>())
+            Ok((
+                roots
+                    .filter_map(|(_, root)| expiry_of(&root))
+                    .collect::<Vec<_>>(),
+                may_free_values,
+            ))
         });
-        let expiries = roots.await.map_err(|_| WriteError::Draining)?;
+        let (expiries, may_free_values) = roots.await.map_err(|_| WriteError::Draining)?;
         let (time, now) = region
             .clock
             .with_floor(|floor, now| (floor.estimate(now), now));
         let batch = Batch::of(&request.intents).unwrap_or_default();
         let calls = batch.iter().flat_map(|batch| &batch.calls);
+        let absolute = request
+            .intents
+            .iter()
+            .filter_map(|intent| match intent.expiry? {
+                Expiry::At(at_ms) => Some(at_ms),
+                Expiry::Never | Expiry::After(_) => None,
+            });
         let deadlines = calls
             .filter_map(Call::absolute_expiry_ms)
+            .chain(absolute)
             .map(|at_ms| (at_ms, None));
         let last = Dot::new(region.replica(), region.vector().get(region.replica()));
         let mut state = self.state();
@@ -119,10 +144,11 @@ impl ClockGuard {
             after: last,
             inherited: BTreeSet::new(),
         });
-        let is_safe = expiries
-            .into_iter()
-            .chain(deadlines)
-            .all(|(at_ms, writer)| tenure.admit(at_ms, writer, time));
+        let is_safe = !may_free_values
+            && expiries
+                .into_iter()
+                .chain(deadlines)
+                .all(|(at_ms, writer)| tenure.admit(at_ms, writer, time));
         is_safe.then_some(()).ok_or(WriteError::ClockUnconfirmed)
     }
 
@@ -149,6 +175,24 @@ impl Tenure {
         let margin_ms = MARGIN_MAX_MS.min((time.now_ms - time.earliest_ms) / 100);
         at_ms > time.now_ms.saturating_add(margin_ms)
     }
+}
+
+/// The collections in which consensus may delete expired keys that the request does not name, to satisfy a constraint.
+fn constrained_by(catalog: &Catalog, request: &Request) -> Vec<CollectionName> {
+    let is_written = |name: &CollectionName| {
+        request
+            .intents
+            .iter()
+            .any(|intent| intent.collection == *name)
+    };
+    let indexes = catalog.indexes.iter().filter(|index| {
+        !request.only_checks()
+            && catalog.agreement.holds(&index.collection)
+            && index.field.constraints().next().is_some()
+            && (is_written(&index.collection)
+                || index.field.references.as_ref().is_some_and(is_written))
+    });
+    indexes.map(|index| index.collection.clone()).collect()
 }
 
 /// When a key expires, and the entry that wrote its root if there is only one.

@@ -178,12 +178,17 @@ impl Driver {
 
     /// Proposes the writes that wait; without any, only if the scope is due to change.
     async fn propose(&mut self, inner: &LocalRegion, is_due: bool) -> Result<Next, WriteError> {
-        // A round can discard expired keys that no request names.
-        if !inner.clock.estimate().is_confirmed {
-            inner.majority.queue.refuse_all(&not_now());
-            return Ok(Next::OnWrites(LOOKED_AT_EVERY));
+        let (mut requests, mut answers) = (Vec::new(), Vec::new());
+        let queued: Vec<_> = inner.majority.queue.take().collect();
+        // Only now is the state known that the round will be drafted on.
+        for (request, answer) in queued {
+            if let Err(error) = inner.clock_guard.check(inner, &request).await {
+                let _ = answer.send(Err(error));
+            } else {
+                requests.push(request);
+                answers.push(answer);
+            }
         }
-        let (requests, answers): (Vec<_>, Vec<_>) = inner.majority.queue.take().unzip();
         if requests.is_empty() && !is_due {
             return Ok(Next::OnWrites(LOOKED_AT_EVERY));
         }

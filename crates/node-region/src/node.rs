@@ -170,6 +170,7 @@ impl LocalRegion {
     /// [`WriteError`].
     pub async fn share(&self, request: Request) -> Result<Written, WriteError> {
         self.check_rollback()?;
+        Box::pin(self.clock_guard.check(self, &request)).await?;
         self.proposer.write(request).await
     }
 

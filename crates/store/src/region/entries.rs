@@ -42,6 +42,15 @@ impl Work<'_> {
         Entry::next(origin, vector, *time, now, self.catalog.level)
     }
 
+    /// The same for a reaction to an applied entry, which a leader with a wrong clock also writes.
+    pub(super) fn next_reaction(&self, now: Timestamp) -> Entry {
+        self.next_entry(if self.catalog.level >= Level::REACTION_TIME {
+            now.min(self.next.time)
+        } else {
+            now
+        })
+    }
+
     pub(super) fn write(
         &mut self,
         now: Timestamp,
@@ -332,7 +341,7 @@ impl Work<'_> {
                 if let Some(now) = now.filter(|_| !objections.is_empty()) {
                     self.originate_whole(Entry {
                         operations: objections,
-                        ..self.next_entry(now)
+                        ..self.next_reaction(now)
                     })?;
                 }
             }

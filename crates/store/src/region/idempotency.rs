@@ -93,7 +93,7 @@ impl Work<'_> {
             }
             self.originate_whole(Entry {
                 operations,
-                ..self.next_entry(now)
+                ..self.next_reaction(now)
             })?;
         }
         Ok(())

@@ -361,6 +361,7 @@ impl Client<'_> {
                     .iter()
                     .any(|code| error.contains(code))
                     || error.contains("MISCONF") && self.may_see_clock_skew()
+                    || collection.ttl_ms.is_some() && error.contains("not confirmed")
                     || self.may_be_undeclared(collection, region);
                 return world.record(ensure(is_documented, "documented-errors", || {
                     format!("{}: {command} -> {error}", REGIONS[region])
