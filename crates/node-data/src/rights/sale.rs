@@ -84,7 +84,7 @@ pub(super) async fn complete(
         // Apply has the last word, because a copy of this request may have bought the stock. The turns end once the proposal is
         // queued, so that waiting sales commit as a group.
         let (written, ()) = join(escrow.0.node().write(request.clone()), async {
-            drop(turns)
+            drop(turns);
         })
         .await;
         if is_final || !lacks_share(&written) {
