@@ -144,6 +144,17 @@ impl Data {
         scope: Arc<Scope>,
         work: impl FnOnce(Trial<'_>) -> Outcome<T> + Send + 'static,
     ) -> Result<T, DataError> {
+        self.trial_as_of(|data| data.node().expiry_time(), scope, work)
+            .await
+    }
+
+    /// Like [`Data::trial`], with another source for the time by which keys have expired.
+    pub async fn trial_as_of<T: Send + 'static>(
+        &self,
+        now_ms: fn(&Data) -> u64,
+        scope: Arc<Scope>,
+        work: impl FnOnce(Trial<'_>) -> Outcome<T> + Send + 'static,
+    ) -> Result<T, DataError> {
         let tried = self.run(move |data| {
             let (catalog, scope) = (data.catalog(), &scope);
             let (made, _) = data.snapshot(|read| {
@@ -155,7 +166,7 @@ impl Data {
                         writes: Vec::new(),
                     })
                 };
-                Ok(Space::stored(read, &catalog).draft(scope, data.node().expiry_time(), work))
+                Ok(Space::stored(read, &catalog).draft(scope, now_ms(data), work))
             })?;
             made.map_err(failed)
         });

@@ -151,13 +151,15 @@ impl Client {
 
     /// Answers with the next cursor.
     async fn delete_page(&mut self, scope: &Arc<Scope>, cursor: Bytes) -> Answer<Bytes> {
-        let mut keys = texts_in(
-            self.ask(
-                scope,
-                vec!["scan".into(), cursor, "count".into(), "1000".into()],
-            )
-            .await?,
-        );
+        let scan = refusals::call(vec!["scan".into(), cursor, "count".into(), "1000".into()])?;
+        let now_ms = atoll_node_data::Data::bulk_delete_time_ms;
+        let page = self
+            .data
+            .trial_as_of(now_ms, Arc::clone(scope), |mut trial| trial.run(scan));
+        let mut keys = match page.await? {
+            Reply::Error(error) => return Err(Refused::Error(error)),
+            reply => texts_in(reply),
+        };
         let next = keys.remove(0);
         let mut parts = vec![&keys[..]];
         while let Some(part) = parts.pop().filter(|part| !part.is_empty()) {
