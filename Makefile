@@ -4,7 +4,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
 .PHONY: verify fix crds bench image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies telemetry-test
-.PHONY: test-tools stress docs nightly nightly-sim nightly-e2e
+.PHONY: test-tools stress coverage docs nightly nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
 # if those are the versions of Cargo.lock. That needs linker flags, so such builds have their own directory. The libraries are
@@ -120,6 +120,9 @@ clients: build ## run the black-box tests in tests/; ONLY=couchdb|couchdb-sdks|y
 sim: setup ## simulate N=… schedules, or replay one with SEED=…
 	$(CARGO_BUILD) --bin atoll-sim
 	"$(CARGO_TARGET_DIR)/debug/atoll-sim" $(if $(SEED),--seed $(SEED),--schedules $(or $(N),$(SCHEDULES))) $(SIM_ARGS)
+
+coverage: setup ## measure line coverage under the whole-node simulator (needs micromamba)
+	python3 scripts/coverage.py node-region node-data
 
 torture: setup ## inject faults into real nodes; MINUTES=3 SEED=… FAULTS=name,… REGIONS=3 NODES=3
 	$(CARGO_BUILD) --bin atoll --bin atoll-torture
