@@ -65,6 +65,15 @@ impl Data {
                 return Ok(Deleted::replayed(written));
             }
         }
+        // Consensus must also record the idempotency key of an empty page. The caller may read the prefix.
+        let needs_round = self.node().catalog().is_meant_for_majority(&collection);
+        let check = Key::new(bounds.prefix.clone())
+            .ok()
+            .filter(|_| needs_round)
+            .map(|key| Intent {
+                key,
+                ..Intent::for_collection(collection.clone(), Action::Check)
+            });
         let now_ms = self.bulk_delete_time_ms();
         let listed = self.list_as_of(
             now_ms,
@@ -89,6 +98,9 @@ impl Data {
             };
             let mut write = like.clone();
             write.request.intents = keys.into_iter().map(intent).collect();
+            if write.request.intents.is_empty() {
+                write.request.intents.extend(check.clone());
+            }
             if !completes_page {
                 (write.request.idempotency, write.request.derived) = (None, None);
             }

@@ -49,10 +49,16 @@ impl Data {
         stays_declared: bool,
         write: Write,
     ) -> Result<Receipt, DataError> {
-        self.catch_up_with_consensus(collection, Some(write.within))
-            .await?;
+        // Before the handover is proposed, there are no rounds for the collection.
+        let has_rounds = self.node().catalog().agreement.may_hold(collection);
+        if has_rounds {
+            self.catch_up_with_consensus(collection, Some(write.within))
+                .await?;
+        } else if self.node().catalog().is_meant_for_majority(collection) {
+            self.node().check_has_majority()?;
+        }
         let written = self.node().drop_collection(write.request).await?;
-        if stays_declared {
+        if has_rounds && stays_declared {
             let confirmed = self
                 .catch_up_with_consensus(collection, Some(write.within))
                 .await;

@@ -191,10 +191,16 @@ pub(crate) fn has_the_drops(
     let has = |(replica, seq)| status.vector.get(&catalog.regions.shown(replica)) >= Some(&seq);
     let drops = catalog.dropped.drops.0.get(name);
     drops.is_none_or(|drops| {
-        drops
-            .dots
-            .iter()
-            .filter(|(origin, _)| !origin.is_majority() || Some(*origin) == shown)
-            .all(has)
+        drops.dots.iter().all(|(origin, seq)| {
+            if !origin.is_majority() || Some(origin) == shown {
+                return has((origin, seq));
+            }
+            // The entries that this region applied before the drop include the decision.
+            drops
+                .taken
+                .iter()
+                .filter(|(origin, _)| !origin.is_majority())
+                .all(has)
+        })
     })
 }

@@ -28,7 +28,9 @@ pub(super) fn choose(
     if !has_majority && declared.any(|rules| Some(fingerprint(rules)) == current) {
         return current;
     }
-    (has_majority || !wanted.contains(&None)).then(|| fingerprint(favourite))
+    // The first region to declare, as after an upgrade, must not decide alone.
+    let has_quorum = 2 * wanted.iter().flatten().count() > voters;
+    (has_quorum || !wanted.contains(&None)).then(|| fingerprint(favourite))
 }
 
 #[cfg(test)]
@@ -49,6 +51,7 @@ mod tests {
             ("a", "b cc d", 3, "cc"),
             ("a", "- - -", 3, "-"),
             ("-", "b - -", 3, "-"),
+            ("-", "b cc -", 3, "cc"),
             ("-", "b b -", 3, "b"),
         ] {
             let declared = Vec::from_iter(wanted.split(' ').map(rules));
