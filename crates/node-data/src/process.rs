@@ -78,7 +78,9 @@ impl Data {
     }
 
     /// Waits until a periodic check finds this node [detached](Data::is_detached).
-    pub async fn detached(&self) {
+    ///
+    /// Keep the future across a client's messages, or its pings postpone the check forever.
+    pub async fn detached(self) {
         loop {
             tokio::time::sleep(IDLE_CHECK_EVERY).await;
             if self.is_detached() {

@@ -106,13 +106,14 @@ impl Connection {
     async fn while_connected<T>(&mut self, waiting: impl Future<Output = T>) -> Answer<T> {
         let (redis, mut waiting) = (Arc::clone(&self.client.redis), pin!(waiting));
         let _counted = redis.blocked.token();
+        let mut detached = pin!(self.client.data.clone().detached());
         while self.socket.input.len() <= REQUEST_BYTES_MAX {
             tokio::select! {
                 biased;
                 () = redis.stopping.cancelled() => break,
                 exchanged = self.socket.exchange() => exchanged?,
                 ended = &mut waiting => return Ok(ended),
-                () = self.client.data.detached() => break,
+                () = &mut detached => break,
             }
             self.count_memory()?;
         }

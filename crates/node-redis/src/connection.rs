@@ -61,6 +61,7 @@ impl Connection {
     }
 
     async fn converse(&mut self, mut ended: Pin<&mut impl Future>) -> Answer<()> {
+        let mut detached = pin!(self.client.data.clone().detached());
         loop {
             let mut group = Vec::new();
             let has_more = self.parse(&mut group);
@@ -80,7 +81,7 @@ impl Connection {
                 _ = &mut ended => return Ok(()),
                 exchanged = self.socket.exchange() => exchanged?,
                 message = Subscriptions::next(&mut self.subscriptions) => self.deliver(message)?,
-                () = self.client.data.detached(), if is_subscribed => return Ok(()),
+                () = &mut detached, if is_subscribed => return Ok(()),
             }
         }
     }

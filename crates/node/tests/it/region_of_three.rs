@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use atoll_api::http::NodeRole;
+use atoll_api::http::{NodeRole, Problem, Reason, header};
 use atoll_core::Value;
 use atoll_core::intent::Action;
 use atoll_node::{Node, NodeConfig, Running, Surroundings, WriteError};
@@ -17,6 +17,8 @@ use atoll_store::engine::{
 use atoll_testkit::Port;
 use bytes::Bytes;
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
@@ -171,6 +173,7 @@ struct Region {
     places: [TempDir; 3],
     ports: [Port; 3],
     disks: [Arc<Slow>; 3],
+    extra_config: &'static str,
 }
 
 impl Region {
@@ -179,6 +182,7 @@ impl Region {
             places: std::array::from_fn(|_| tempfile::tempdir().unwrap()),
             ports: std::array::from_fn(|_| Port::take()),
             disks: Default::default(),
+            extra_config: "",
         }
     }
 
@@ -198,7 +202,7 @@ impl Region {
             engine: Some(self.disks[node].clone()),
             ..Surroundings::default()
         };
-        let config = NodeConfig::from_yaml("node.yaml", &text).unwrap();
+        let config = NodeConfig::from_yaml("node.yaml", &(text + self.extra_config)).unwrap();
         let running = Box::pin(Node::start_in(config, surroundings)).await;
         running.unwrap()
     }
@@ -525,6 +529,66 @@ async fn a_node_without_a_quorum_says_so_and_is_not_ready_after_a_restart() {
     let restarted = region.start(last).await;
     assert!(!restarted.node().readiness().ready);
     restarted.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_without_a_quorum_ends_feeds_and_disconnects_a_subscriber_that_pings() {
+    let mut region = Region::new();
+    region.extra_config = "redis: {listen: \"127.0.0.1:0\", databases: [cache]}\n";
+    let [(_, a), (_, b), (last, alone)] = region.ready().await;
+    let changes = region.get(last, "/v1/changes?follow=true").await;
+    let conflicts = region.get(last, "/v1/conflicts?follow=true").await;
+    let mut redis = TcpStream::connect(alone.redis_address().unwrap())
+        .await
+        .unwrap();
+    redis.write_all(b"SUBSCRIBE news\r\n").await.unwrap();
+    assert_eq!(redis.read_u8().await.unwrap(), b'*');
+    for node in [b, a] {
+        node.stop().await;
+    }
+    until("the subscriber is disconnected", async || {
+        redis.write_all(b"PING\r\n").await.is_err()
+            || matches!(redis.read(&mut [0; 256]).await, Ok(0) | Err(_))
+    })
+    .await;
+    for feed in [changes, conflicts] {
+        assert_eq!(feed.status(), 200);
+        assert!(tokio::time::timeout(PATIENCE, feed.bytes()).await.is_ok());
+    }
+    alone.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_on_a_slow_disk_ends_at_its_timeout_before_the_disk_counts_as_stalled() {
+    let region = Region::new();
+    let [(first, leader), (_, a), (_, b)] = region.ready().await;
+    until("a write commits", async || {
+        write(leader.node()).await.is_ok()
+    })
+    .await;
+    for disk in &region.disks {
+        disk.syncs_hang.store(true, Ordering::Relaxed);
+    }
+    let url = format!(
+        "http://{}/v1/collections/pages/keys/k",
+        region.ports[first].address
+    );
+    let put = reqwest::Client::new()
+        .put(url)
+        .header(header::TIMEOUT, "100ms");
+    let response = put.json(&2).send().await.unwrap();
+    let stalled = leader.node().group.disk_stalled();
+    for disk in &region.disks {
+        disk.syncs_hang.store(false, Ordering::Relaxed);
+    }
+    let problem: Problem = response.json().await.unwrap();
+    assert_eq!(
+        (problem.reason(), stalled),
+        (Some(Reason::OutcomeUnknown), None)
+    );
+    for node in [b, a, leader] {
+        node.stop().await;
+    }
 }
 
 /// Caught: a leader that refused connections from the first signal on, while Services still sent them to it.
