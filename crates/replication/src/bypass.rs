@@ -36,6 +36,7 @@ pub struct Bypass {
     /// Since when every sample has been late.
     late_since: Option<Duration>,
     last_late: Duration,
+    had_slow_round_trip: bool,
     active_since: Option<Duration>,
 }
 
@@ -49,6 +50,7 @@ impl Bypass {
             sampled_at: None,
             late_since: None,
             last_late: Duration::ZERO,
+            had_slow_round_trip: false,
             active_since: None,
         }
     }
@@ -74,7 +76,12 @@ impl Bypass {
     fn measure(&mut self, progress: &RelayProgress, now: Duration) -> bool {
         let lag_max = (self.failover_after / 4).max(LAG_PER_REGION * progress.regions);
         if progress.round_trip >= lag_max * 2 {
+            self.had_slow_round_trip = true;
             return true;
+        }
+        // An idle store has no sample that could show the recovery.
+        if std::mem::take(&mut self.had_slow_round_trip) && self.sampled_at.is_none() {
+            self.late_since = None;
         }
         // The last entries of a region that has become unreachable may never arrive.
         self.sample = self.sample.meet(&progress.written);
@@ -136,6 +143,7 @@ mod tests {
     #[test]
     fn distance_short_stalls_and_lost_origins_cause_no_bypass() {
         assert!(active(|now| (now + 1, now, 1)).is_empty());
+        assert!(active(|now| (0, 0, if now % 8 < 2 { 3 } else { 0 })).is_empty());
         assert!(active(|now| (now, if now % 8 < 5 { now - now % 8 } else { now }, 0)).is_empty());
         assert!(active(|now| (u64::from(now < 6), 0, 0)).is_empty());
     }
