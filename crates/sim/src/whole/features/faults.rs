@@ -139,6 +139,10 @@ impl Fault {
     }
 }
 
+fn observed_ms(world: &World) -> u64 {
+    world.plan.fault.observed_ms() + world.plan.topology.rerouting_ms()
+}
+
 /// Injects the plan's fault, checks liveness and diagnosis, and ends the fault.
 pub(super) async fn inject(world: &Rc<World>) -> Checked {
     let (fault, store) = (world.plan.fault, &world.store);
@@ -146,7 +150,7 @@ pub(super) async fn inject(world: &Rc<World>) -> Checked {
     let (began_ms, mut probes) = (now_ms(), Probes::start(world));
     begin(world).await?;
     if !matches!(fault, Fault::Crashes | Fault::TotalOutage) {
-        let end_ms = began_ms + fault.observed_ms();
+        let end_ms = began_ms + observed_ms(world);
         probes.finish_by(end_ms).await;
         if !fault.is_single_event() {
             sleep_ms(end_ms.saturating_sub(now_ms())).await;
@@ -156,7 +160,7 @@ pub(super) async fn inject(world: &Rc<World>) -> Checked {
     probes.stop();
     world.record(liveness::check_orders_during_fault(world).await);
     if matches!(fault, Fault::HungDisk | Fault::HungLeaderDisk) {
-        sleep_ms((began_ms + fault.observed_ms() + DIAGNOSIS_MS).saturating_sub(now_ms())).await;
+        sleep_ms((began_ms + observed_ms(world) + DIAGNOSIS_MS).saturating_sub(now_ms())).await;
     }
     world.log("FAULT ends");
     store.network.heal();
@@ -181,7 +185,7 @@ pub(super) async fn inject(world: &Rc<World>) -> Checked {
 async fn begin(world: &Rc<World>) -> Checked {
     let (store, network) = (&world.store, &world.store.network);
     let hung = Syncs::Hung {
-        until_ms: now_ms() + world.plan.fault.observed_ms() + DIAGNOSIS_MS,
+        until_ms: now_ms() + observed_ms(world) + DIAGNOSIS_MS,
     };
     let cut = world.pick([Condition::Blackhole, Condition::Rejecting]);
     match world.plan.fault {

@@ -126,7 +126,8 @@ impl Probes {
                         return;
                     }
                     sleep_ms(world.between(500, 1500)).await;
-                    let is_too_late = |end_ms: u64| now_ms() + BOUND_MS > end_ms + DOCTOR_MS;
+                    let is_too_late =
+                        |end_ms: u64| now_ms() + bound_ms(&world) > end_ms + DOCTOR_MS;
                     if has_succeeded && end_ms.get().is_some_and(is_too_late) {
                         return;
                     }
@@ -154,6 +155,10 @@ impl Probes {
     }
 }
 
+fn bound_ms(world: &World) -> u64 {
+    BOUND_MS + world.plan.topology.rerouting_ms()
+}
+
 /// Retries after any error, until the bound or the removal of the region. Attempts go to the region's nodes in turn.
 pub(super) async fn complete(
     world: &World,
@@ -161,8 +166,9 @@ pub(super) async fn complete(
     request: Request,
     invariant: &'static str,
 ) -> Checked {
+    let bound_ms = bound_ms(world);
     let (deadline_ms, hosts) = (
-        now_ms() + BOUND_MS,
+        now_ms() + bound_ms,
         Vec::from_iter(world.store.hosts_in(region)),
     );
     for host in hosts.iter().cycle().skip(world.pick(0..hosts.len())) {
@@ -172,7 +178,7 @@ pub(super) async fn complete(
         }
         ensure(now_ms() <= deadline_ms, invariant, || {
             format!(
-                "{}: {request} did not complete within {BOUND_MS} ms: {response}",
+                "{}: {request} did not complete within {bound_ms} ms: {response}",
                 REGIONS[region]
             )
         })?;

@@ -21,9 +21,38 @@ pub(super) const FAILOVER_AFTER_MS: u64 = 3000;
 pub(super) const KEYS: usize = 3;
 const COLLECTIONS: usize = 4;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Topology {
+    AllToAll,
+    Ring,
+    /// The hub is the region that fails.
+    Star,
+}
+
+impl Topology {
+    /// In every other cycle through the faults, a region that cannot commit is also a relay.
+    fn of(seed: u64, fault: Fault) -> Topology {
+        let cycle = seed / Fault::value_variants().len() as u64;
+        match (fault, cycle % 4) {
+            (Fault::HungDisk, 1) | (Fault::QuorumLoss, 3) => Topology::Star,
+            (Fault::HungDisk, 3) | (Fault::QuorumLoss, 1) => Topology::Ring,
+            _ => Topology::AllToAll,
+        }
+    }
+
+    /// The extra time that healthy regions get to link around a failed relay.
+    pub(super) fn rerouting_ms(self) -> u64 {
+        match self {
+            Topology::AllToAll => 0,
+            Topology::Ring | Topology::Star => FAILOVER_AFTER_MS,
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Plan {
     pub(super) fault: Fault,
+    pub(super) topology: Topology,
     defect: Option<Defect>,
     /// Starts first, and therefore leads consensus.
     pub(super) first_region: usize,
@@ -42,6 +71,7 @@ impl Plan {
         let fault = requested.unwrap_or(in_turn(seed));
         let mut plan = Plan {
             fault,
+            topology: Topology::of(seed, fault),
             defect,
             first_region: if dice.one_in(4) && requested.is_none() {
                 US

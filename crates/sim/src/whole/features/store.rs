@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::collection::Collection;
 use super::host::Host;
 use super::network::Network;
-use super::plan::{AP, EU, FAILOVER_AFTER_MS, Plan, REGIONS, US};
+use super::plan::{AP, EU, FAILOVER_AFTER_MS, Plan, REGIONS, Topology, US};
 use super::{audits, liveness};
 use crate::whole::store::{address, node_name};
 
@@ -31,6 +31,7 @@ pub(super) struct Store {
     pub(super) definitions: RefCell<Vec<Value>>,
     /// A real directory for the archive, and for the scratch data of restores.
     pub(super) directory: PathBuf,
+    topology: Topology,
     settings: RegionSettings,
     redis_prefixes: BTreeMap<String, String>,
 }
@@ -74,6 +75,7 @@ impl Store {
             regions: RefCell::new(vec![EU, US, AP]),
             definitions: RefCell::new(definitions.collect()),
             directory,
+            topology: plan.topology,
             settings: serde_json::from_value(settings).expect("the settings are valid"),
             redis_prefixes: for_redis
                 .map(|one| (one.name() + ":", one.name()))
@@ -134,6 +136,11 @@ impl Store {
         let peers =
             peers.map(|peer| json!({"region": REGIONS[peer], "endpoints": self.endpoints(peer)}));
         let names = Vec::from_iter(self.regions().into_iter().map(|region| REGIONS[region]));
+        let topology = match self.topology {
+            Topology::AllToAll => json!({"type": "AllToAll", "regions": names}),
+            Topology::Ring => json!({"type": "Ring", "regions": names}),
+            Topology::Star => json!({"type": "Star", "hub": REGIONS[EU], "regions": names}),
+        };
         let mut config = json!({
             "store": {"name": "features", "id": STORE_ID.to_string()},
             "region": REGIONS[host.region],
@@ -143,7 +150,7 @@ impl Store {
             "nodes": Vec::from_iter(self.hosts_in(host.region).map(node)),
             "data": self.directory.join(&host.name),
             "peers": Vec::from_iter(peers),
-            "topology": {"type": "AllToAll", "regions": names},
+            "topology": topology,
             "failoverAfter": format!("{FAILOVER_AFTER_MS}ms"),
             "collections": *self.definitions.borrow(),
             "redis": {"listen": format!("127.0.0.1:{REDIS_PORT}"), "databases": ["cache"], "prefixes": self.redis_prefixes},
