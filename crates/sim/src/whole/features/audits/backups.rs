@@ -17,6 +17,7 @@ use super::super::model::Action;
 use super::super::plan::{KEYS, REGIONS, US};
 use super::super::runtime::sleep_ms;
 use super::super::world::{Checked, World, ensure};
+use super::documents;
 use crate::Violation;
 
 const BACKUP: &str = "after-fault";
@@ -28,8 +29,10 @@ pub(super) async fn restore_to_point_in_time(
     // A restore chooses one of several siblings, and cannot recreate a violated constraint.
     let is_comparable =
         |one: &Collection| !one.keeps_siblings && (!one.is_unique || world.plan.is_ordered(one));
+    documents::create(world).await?;
     let before = contents(world, &is_comparable).await?;
     back_up(world).await?;
+    documents::change(world).await?;
     workload.start(world);
     sleep_ms(2000).await;
     workload.stop().await;
@@ -44,7 +47,8 @@ pub(super) async fn restore_to_point_in_time(
             .await?;
     }
     world.settle().await?;
-    let names = Vec::from_iter(world.plan.collections.iter().map(Collection::name));
+    let mut names = Vec::from_iter(world.plan.collections.iter().map(Collection::name));
+    names.extend(documents::NAMES.map(String::from));
     let job = json!({"name": "undo", "backup": BACKUP, "collections": names, "mode": "AsOf"});
     run_job(
         world,
@@ -53,6 +57,7 @@ pub(super) async fn restore_to_point_in_time(
         &job,
     )
     .await?;
+    documents::check_restored(world).await?;
     compare(&before, &contents(world, &is_comparable).await?)
 }
 

@@ -3,6 +3,7 @@
 mod access;
 mod backups;
 mod conflicts;
+mod documents;
 mod queries;
 mod repair;
 mod texts;
@@ -33,9 +34,8 @@ pub(super) fn collections(audit: Audit) -> Vec<Value> {
         Audit::Conflicts => conflicts::collections(),
         Audit::Queries => queries::collections(),
         Audit::Texts => vec![json!({"name": "pads", "type": "Text"})],
-        Audit::PointInTimeRestore | Audit::DisasterRecovery | Audit::Repair | Audit::Access => {
-            Vec::new()
-        }
+        Audit::PointInTimeRestore => documents::collections(),
+        Audit::DisasterRecovery | Audit::Repair | Audit::Access => Vec::new(),
     };
     collections.push(json!({"name": "cache", "type": "Mixed"}));
     collections

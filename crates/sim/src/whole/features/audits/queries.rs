@@ -1,4 +1,4 @@
-//! Generated keys, foreign keys, bulk deletes, streams, monitoring routes and Redis connections work across regions.
+//! Generated keys, foreign keys, preconditions, bulk deletes, streams, monitoring routes and Redis connections work across regions.
 
 use serde_json::{Value, json};
 
@@ -7,13 +7,14 @@ use super::super::plan::{AP, US};
 use super::super::redis::{Connection, Reply};
 use super::super::runtime::sleep_ms;
 use super::super::world::{Checked, World, ensure};
-use super::expect_all;
+use super::{expect, expect_all};
 use crate::Violation;
 
 pub(super) fn collections() -> Vec<Value> {
     vec![
         json!({"name": "customers", "type": "Document", "deletes": "Soft"}),
         json!({"name": "orders", "type": "Document", "ids": {"type": "Region"}, "fields": [{"path": "/customer", "references": "customers"}]}),
+        json!({"name": "tickets", "type": "Document", "writes": {"at": "Home", "home": {"by": "Field", "field": "/office", "regions": ["us", "ap"]}}}),
     ]
 }
 
@@ -57,8 +58,28 @@ pub(super) async fn run(world: &World) -> Checked {
         (Request::get("/v1/topology"), 200, "endpoints"),
     ];
     expect_all(world, steps).await?;
+    check_preconditions(world).await?;
     follow_changes(world).await?;
     use_redis(world).await
+}
+
+/// A field selects the home region, so either home region could have the key.
+async fn check_preconditions(world: &World) -> Checked {
+    let path = key_path("tickets", "t");
+    let put = |office: &str| Request::put(&path, &json!({"office": office}));
+    expect(world, put("us").header("if-none-match", "*"), 200, "").await?;
+    let stored = expect(world, Request::get(&path), 200, r#"{"office":"us"}"#).await?;
+    let tag = stored.header("etag").unwrap_or_default();
+    let steps = vec![
+        (
+            put("ap").header("if-none-match", "*"),
+            412,
+            "already exists",
+        ),
+        (put("ap").header("if-match", tag), 409, "SeveralHomes"),
+        (put("us").header("if-match", tag), 200, ""),
+    ];
+    expect_all(world, steps).await
 }
 
 async fn follow_changes(world: &World) -> Checked {

@@ -11,7 +11,7 @@ use super::expect_all;
 use crate::Violation;
 
 /// Yjs updates. Client 1 types `hello` into the text `t`, appends ` world`, and deletes `ell`.
-const TYPING: [&[u8]; 3] = [
+pub(super) const TYPING: [&[u8]; 3] = [
     b"\x01\x01\x01\x00\x04\x01\x01t\x05hello\x00",
     b"\x01\x01\x01\x05\x84\x01\x04\x06 world\x00",
     b"\x00\x01\x01\x01\x01\x03",
