@@ -6,8 +6,10 @@
 use crate::conflict::{self, Seen};
 use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Position};
+use crate::deleted_fields;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
+use crate::level::Level;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps, Provenance};
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
@@ -30,7 +32,11 @@ pub fn apply<S: WriteState>(state: &mut S, entry: &Entry) -> Result<Effects, S::
     let mut index = 0;
     for operation in &entry.operations {
         let write = EntryWrite { entry, operation };
-        effects.conflicts += write.apply(state, &mut index)?;
+        effects.conflicts += write.write_slots(state, &mut index)?;
+    }
+    // `Entry::settle` can move a delete ahead of the fields that the same entry wrote before it.
+    for operation in &entry.operations {
+        EntryWrite { entry, operation }.count_deletes(state)?;
     }
     Ok(effects)
 }
@@ -87,6 +93,26 @@ impl EntryWrite<'_> {
     /// # Errors
     /// When the state cannot be read.
     pub fn apply<S: WriteState>(&self, state: &mut S, index: &mut u32) -> Result<usize, S::Error> {
+        let conflicts = self.write_slots(state, index)?;
+        self.count_deletes(state)?;
+        Ok(conflicts)
+    }
+
+    fn count_deletes<S: WriteState>(&self, state: &mut S) -> Result<(), S::Error> {
+        if self.operation.lineage.is_none()
+            || self.entry.version_level() < Level::DELETED_FIELDS
+            || state.is_void(self.entry, self.operation)
+        {
+            return Ok(());
+        }
+        deleted_fields::count(state, self.operation, |dot| self.has_seen(dot))
+    }
+
+    fn write_slots<S: WriteState>(
+        &self,
+        state: &mut S,
+        index: &mut u32,
+    ) -> Result<usize, S::Error> {
         if state.is_void(self.entry, self.operation) {
             *index += self.operation.additions();
             return Ok(0);
@@ -170,6 +196,7 @@ impl EntryWrite<'_> {
                 births: births.clone(),
                 keeps: keeps.clone(),
                 retracted: None,
+                deletes: 0,
                 expires: self.expires(at),
             },
             conflict: ConflictMark::default(),

@@ -23,6 +23,7 @@ pub(super) const FIXED: &[Defect] = &[
     Defect::ShareAfterLeaderChange,
     Defect::ExpiryWithWrongClock,
     Defect::SlowLeader,
+    Defect::DeletedFieldReturns,
 ];
 
 /// A known defect.
@@ -122,7 +123,7 @@ impl Defect {
                 (3, Fault::Partition, majority(deleting(Kind::RedisString)))
             }
             Defect::LosingDeleteInFeed => (3, Fault::Partition, deleting(Kind::Register)),
-            Defect::DeletedFieldReturns => (14, Fault::Partition, deleting(Kind::Document)),
+            Defect::DeletedFieldReturns => (6, Fault::Partition, deleting(Kind::Document)),
         }
     }
 

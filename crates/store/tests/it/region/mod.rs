@@ -14,6 +14,7 @@ mod commands;
 mod conflicts;
 mod consensus;
 mod convergence;
+mod deleted_fields;
 mod drop_copies;
 mod engines;
 mod escrow;
