@@ -28,14 +28,30 @@ pub struct Effects {
 /// # Errors
 /// When the state cannot be read; nothing must be committed then.
 pub fn apply<S: WriteState>(state: &mut S, entry: &Entry) -> Result<Effects, S::Error> {
+    apply_selected(state, entry, |_| true)
+}
+
+/// Applies some operations of an entry. `is_selected` must treat all operations on one key alike.
+///
+/// # Errors
+/// As for [`apply`].
+pub fn apply_selected<S: WriteState>(
+    state: &mut S,
+    entry: &Entry,
+    is_selected: impl Fn(&Operation) -> bool,
+) -> Result<Effects, S::Error> {
     let mut effects = Effects::default();
     let mut index = 0;
     for operation in &entry.operations {
+        if !is_selected(operation) {
+            index += operation.additions();
+            continue;
+        }
         let write = EntryWrite { entry, operation };
         effects.conflicts += write.write_slots(state, &mut index)?;
     }
     // `Entry::settle` can move a delete ahead of the fields that the same entry wrote before it.
-    for operation in &entry.operations {
+    for operation in entry.operations.iter().filter(|one| is_selected(one)) {
         EntryWrite { entry, operation }.count_deletes(state)?;
     }
     Ok(effects)
