@@ -419,7 +419,7 @@ impl KeyBook {
                         .map(|floor| (floor.replica, floor.position.seq))
                         .collect(),
                     place: source.place,
-                })
+                });
             }
             SlotWrite::Reset { .. } => slot.resets.push(Reset {
                 dot,

@@ -272,7 +272,7 @@ fn retracting_a_copy_keeps_the_fields_of_other_requests() {
             20,
             "a",
             &on("d", patch(r#"{"a":1}"#))
-        ))
+        ));
     });
     regions.write(1, 30, &on("d", patch(r#"{"a":2}"#)));
     converge(&mut regions);
