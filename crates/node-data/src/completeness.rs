@@ -7,6 +7,7 @@ use atoll_core::CollectionName;
 use atoll_node_access::Proof;
 use atoll_node_region::{overview, status};
 
+use super::leader::LEADER_WITHIN;
 use super::{Data, DataError};
 
 impl Data {
@@ -42,6 +43,21 @@ impl Data {
             return Err(DataError::Recovering);
         }
         self.check_complete()
+    }
+
+    /// Returns a retryable error while this node could admit a caller that it rejected before it restarted.
+    pub fn check_access_replayed(&self) -> Result<(), DataError> {
+        let is_replayed = self.node().group.has_replayed_access();
+        is_replayed.then_some(()).ok_or(DataError::Lagging)
+    }
+
+    /// The same, but first gives a node that has just started the time to find a leader.
+    pub async fn wait_for_access_replay(&self) -> Result<(), DataError> {
+        let group = &self.node().group;
+        group
+            .wait_for_access_replay(group.began() + LEADER_WITHIN)
+            .await;
+        self.check_access_replayed()
     }
 
     /// Whether this node may ignore credentials only because it has yet to replay the entry that requires them.

@@ -128,6 +128,9 @@ impl Visit {
         ) {
             return Ok(Admitted::Yes);
         }
+        if self.awaits_replay() {
+            return Ok(Admitted::NotYet);
+        }
         let known = match (self.by_door(request), self.shown(http, request)) {
             (Some(actor), _) => Some(self.data.acting_for(actor)),
             (None, Some(shown)) => self.data.recognise(shown, self.address()),
@@ -149,6 +152,9 @@ impl Visit {
         http: &Http,
         request: &mut Request,
     ) -> Result<(), Refused> {
+        if self.awaits_replay() {
+            self.data.wait_for_access_replay().await?;
+        }
         // A body cannot be shared between threads, so the head waits alone.
         let (head, body) = std::mem::take(request).into_parts();
         let head = http::Request::from_parts(head, ());
@@ -179,6 +185,11 @@ impl Visit {
             return Err(error.into());
         }
         self.let_in(data, request)
+    }
+
+    /// Status routes are exempt, because they are needed to diagnose a region without a quorum.
+    fn awaits_replay(&self) -> bool {
+        self.matter != Some(Matter::State) && self.data.check_access_replayed().is_err()
     }
 
     /// Nodes and administrators, and those for whom a node vouches. Without certificates, nobody is believed who says so.

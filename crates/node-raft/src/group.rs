@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use atoll_store::Region;
 use atoll_store::raft_log::RaftLog;
 
+use super::access_replay::AccessReplay;
 use super::member::{RegionNode, RegionNodes};
 use super::network::Network;
 use super::recovery::Recovery;
@@ -49,6 +50,7 @@ pub struct Group {
     /// This node.
     pub me: u64,
     pub(super) recovery: Recovery,
+    pub(super) access_replay: AccessReplay,
     pub(super) network: Network,
     /// How many commands stay in the log behind what is flushed.
     pub(super) kept: u64,
@@ -162,6 +164,7 @@ impl Group {
             if is_alone {
                 lead_alone(&raft, me).await?;
             }
+            let access_replay = AccessReplay::scan(&raft, Arc::clone(&raft_log), work).await;
             let (lead, leadership) = watch::channel(leads(&raft));
             let mut changes = raft.server_metrics();
             let watched = raft.clone();
@@ -190,6 +193,7 @@ impl Group {
                 raft,
                 me,
                 recovery,
+                access_replay,
                 network,
                 kept,
                 appended,

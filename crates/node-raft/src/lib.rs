@@ -11,6 +11,7 @@
 //! - `append_stream`, `write_stream`, `frames`, `piggyback`, `rounds`: how they say it with fewer messages
 //! - `succession`: who stands when the leader's process is gone; `vote_sync`: elections on slow disks
 //! - `stall`: what a node does while its disk is stalled; `staleness`: guards against a start from an old copy of the disk
+//! - `access_replay`: whether a restarted node has reapplied its changes of users
 //! - `proposer` batches writes into commands, `write_error` says why not; `published`: what is known after each commit, with
 //!   its `waiters`, `rates`, `suspects` and `chunks`
 #![allow(
@@ -18,6 +19,7 @@
     reason = "what is public here is for the other crates of a node"
 )]
 
+mod access_replay;
 pub mod append_stream;
 pub mod changing;
 pub mod chunks;

@@ -47,10 +47,9 @@ impl Client {
     }
 
     fn arrived(redis: Arc<Redis>, id: usize, arrival: Arrival, lacks_certificate: bool) -> Client {
-        let certified = arrival
-            .certified
-            .as_ref()
-            .filter(|_| redis.data.access().is_used());
+        let certified = arrival.certified.as_ref().filter(|_| {
+            redis.data.check_access_replayed().is_err() || redis.data.access().is_used()
+        });
         Client {
             data: certified.map_or_else(
                 || redis.data.clone(),
@@ -107,13 +106,15 @@ impl Client {
                 "NOAUTH this store requires a client certificate; reconnect with one".into(),
             );
         }
+        // What follows one of these in a pipeline must not run without it.
+        let sets_context = matches!(command, "discard" | "multi" | "select" | "watch");
+        if !sets_context && !matches!(command, "info" | "ping" | "quit" | "reset") {
+            self.data.check_access_replayed()?;
+        }
         let access = self.data.access();
         if access.is_used() && !matches!(command, "auth" | "hello" | "quit" | "reset") {
             self.check_is_known()?;
-            // What follows one of these in a pipeline must not run without it.
-            if !matches!(command, "discard" | "multi" | "select" | "watch")
-                && let Ok(standing) = access.own_standing(self.data.actor())
-            {
+            if !sets_context && let Ok(standing) = access.own_standing(self.data.actor()) {
                 access.admit(&standing).map_err(DataError::from)?;
             }
         }

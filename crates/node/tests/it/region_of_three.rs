@@ -1,6 +1,8 @@
 //! A region of three nodes in one process, whose disks are in memory and do as the test says.
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
+mod access_replay;
+
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -174,6 +176,7 @@ struct Region {
     ports: [Port; 3],
     disks: [Arc<Slow>; 3],
     extra_config: &'static str,
+    commands_kept: u64,
 }
 
 impl Region {
@@ -183,6 +186,7 @@ impl Region {
             ports: std::array::from_fn(|_| Port::take()),
             disks: Default::default(),
             extra_config: "",
+            commands_kept: KEPT,
         }
     }
 
@@ -192,11 +196,12 @@ impl Region {
         let text = format!(
             "store: {{name: shop, id: 00000000000000aa}}\nregion: eu\nlisten: {}\ndata: {}\n\
              node: {{name: eu-{node}, address: \"{}\"}}\nnodes: [{}]\n\
-             collections: [{{name: pages, type: Register}}, {{name: tags, type: Set}}]\ntesting: {{commandsKept: {KEPT}}}\n",
+             collections: [{{name: pages, type: Register}}, {{name: tags, type: Set}}]\ntesting: {{commandsKept: {}}}\n",
             self.ports[node].address,
             self.places[node].path().display(),
             address(node),
             nodes.join(", "),
+            self.commands_kept,
         );
         let surroundings = Surroundings {
             engine: Some(self.disks[node].clone()),
