@@ -12,17 +12,19 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use atoll_core::awaited::Awaited;
 use atoll_core::intent::{Action, Intent, Parsed, Refusal};
-use atoll_core::rights::{Holders, PoolStep, Rights, Share, Supply};
+use atoll_core::rights::{PoolStep, Rights, Share, Supply};
 use atoll_core::state::SlotName;
 use atoll_core::{RegionName, types};
-use atoll_node_region::escrow::History;
+use atoll_node_region::escrow::{History, holders};
 use atoll_store::{Request, Written, query};
 
 use self::distribution::{Job, Queue};
 use self::turns::Turns;
-use super::{Data, DataError, Write};
+use super::{Data, DataError, Write, WriteError};
+
+/// The `count` in the response to [`PoolStep::Sync`] of a region that can settle a reservation.
+const CAN_WRITE: i64 = 1;
 
 /// What a node's escrow requests share.
 #[derive(Default)]
@@ -104,6 +106,7 @@ impl<'a> Escrow<'a> {
         }
         Ok(Written {
             session: (*self.0.node().vector()).clone(),
+            count: self.can_write().then_some(CAN_WRITE),
             ..Written::default()
         })
     }
@@ -132,6 +135,14 @@ impl<'a> Escrow<'a> {
         Err(Refusal::NotInForce.because(detail.into()).into())
     }
 
+    /// A read-only region still writes transfers.
+    fn can_write(self) -> bool {
+        matches!(
+            self.0.node().may_originate(),
+            Ok(()) | Err(WriteError::ReadOnly { .. })
+        )
+    }
+
     fn state(self) -> &'a State {
         &self.0.0.escrow
     }
@@ -156,12 +167,7 @@ impl<'a> Escrow<'a> {
 
     fn supply(self) -> Result<Supply, DataError> {
         let node = self.0.node();
-        let (catalog, retained) = (node.catalog(), node.published.retained());
-        let awaited = Awaited {
-            known: &retained.known_to_removed,
-            members: &catalog.regions,
-        };
-        let holders = Holders::new(&awaited, &query::applied(&*node.engine)?.stable);
+        let (catalog, holders) = (node.catalog(), holders(node)?);
         let is_unreachable = |region: &&RegionName| {
             node.is_away(region) || catalog.regions.present().all(|one| one.region != **region)
         };

@@ -11,7 +11,11 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use atoll_api::http::{EscrowStatus, StatusWithChores, StockStatus};
+use atoll_core::awaited::Awaited;
+use atoll_core::rights::Holders;
+use atoll_core::{Level, RegionName};
 use atoll_node_host::chores;
+use atoll_store::{StoreError, query};
 
 use crate::node::LocalRegion;
 use crate::overview::fetch;
@@ -106,7 +110,29 @@ pub(crate) fn status(node: &LocalRegion) -> Option<EscrowStatus> {
     })
 }
 
-fn has_counters(node: &LocalRegion) -> bool {
+/// The regions that may hold shares now.
+pub fn holders(node: &LocalRegion) -> Result<Holders, StoreError> {
+    let (catalog, retained) = (node.catalog(), node.published.retained());
+    let awaited = Awaited {
+        known: &retained.known_to_removed,
+        members: &catalog.regions,
+    };
+    Ok(Holders::new(
+        &awaited,
+        &query::applied(&*node.engine)?.stable,
+    ))
+}
+
+/// The region that can still take the pool alone. That region must activate [`Level::ESCROW_QUORUM`] itself, because it could otherwise
+/// sell an increment that a quorum also sells.
+pub(crate) fn sole_distributor(node: &LocalRegion) -> Option<RegionName> {
+    if !(Level::MAJORITY..Level::ESCROW_QUORUM).contains(&node.catalog().level) {
+        return None;
+    }
+    holders(node).ok()?.iter().next().cloned()
+}
+
+pub(crate) fn has_counters(node: &LocalRegion) -> bool {
     node.catalog()
         .collections
         .values()

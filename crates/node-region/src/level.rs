@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use atoll_api::http::{LevelStatus, RegionSettings};
 use atoll_core::intent::{Refusal, Rejection};
-use atoll_core::{CollectionSpec, Level};
+use atoll_core::{CollectionSpec, Level, MemberState, RegionName};
 use atoll_replication::level::{self, Next, Offer};
 use atoll_store::Command;
 
+use crate::escrow;
 use crate::node::LocalRegion;
 use atoll_node_host::chores;
 use atoll_node_raft::Proposal;
@@ -29,6 +30,13 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         store_level = Level::NEWEST.0,
         "the store is at the newest feature level"
     );
+}
+
+fn is_active(node: &LocalRegion, region: &RegionName) -> bool {
+    node.catalog()
+        .regions
+        .present()
+        .any(|one| one.region == *region && one.state == MemberState::Active)
 }
 
 impl LocalRegion {
@@ -81,7 +89,10 @@ impl LocalRegion {
     pub async fn raise_level_if_due(&self) {
         self.note_offers();
         if let Some(Next::Raise(level)) = self.next_level()
-            && self.standing(|standing| standing.raises_the_level())
+            && match escrow::sole_distributor(self).filter(|region| is_active(self, region)) {
+                Some(region) => region == self.identity.region,
+                None => self.standing(|standing| standing.raises_the_level()),
+            }
             && let Err(error) = self.propose_level(level).await
         {
             chores::failed(error);
@@ -123,7 +134,15 @@ impl LocalRegion {
     /// `None` at the newest level, and where it is not known.
     fn next_level(&self) -> Option<Next<String>> {
         let level = Some(self.published.catalog().level).filter(|now| *now < Level::NEWEST)?;
-        Some(level::next(level, &self.all_offers()?))
+        let mut offers = self.all_offers()?;
+        if escrow::has_counters(self)
+            && let Some(region) = escrow::sole_distributor(self)
+            && !is_active(self, &region)
+        {
+            offers.retain(|(name, _)| name != region.as_str());
+            offers.push((region.to_string(), Offer::UNHEARD));
+        }
+        Some(level::next(level, &offers))
     }
 
     /// Only a leader that has its state hears everybody.

@@ -15,7 +15,8 @@ pub struct Holders {
 
 impl Holders {
     /// A joining region counts as a voter before it can vote, and a removed region until all members know of the removal. Quorums
-    /// therefore overlap while regions disagree about the members. The first holder always counts, because it breaks ties.
+    /// therefore overlap while regions disagree about the members. If half of the holders are removed, the first holder keeps its
+    /// vote, because the removed side may be a quorum in its own view.
     #[must_use]
     pub fn new(awaited: &Awaited<'_>, stable: &VersionVector) -> Holders {
         let members = awaited.members;
@@ -25,10 +26,12 @@ impl Holders {
         let all = Vec::from_iter(holders(members, may_rejoin).into_iter().cloned());
         let votes = |region: &&RegionName| {
             let mut incarnations = members.members().filter(|one| one.region == **region);
-            all.first() == Some(*region)
-                || incarnations.any(|one| !one.is_retired() || is_being_removed(one))
+            incarnations.any(|one| !one.is_retired() || is_being_removed(one))
         };
-        let voters = all.iter().filter(votes).cloned().collect();
+        let mut voters = Vec::from_iter(all.iter().filter(votes).cloned());
+        if 2 * voters.len() <= all.len() && voters.first() != all.first() {
+            voters.insert(0, all[0].clone());
+        }
         Holders { all, voters }
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::{Mutex, mpsc};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 use atoll_core::intent::Intent;
 use atoll_core::rights::{PoolStep, Share, Supply};
@@ -12,14 +12,16 @@ use atoll_core::state::SlotName;
 use atoll_core::{Level, agreement};
 use atoll_node_host::chores;
 
-use super::{Escrow, intent};
-use crate::{Data, DataError, Write, WriteError};
+use super::{CAN_WRITE, Escrow, intent};
+use crate::{Data, DataError, Write};
 
 const QUEUED_MAX: usize = 4096;
 const KEYS_PER_RUN: usize = 128;
 /// Lets the increments of a busy counter share one run.
 const PAUSE: Duration = Duration::from_millis(50);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// A region that responds this much later than a quorum gets no part of the new stock.
+const GRACE: Duration = Duration::from_secs(1);
 
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Job {
@@ -80,7 +82,12 @@ async fn perform(escrow: Escrow<'_>, jobs: &[Job]) -> Result<(), DataError> {
     let supply = escrow.supply()?;
     let heir = supply.holders.iter().next();
     let Some(heir) = heir.filter(|_| supply.level < Level::ESCROW_QUORUM) else {
-        return by_quorum(escrow, jobs).await;
+        // Only a waiting sale justifies an entry from a region with a wrong clock or a full disk.
+        return if escrow.can_write() {
+            by_quorum(escrow, jobs).await
+        } else {
+            Ok(())
+        };
     };
     let share = Share {
         with: heir.clone(),
@@ -97,17 +104,10 @@ async fn perform(escrow: Escrow<'_>, jobs: &[Job]) -> Result<(), DataError> {
 /// Does nothing without a quorum. The caller must have verified the region's history.
 pub(super) async fn by_quorum(escrow: Escrow<'_>, jobs: &[Job]) -> Result<(), DataError> {
     let (node, supply) = (escrow.0.node(), escrow.supply()?);
-    let can_write = matches!(
-        node.may_originate(),
-        Ok(()) | Err(WriteError::ReadOnly { .. })
-    );
-    if supply.level < Level::ESCROW_QUORUM || !supply.has_quorum() || !can_write {
+    if supply.level < Level::ESCROW_QUORUM || !supply.has_quorum() {
         return Ok(());
     }
-    let reservations = reservations(escrow, &supply, jobs)?;
-    if !reservations.is_empty() {
-        escrow.commit(reservations).await?;
-    }
+    reserve(escrow, &supply, jobs).await?;
     // A drop after this point voids the settlements.
     let context = node.vector();
     let mut due = Vec::new();
@@ -120,20 +120,11 @@ pub(super) async fn by_quorum(escrow: Escrow<'_>, jobs: &[Job]) -> Result<(), Da
     if due.is_empty() {
         return Ok(());
     }
-    let sync = Write {
-        // From the storage, because the published vector can lag behind the slots that were just read.
-        seen: vec![atoll_store::query::applied(&*node.engine)?.vector],
-        within: RESPONSE_TIMEOUT,
-        ..Write::of(
-            due.iter()
-                .map(|(root, _)| intent(root, PoolStep::Sync.action()))
-                .collect(),
-        )
-    };
+    let sync = sync_request(escrow, due.iter().map(|(root, _)| *root))?;
     let mut quorums = [Vec::new(), Vec::new()];
     for quorum in &mut quorums {
-        match exchange(escrow, &supply, &sync).await {
-            Some(regions) => *quorum = regions,
+        match exchange(escrow, &supply, &sync, Duration::ZERO).await {
+            Some(responders) => *quorum = responders.all,
             None => return Ok(()),
         }
     }
@@ -150,30 +141,79 @@ pub(super) async fn by_quorum(escrow: Escrow<'_>, jobs: &[Job]) -> Result<(), Da
     escrow.commit(settlements).await.map(drop)
 }
 
-fn reservations(
-    escrow: Escrow<'_>,
-    supply: &Supply,
-    jobs: &[Job],
-) -> Result<Vec<Intent>, DataError> {
-    let catalog = escrow.0.node().catalog();
-    let sellers = agreement::candidates(&catalog.regions, &catalog.claims)
-        .filter_map(|replica| catalog.regions.name(replica));
-    let mut sellers = Vec::from_iter(sellers.filter(|region| !supply.unreachable.contains(region)));
-    sellers.sort_by_key(|region| **region != supply.me);
-    let among = sellers.iter().map(ToString::to_string).collect();
-    let (action, mut intents) = (PoolStep::Reserve { among }.action(), Vec::new());
+/// Reserves only for regions that respond now, because nobody else can release a region's reservation.
+async fn reserve(escrow: Escrow<'_>, supply: &Supply, jobs: &[Job]) -> Result<(), DataError> {
+    let mut roots = Vec::new();
     for job in jobs {
         if let Job::Distribute(root) = job
             && escrow.rights(root)?.unreserved(&supply.holders) > 0
         {
-            intents.push(intent(root, action.clone()));
+            roots.push(root);
         }
     }
-    Ok(intents)
+    if roots.is_empty() {
+        return Ok(());
+    }
+    let probe = sync_request(escrow, roots.iter().copied().take(1))?;
+    let Some(Responders {
+        writable: mut among,
+        ..
+    }) = exchange(escrow, supply, &probe, GRACE).await
+    else {
+        return Ok(());
+    };
+    let catalog = escrow.0.node().catalog();
+    among.retain(|region| {
+        let mut sellers = agreement::candidates(&catalog.regions, &catalog.claims);
+        sellers.any(|seller| {
+            catalog
+                .regions
+                .name(seller)
+                .is_some_and(|name| name.as_str() == region)
+        })
+    });
+    let action = PoolStep::Reserve { among }.action();
+    let intents = Vec::from_iter(roots.into_iter().map(|root| intent(root, action.clone())));
+    escrow.commit(intents).await.map(drop)
 }
 
-/// Sends `sync` to all reachable regions, and returns the first quorum that responds.
-async fn exchange(escrow: Escrow<'_>, supply: &Supply, sync: &Write) -> Option<Vec<String>> {
+fn sync_request<'a>(
+    escrow: Escrow<'_>,
+    roots: impl Iterator<Item = &'a SlotName>,
+) -> Result<Write, DataError> {
+    Ok(Write {
+        // From the storage, because the published vector can lag behind the slots that were just read.
+        seen: vec![atoll_store::query::applied(&*escrow.0.node().engine)?.vector],
+        within: RESPONSE_TIMEOUT,
+        ..Write::of(
+            roots
+                .map(|root| intent(root, PoolStep::Sync.action()))
+                .collect(),
+        )
+    })
+}
+
+/// Regions in the order of their responses, starting with this region.
+#[derive(Default)]
+struct Responders {
+    all: Vec<String>,
+    writable: Vec<String>,
+}
+
+impl Responders {
+    fn add(&mut self, (region, can_write): (String, bool)) {
+        self.writable.extend(can_write.then(|| region.clone()));
+        self.all.push(region);
+    }
+}
+
+/// Sends `sync` to all reachable regions. Waits for a quorum, and then at most `grace` for the others.
+async fn exchange(
+    escrow: Escrow<'_>,
+    supply: &Supply,
+    sync: &Write,
+    grace: Duration,
+) -> Option<Responders> {
     let (sender, mut responses) = mpsc::channel(1);
     for region in supply.reachable().filter(|region| **region != supply.me) {
         let (data, region, sync, sender) = (
@@ -184,16 +224,24 @@ async fn exchange(escrow: Escrow<'_>, supply: &Supply, sync: &Write) -> Option<V
         );
         // Outlives the quorum, because the request also tells a slower region to settle.
         escrow.0.node().tasks.spawn_until_stopped(async move {
-            if let Ok(Some(_)) = timeout(RESPONSE_TIMEOUT, Escrow(&data).send(&region, sync)).await
+            if let Ok(Some(written)) =
+                timeout(RESPONSE_TIMEOUT, Escrow(&data).send(&region, sync)).await
             {
-                let _ = sender.send(region.to_string()).await;
+                let _ = sender
+                    .send((region.to_string(), written.count == Some(CAN_WRITE)))
+                    .await;
             }
         });
     }
     drop(sender);
-    let mut quorum = vec![supply.me.to_string()];
-    while !supply.holders.is_quorum(&quorum) {
-        quorum.push(responses.recv().await?);
+    let mut responders = Responders::default();
+    responders.add((supply.me.to_string(), escrow.can_write()));
+    while !supply.holders.is_quorum(&responders.all) {
+        responders.add(responses.recv().await?);
     }
-    Some(quorum)
+    let until = Instant::now() + grace;
+    while let Ok(Some(response)) = timeout_at(until, responses.recv()).await {
+        responders.add(response);
+    }
+    Some(responders)
 }

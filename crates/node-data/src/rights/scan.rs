@@ -15,8 +15,9 @@ use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent};
 use atoll_core::rights::{Rights, Supply};
 use atoll_core::state::SlotName;
-use atoll_core::{CollectionName, VersionVector};
+use atoll_core::{CollectionName, Level, VersionVector};
 use atoll_node_host::chores;
+use atoll_store::Catalog;
 use atoll_store::query::{self, Page, PageBounds};
 
 use super::{Escrow, Job, intent};
@@ -33,9 +34,9 @@ pub(super) async fn run(data: Data) {
         chores::rest(PAGE_PAUSE).await;
         let catalog = node.catalog();
         let is_on_duty = node.group.has_taken_over() && data.check_whole().is_ok();
-        scans.retain(|name, _| is_on_duty && catalog.has_minimum(name));
+        scans.retain(|name, _| is_on_duty && enforces_minimum(&catalog, name));
         for name in catalog.collections.keys() {
-            if is_on_duty && catalog.has_minimum(name) {
+            if is_on_duty && enforces_minimum(&catalog, name) {
                 let scan = scans.entry(name.clone()).or_default();
                 if let Err(error) = Box::pin(scan.advance(Escrow(&data), name)).await {
                     chores::failed(error);
@@ -49,6 +50,16 @@ pub(super) async fn run(data: Data) {
                 .collect(),
         );
     }
+}
+
+/// Under consensus, the agreed rules override this region's definition.
+fn enforces_minimum(catalog: &Catalog, name: &CollectionName) -> bool {
+    if catalog.level >= Level::AGREED_RULES && catalog.is_meant_for_majority(name) {
+        return catalog
+            .agreed_spec(name)
+            .is_some_and(|spec| spec.rules.has_minimum);
+    }
+    catalog.has_minimum(name)
 }
 
 /// The scan of one collection.
@@ -92,7 +103,7 @@ impl Scan {
             );
             self.current.negative += u64::from(rights.value() < 0);
             self.current.stranded += u64::from(uses_shares && supply.stranded(&rights) > 0);
-            if expiry::of_key(&slots).is_some() {
+            if supply.level >= Level::ESCROW_EXPIRY && expiry::of_key(&slots).is_some() {
                 renewals.push(remove_expiry(escrow.0.as_node(), root.clone()));
                 self.scanned = None;
             }
