@@ -175,12 +175,12 @@ pub fn objection<S: ReadState>(
     state: &S,
     entry: &Entry,
     operation: &Operation,
-    is_origin: impl Fn(ReplicaId) -> bool,
+    may_object: impl Fn(Dot) -> bool,
 ) -> Result<Option<Operation>, S::Error> {
     let at = operation.slot(&Path::root());
     let root = state.slot(&at)?;
     let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
-    let is_unseen = |dot: Dot| is_origin(dot.replica) && !context.covers(dot);
+    let is_unseen = |dot: Dot| !context.covers(dot) && may_object(dot);
     let has_unseen = |slot: &Slot| {
         let mut sums = slot.counter.contributions.iter();
         (slot.siblings.iter()).any(|version| version.content.is_live() && is_unseen(version.dot))

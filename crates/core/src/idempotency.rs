@@ -22,6 +22,7 @@ use bytes::Bytes;
 use crate::entry::{Entry, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, InvalidName, Key, ReplicaId};
+use crate::level::Level;
 use crate::retries::Twin;
 
 /// Longest idempotency key in bytes.
@@ -140,12 +141,14 @@ pub struct Application {
     pub key: Option<Key>,
     /// See [`Idempotency::count`].
     pub count: Option<i64>,
-    /// See [`Twin::missed_drop`]. From level 10 on, as are the next two.
+    /// See [`Twin::missed_drop`]. From level 10 on, as are the following.
     pub missed_drop: bool,
     /// Whether the region has a record of its twins.
     pub has_twins: bool,
     /// Whether it has expired, and is retained only for an evicted region.
     pub is_pinned: bool,
+    /// Whether the request changed nothing. The entry then only serves as a twin, and a retry is evaluated again.
+    pub is_noop: bool,
 }
 
 impl Application {
@@ -167,6 +170,10 @@ impl Application {
             missed_drop: false,
             has_twins: false,
             is_pinned: false,
+            is_noop: entry.level >= Level::RETRIES
+                && entry.operations.is_empty()
+                && entry.drops.is_none()
+                && asked.is_some_and(|asked| asked.count.is_none()),
         }
     }
 

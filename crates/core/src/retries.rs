@@ -66,13 +66,15 @@ pub trait TwinState: ReadState {
     fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool;
 }
 
-/// The operations that retract the surviving twins in these slots, which are sorted.
+/// The operations that retract the surviving twins in these slots, which are sorted. `only` limits the check of
+/// counters to the additions of one entry, which suffices after an entry without a reset.
 ///
 /// # Errors
 /// When the state cannot be read.
 pub fn retractions<'a, S: TwinState>(
     state: &S,
     slots: impl IntoIterator<Item = &'a SlotName>,
+    only: Option<Dot>,
 ) -> Result<Vec<Operation>, S::Error> {
     let mut operations: Vec<Operation> = Vec::new();
     for at in slots {
@@ -82,7 +84,7 @@ pub fn retractions<'a, S: TwinState>(
             continue;
         }
         let mut writes = versions::retractions(state, at, &slot)?;
-        writes.extend(additions::retractions(state, at, &slot.counter)?);
+        writes.extend(additions::retractions(state, at, &slot.counter, only)?);
         match operations.last_mut() {
             Some(last) if is_on(last, at) => last.writes.extend(writes),
             _ if writes.is_empty() => {}

@@ -235,8 +235,8 @@ mod features {
     #[test]
     fn a_request_that_is_retried_in_another_region_is_one_write() {
         for (defect, seed) in [
-            ("retry-then-delete", 4),
-            ("retry-across-drop", 3),
+            ("retry-then-delete", 6),
+            ("retry-across-drop", 10),
             ("retried-stock-reset", 3),
         ] {
             let played = play(seed, &["--scenario", "features", "--defect", defect]);

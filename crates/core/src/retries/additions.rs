@@ -54,6 +54,7 @@ pub(super) fn retractions<S: TwinState>(
     state: &S,
     at: &SlotName,
     counter: &Counter,
+    only: Option<Dot>,
 ) -> Result<Vec<SlotWrite>, S::Error> {
     let mut writes = Vec::new();
     if counter.contributions.iter().all(|sum| sum.floor.seq == 0) {
@@ -65,7 +66,12 @@ pub(super) fn retractions<S: TwinState>(
         .filter(|sum| sum.position > sum.floor)
     {
         let mut reset = Vec::new();
-        for (dot, twins) in state.twins_from(Dot::new(sum.replica, sum.floor.seq))? {
+        let candidates = match only {
+            Some(dot) if dot.replica == sum.replica => vec![(dot, state.twins(dot)?)],
+            Some(_) => continue,
+            None => state.twins_from(Dot::new(sum.replica, sum.floor.seq))?,
+        };
+        for (dot, twins) in candidates {
             if dot.seq <= sum.position.seq {
                 reset.extend(reset_through_twins(state, at, counter, dot, &twins)?);
             }

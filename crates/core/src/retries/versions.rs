@@ -187,7 +187,12 @@ impl<S: TwinState> Survivor<'_, S> {
         let is_expiry_mark = self.at.path.is_root() && is_mark(self.version);
         let is_new =
             self.version.creates && self.slot.history.is_empty() && self.slot.siblings.len() == 1;
-        self.version.content.is_live() && !is_expiry_mark && (is_new || !self.is_field())
+        // A restore writes the root only where the Document is deleted.
+        let may_restore = self.version.provenance.lineage.is_some() && !self.version.creates;
+        self.version.content.is_live()
+            && !may_restore
+            && !is_expiry_mark
+            && (is_new || !self.is_field())
     }
 
     fn is_field(&self) -> bool {

@@ -24,7 +24,8 @@ pub(crate) fn check_written(
     book: &Book,
 ) -> Result<(), Violation> {
     let known = others(entry, book)
-        .filter(|other| entry.dependencies.covers(other.dot) && other.time >= forgotten);
+        .filter(|other| entry.dependencies.covers(other.dot) && other.time >= forgotten)
+        .filter(|other| !other.operations.is_empty());
     match known.map(|other| other.dot).min() {
         None => Ok(()),
         Some(first) => {

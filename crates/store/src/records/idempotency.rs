@@ -41,6 +41,7 @@ pub fn encode(applications: &Applications) -> Vec<u8> {
             missed_drop,
             has_twins,
             is_pinned,
+            is_noop,
         } = application;
         ApplicationPb {
             replica: dot.replica.0,
@@ -54,6 +55,7 @@ pub fn encode(applications: &Applications) -> Vec<u8> {
             missed_drop: *missed_drop,
             has_twins: *has_twins,
             is_pinned: *is_pinned,
+            is_noop: *is_noop,
         }
     };
     super::encode(&ApplicationsPb {
@@ -81,6 +83,7 @@ pub fn decode(bytes: Bytes) -> Result<Applications, BadRecord> {
             missed_drop: pb.missed_drop,
             has_twins: pb.has_twins,
             is_pinned: pb.is_pinned,
+            is_noop: pb.is_noop,
             key: pb
                 .key
                 .map(Key::new)
@@ -175,6 +178,8 @@ struct ApplicationPb {
     has_twins: bool,
     #[prost(bool, tag = "11")]
     is_pinned: bool,
+    #[prost(bool, tag = "12")]
+    is_noop: bool,
 }
 
 #[cfg(test)]
@@ -199,6 +204,7 @@ mod tests {
             missed_drop: false,
             has_twins: false,
             is_pinned: false,
+            is_noop: false,
         }
     }
 
@@ -249,6 +255,7 @@ mod tests {
             missed_drop: false,
             has_twins: false,
             is_pinned: false,
+            is_noop: false,
         });
         holds(&prop::collection::vec(application, 0..4), |all| {
             let all = Applications(all);

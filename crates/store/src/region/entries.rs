@@ -96,7 +96,7 @@ impl Work<'_> {
             .map(|operation| operation.key.clone());
         let count = self.count_after(&entry)?;
         let tag = self.tag_after(&request.intents, &entry)?;
-        if named.is_some() {
+        if named.is_some() || self.needs_noop_entry(request)? {
             entry.trace = request.trace;
             let count = derived_count.or(count.filter(|_| entry.level >= Level::FOURTH));
             entry.idempotency = idempotency.map(|asked| Idempotency { count, ..asked });

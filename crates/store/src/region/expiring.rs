@@ -1,6 +1,7 @@
 //! Removes keys that have expired: when they are due, and before a client writes them anew. See docs/develop/expiry.md.
 
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
@@ -8,7 +9,7 @@ use bytes::Bytes;
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::{DataType, Entry, Level, Operation, Timestamp, expiry, view};
+use atoll_core::{DataType, Dot, Entry, Level, Operation, Timestamp, expiry, view};
 
 use super::{Outcome, Work};
 use crate::error::StoreError;
@@ -65,7 +66,17 @@ impl Work<'_> {
                 && entry.level >= Level::EXPIRY_EVERYWHERE
                 && now.is_some_and(|now| self.may_write(now).is_ok())
             {
-                objections.extend(expiry::objection(&self.tx, entry, operation, is_mine)?);
+                let failed = Cell::new(None);
+                let is_ordered = |dot| {
+                    let ordered = self.tx.is_ordered_by_twins(entry, operation, dot);
+                    ordered.map_err(|error| failed.set(Some(error))) == Ok(true)
+                };
+                let may_object = |dot: Dot| {
+                    is_mine(dot.replica)
+                        && (self.catalog.level < Level::RETRIES || !is_ordered(dot))
+                };
+                objections.extend(expiry::objection(&self.tx, entry, operation, may_object)?);
+                failed.into_inner().map_or(Ok(()), Err)?;
             }
         }
         Ok(objections)

@@ -5,10 +5,10 @@ use std::ops::ControlFlow;
 
 use atoll_core::awaited::Awaited;
 use atoll_core::idempotency::{Application, Derived, request_hash};
-use atoll_core::intent::{Action, Parsed, Rejection};
+use atoll_core::intent::{Action, Intent, Parsed, Rejection};
 use atoll_core::retries::{self, TwinState};
 use atoll_core::wire::pb;
-use atoll_core::{CollectionName, Entry, Idempotency, Level, MemberState, Timestamp};
+use atoll_core::{CollectionName, Entry, Idempotency, Level, MemberState, Timestamp, UpdateDelete};
 use prost::Message;
 
 use super::{Work, Written};
@@ -44,13 +44,13 @@ impl Work<'_> {
             next: asked.next,
         };
         let known = &self.tx.applications(key)?.0;
-        if known.is_empty() {
+        if known.iter().all(|one| one.is_noop) {
             return Ok(ControlFlow::Continue((Some(named), None)));
         }
         let copies = Vec::from_iter(
             known
                 .iter()
-                .filter(|one| one.request == named.request)
+                .filter(|one| one.request == named.request && !one.is_noop)
                 .cloned(),
         );
         let is_intact = |copy: &&Application| {
@@ -80,14 +80,33 @@ impl Work<'_> {
         })))
     }
 
+    /// Whether to log a request that changed nothing here. In another region, the same request may have restored a
+    /// Document, or written a delete that beats later updates.
+    pub(super) fn needs_noop_entry(&mut self, request: &Request) -> Result<bool, StoreError> {
+        let may_outlive = |intent: &Intent| {
+            let spec = self.catalog.collections.get(&intent.collection);
+            intent.action != Action::Check
+                && spec.is_some_and(|spec| {
+                    spec.rules.has_soft_deletes || spec.update_delete != UpdateDelete::UpdateWins
+                })
+        };
+        let is_needed = self.catalog.level >= Level::RETRIES
+            && self.drafts_as.is_none()
+            && request.intents.iter().any(may_outlive);
+        match &request.idempotency {
+            Some(key) if is_needed => Ok(self.tx.applications(key)?.0.is_empty()),
+            _ => Ok(false),
+        }
+    }
+
     /// Retracts the twins that the last entry has left behind. This happens in the same command, so no reader sees them.
     pub(super) fn retract_twins(&mut self, now: Timestamp) -> Result<(), StoreError> {
-        let slots = self.tx.take_unchecked();
+        let (slots, only) = self.tx.take_unchecked();
         if slots.is_empty() || self.drafts_as.is_some() {
             return Ok(());
         }
         for _ in 0..RETRACTION_ROUNDS {
-            let operations = retries::retractions(&self.tx, &slots)?;
+            let operations = retries::retractions(&self.tx, &slots, only)?;
             if operations.is_empty() {
                 break;
             }

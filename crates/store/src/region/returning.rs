@@ -169,8 +169,9 @@ impl Work<'_> {
         let is_eighth = self.catalog.level >= Level::EIGHTH;
         // Without the sweep that made way for a write, the old key would show through, or its expiry would take the new one.
         let is_of_client = old.changes_data();
-        let returns =
-            is_of_client || (is_eighth && old.operations.iter().any(Operation::is_expiry));
+        let returns = is_of_client
+            || (old.level >= Level::RETRIES && old.idempotency.is_some())
+            || (is_eighth && old.operations.iter().any(Operation::is_expiry));
         // A fork may begin with an entry that does not return.
         let may_fork = is_eighth && self.next.vector.covers(dot);
         if !(returns || (may_fork && self.is_at_hand(dot)?)) || self.has(&old)? {

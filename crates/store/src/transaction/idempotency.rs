@@ -45,14 +45,31 @@ impl Transaction<'_> {
         key: &IdempotencyKey,
     ) -> Result<&mut Applications, StoreError> {
         if !self.keys.0.contains_key(key) {
-            let bytes = self.base.get(Family::Meta, &idempotency::key(key))?;
-            let stored = bytes.map(idempotency::decode).transpose()?;
-            let stored = stored.unwrap_or_default();
+            let stored = self.stored_applications(key)?;
             let now = stored.clone();
             self.keys.0.insert(key.clone(), CachedKey { stored, now });
         }
         let cached = self.keys.0.get_mut(key);
         Ok(&mut cached.expect("it is there by now").now)
+    }
+
+    /// A copy of [`Transaction::applications`].
+    pub(super) fn read_applications(
+        &self,
+        key: &IdempotencyKey,
+    ) -> Result<Applications, StoreError> {
+        match self.keys.0.get(key) {
+            Some(cached) => Ok(cached.now.clone()),
+            None => self.stored_applications(key),
+        }
+    }
+
+    fn stored_applications(&self, key: &IdempotencyKey) -> Result<Applications, StoreError> {
+        let bytes = self.base.get(Family::Meta, &idempotency::key(key))?;
+        Ok(bytes
+            .map(idempotency::decode)
+            .transpose()?
+            .unwrap_or_default())
     }
 
     /// Remembers an applied entry under its key, and takes out of counters what a repeat added.

@@ -6,7 +6,7 @@ use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Retraction, Twin, TwinState};
 use atoll_core::state::{ReadState, SlotName, WriteState};
 use atoll_core::text::Notice;
-use atoll_core::{CollectionName, Dot, Entry, Operation, SlotWrite, VersionVector, apply};
+use atoll_core::{CollectionName, Dot, Entry, Operation, Path, SlotWrite, VersionVector, apply};
 
 use super::Transaction;
 use crate::error::StoreError;
@@ -18,6 +18,8 @@ pub(super) struct Twins {
     vector: Option<VersionVector>,
     /// The slots of the last entry that need a check.
     unchecked: BTreeSet<SlotName>,
+    /// That entry's dot, unless it resets a counter.
+    only: Option<Dot>,
 }
 
 impl Transaction<'_> {
@@ -25,6 +27,7 @@ impl Transaction<'_> {
     pub(crate) fn admit(&mut self, entry: &Entry, is_local: bool) -> Result<(), StoreError> {
         let has_twins = self.link_twins(entry)?;
         self.twins.unchecked.clear();
+        self.twins.only = Some(entry.version_dot());
         for operation in &entry.operations {
             let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
             let has_seen_all = (is_local && operation.context.is_none())
@@ -46,6 +49,9 @@ impl Transaction<'_> {
                         .unchecked
                         .extend(below.map(|(path, _)| at.at(path)));
                 }
+                if matches!(write, SlotWrite::Reset { .. }) {
+                    self.twins.only = None;
+                }
                 if has_twins || !matches!(write, SlotWrite::Add { .. }) {
                     self.twins.unchecked.insert(at);
                 }
@@ -54,9 +60,9 @@ impl Transaction<'_> {
         Ok(())
     }
 
-    /// The slots in which the last admitted entry may have left a twin that has to be retracted.
-    pub(crate) fn take_unchecked(&mut self) -> BTreeSet<SlotName> {
-        std::mem::take(&mut self.twins.unchecked)
+    /// The arguments of [`retries::retractions`] for the last admitted entry.
+    pub(crate) fn take_unchecked(&mut self) -> (BTreeSet<SlotName>, Option<Dot>) {
+        (std::mem::take(&mut self.twins.unchecked), self.twins.only)
     }
 
     /// Makes a carrier count its request once. Its origin decides, because other regions may no longer know the twins.
@@ -80,6 +86,35 @@ impl Transaction<'_> {
         Ok(())
     }
 
+    /// Whether an operation that is not applied yet has seen a twin of the write `other`, or that write has seen a twin
+    /// of the operation. The two are then not concurrent. `other` must have written the same key.
+    pub(crate) fn is_ordered_by_twins(
+        &self,
+        entry: &Entry,
+        operation: &Operation,
+        other: Dot,
+    ) -> Result<bool, StoreError> {
+        let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
+        if self
+            .twins(other)?
+            .iter()
+            .any(|twin| context.covers(twin.dot))
+        {
+            return Ok(true);
+        }
+        let Some(named) = &entry.idempotency else {
+            return Ok(false);
+        };
+        let mut seen = self
+            .context_of(&operation.slot(&Path::root()), other)?
+            .unwrap_or_default();
+        seen.raise(other);
+        let mut known = self.read_applications(&named.key)?.0.into_iter();
+        Ok(known.any(|one| {
+            one.request == named.request && seen.covers(one.dot) && !entry.seen().covers(one.dot)
+        }))
+    }
+
     /// Returns whether the entry has twins.
     fn link_twins(&mut self, entry: &Entry) -> Result<bool, StoreError> {
         let Some(named) = &entry.idempotency else {
@@ -90,7 +125,8 @@ impl Transaction<'_> {
         let (own, mut found) = (new.as_twin(), Vec::new());
         let known = self.applications(&named.key)?;
         for other in &mut known.0 {
-            if other.request == named.request && !entry.seen().covers(other.dot) {
+            // A no-op is logged only if no copy is known, and its carrier has no context to say so.
+            if other.request == named.request && (new.is_noop || !entry.seen().covers(other.dot)) {
                 (other.has_twins, new.has_twins) = (true, true);
                 found.push((other.as_twin(), other.counts && new.counts));
             }

@@ -101,8 +101,8 @@ impl Defect {
             ..plain(Kind::Document)
         };
         match self {
-            Defect::RetryThenDelete => (4, Fault::Partition, deleting(Kind::Set)),
-            Defect::RetryAcrossDrop => (3, Fault::Partition, truncated(Kind::Counter)),
+            Defect::RetryThenDelete => (6, Fault::Partition, deleting(Kind::Set)),
+            Defect::RetryAcrossDrop => (10, Fault::Partition, truncated(Kind::Counter)),
             Defect::RetriedDrop => (3, Fault::Partition, truncated(Kind::Set)),
             Defect::RetriedStockReset => (3, Fault::Partition, plain(Kind::Stock)),
             Defect::ExpiryWithWrongClock => (4, Fault::WrongClock, expiring(Kind::Set, 600_000)),

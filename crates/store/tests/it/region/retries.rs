@@ -43,7 +43,10 @@ fn store(count: usize) -> Regions {
     let mut stock = plain("stock", DataType::Counter);
     stock.rules.has_minimum = true;
     let mut specs = all_types(&Policy::KeepSiblings, UpdateDelete::UpdateWins);
+    let mut soft = plain("soft", DataType::Document);
+    soft.rules.has_soft_deletes = true;
     specs.extend([
+        soft,
         stock,
         plain("x", DataType::Mixed),
         plain("t", DataType::Text),
@@ -259,6 +262,48 @@ fn a_write_after_the_expiry_of_one_copy_starts_from_nothing() {
     regions.write(1, 500, &on("s", ops(r#"{"add":[2]}"#)));
     converge(&mut regions);
     assert_eq!(read(&regions, 0, "s"), "[2]");
+}
+
+#[test]
+fn a_copy_does_not_cancel_a_later_expiry() {
+    let mut regions = store(2);
+    for place in 0..2 {
+        assert!(send(
+            &mut regions,
+            place,
+            10,
+            "a",
+            &on("s", ops(r#"{"add":[1]}"#))
+        ));
+    }
+    let touch = Intent {
+        expiry: Some(Expiry::After(100)),
+        ..intent("s", "k", Action::Touch)
+    };
+    regions.write(1, 20, &[touch]);
+    converge(&mut regions);
+    regions.write(0, 500, &on("s", ops(r#"{"add":[2]}"#)));
+    assert_eq!(read(&regions, 0, "s"), "[2]");
+}
+
+#[test]
+fn a_retry_that_changes_nothing_is_a_copy_too() {
+    let mut regions = store(2);
+    regions.write(0, 10, &on("soft", put(r#"{"a":1}"#)));
+    regions.settle();
+    regions.write(0, 20, &on("soft", Action::Delete));
+    for place in 0..2 {
+        assert!(send(
+            &mut regions,
+            place,
+            30,
+            "a",
+            &on("soft", ops(r#"{"restore":true}"#))
+        ));
+    }
+    regions.write(1, 40, &on("soft", Action::Delete));
+    converge(&mut regions);
+    assert_eq!(read(&regions, 0, "soft"), ABSENT);
 }
 
 #[test]

@@ -166,7 +166,17 @@ fn may_be_removed(
             || visible.clone().any(|last| {
                 matches!(last.action, Action::Delete | Action::Drop) && !key.precedes(last, other)
             });
-        explains && may_remove(key, other, write, item)
+        // The reader may have only a copy that the drop has voided, and not yet the retry.
+        let voids_copy = other.action == Action::Drop
+            && key.collection.kind.is_counter()
+            && !write.is_ordered
+            && write
+                .completion
+                .as_ref()
+                .is_none_or(|end| end.dot.is_none())
+            && !key.precedes(write, read);
+        voids_copy
+            || explains && may_remove(key, other, write, item)
             || has_winner && is_winner && !key.precedes(other, write)
     })
 }
