@@ -28,7 +28,7 @@ pub(super) fn collections() -> [Value; 4] {
     [
         json!({"name": "local", "type": "Register"}),
         json!({"name": "majority", "type": "Document", "writes": {"at": "Majority"}, "fields": [{"path": "/seat", "unique": true}],
-            "ids": {"type": "Range", "ranges": [{"region": "eu", "from": 1, "to": 1000}]}}),
+            "ids": {"type": "Range", "ranges": [{"region": "us", "from": 1, "to": 1000}]}}),
         json!({"name": "home", "type": "Register", "writes": {"at": "Home", "home": {"by": "Prefix"}}}),
         json!({"name": "stock", "type": "Counter", "min": 0}),
     ]
@@ -269,10 +269,6 @@ pub(super) async fn check_orders_during_fault(world: &World) -> Checked {
         )
         .await?;
     }
-    if applies(Defect::LeaderWithoutRange) {
-        let create = Request::post("/v1/collections/majority/keys", &json!({}));
-        complete(world, US, create, "majority-liveness").await?;
-    }
     if applies(Defect::ExpiredUniqueValue) {
         let reserve = |key| Request::put(&key_path("majority", key), &json!({"seat": 1}));
         reserve("first")
@@ -304,6 +300,12 @@ pub(super) async fn check_recovered(world: &World) -> Checked {
         for probe in [Probe::Local, Probe::Majority, Probe::Home(regions[0])] {
             probe.request(world, region).require(world, region).await?;
         }
+    }
+    if world.plan.allows(Defect::LeaderWithoutRange) {
+        // Only us has a range, and any region may lead by now.
+        Request::post("/v1/collections/majority/keys", &json!({}))
+            .require(world, US)
+            .await?;
     }
     let stock = Request::get(&key_path("stock", "probe"))
         .require(world, US)
