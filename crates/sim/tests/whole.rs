@@ -159,6 +159,11 @@ mod features {
     }
 
     #[test]
+    fn consensus_continues_when_its_leader_hangs_in_a_ring() {
+        check("hung-disk", 60);
+    }
+
+    #[test]
     fn raft_leadership_leaves_a_node_with_a_hung_disk() {
         check("hung-leader-disk", 5);
     }

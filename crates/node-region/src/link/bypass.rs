@@ -6,6 +6,7 @@ use std::time::Duration;
 use atoll_core::{RegionName, VersionVector};
 use atoll_replication::bypass::{Bypass, RelayProgress};
 use atoll_replication::healing::{Pull, Role};
+use atoll_replication::hearing::Row;
 use atoll_replication::message::Carries;
 
 use crate::node::LocalRegion;
@@ -14,9 +15,31 @@ use crate::node::LocalRegion;
 pub(super) struct DirectLinks {
     bypass: Option<Bypass>,
     round_trips: BTreeMap<RegionName, Duration>,
+    /// When each link that the active bypass has added last delivered a message.
+    heard_at: BTreeMap<RegionName, Option<Duration>>,
 }
 
 impl DirectLinks {
+    pub(super) fn record_message(&mut self, from: &RegionName, now: Duration) {
+        if let Some(heard_at) = self.heard_at.get_mut(from) {
+            *heard_at = Some(now);
+        }
+    }
+
+    /// Adds the working direct links to the region's row. Without them, healthy regions appear partitioned when the relay
+    /// withdraws, which restarts their election.
+    pub(super) fn report(&self, row: &mut Row, node: &LocalRegion) {
+        let silence_max = node.config.failover_after.as_duration() / 2;
+        for (from, heard_at) in &self.heard_at {
+            let is_working = heard_at.is_some_and(|at| node.clock.elapsed() < at + silence_max);
+            let is_listed =
+                row.silent.contains(from) || row.hears.iter().any(|(name, _)| name == from);
+            if is_working && !is_listed {
+                row.hears.push((from.clone(), Carries::OwnEntries));
+            }
+        }
+    }
+
     pub(super) fn record_round_trip(&mut self, from: &RegionName, round_trip: Duration) {
         self.round_trips.insert(from.clone(), round_trip);
     }
@@ -37,6 +60,7 @@ impl DirectLinks {
             .bypass
             .get_or_insert_with(|| Bypass::new(failover_after));
         let Some(since) = bypass.observe(progress.as_ref(), node.clock.elapsed()) else {
+            self.heard_at.clear();
             return;
         };
         let me = &node.identity.region;
@@ -45,6 +69,7 @@ impl DirectLinks {
             let from = &member.region;
             let is_missing = from != me && pulls.iter().all(|pull| pull.from != *from);
             if is_missing && regions.contains(from) && !node.is_away(from) {
+                self.heard_at.entry(from.clone()).or_default();
                 pulls.push(Pull {
                     from: from.clone(),
                     carries: Carries::OwnEntries,

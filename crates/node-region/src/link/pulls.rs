@@ -59,6 +59,7 @@ impl Pulls {
     }
 
     pub(crate) fn heard(&mut self, from: &RegionName, now: Duration) {
+        self.direct.record_message(from, now);
         if let Some(healer) = &mut self.healer {
             healer.heard(from, now);
         }
@@ -187,6 +188,7 @@ impl Pulls {
         self.direct
             .add_to(&mut wanted, &self.node, healer.topology().regions());
         if let Some(mut row) = healer.beat(&rows, now) {
+            self.direct.report(&mut row, &self.node);
             row.offer = Some(self.node.group.offer());
             self.node
                 .peers
