@@ -481,7 +481,6 @@ impl Scope {
         let stays = |name: &&CollectionName| {
             self.collections.contains(*name) || declared.iter().all(|all| all.contains(*name))
         };
-        let collections = BTreeSet::from_iter(named.filter(stays).cloned());
         let agreed = |name: &CollectionName| {
             let declaring = active
                 .iter()
@@ -492,6 +491,13 @@ impl Scope {
                 rules::choose(self.rules.get(name).copied(), &wanted, active.len())?,
             ))
         };
+        // Regions that are still indexing may want stricter rules than the few that have declared theirs.
+        let is_ready = |name: &&CollectionName| {
+            self.collections.contains(*name)
+                || agreed(name).is_some()
+                || active.iter().all(|one| claims.rules(*one, name).is_none())
+        };
+        let collections = BTreeSet::from_iter(named.filter(stays).filter(is_ready).cloned());
         Scope {
             origin: self.origin,
             voters,

@@ -36,6 +36,40 @@ pub(super) fn choose(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::agreement::Scope;
+    use crate::home::{Claims, Declaration};
+    use crate::member::Regions;
+    use crate::{CollectionName, ReplicaId, Timestamp};
+
+    #[test]
+    fn a_handover_waits_while_only_a_minority_has_declared_rules() {
+        let name: CollectionName = "seats".parse().expect("a valid name");
+        let is_taken = |with_rules: u64| {
+            let (mut members, mut claims) = (Regions::default(), Claims::default());
+            for id in 1..=3 {
+                members.admit(
+                    ReplicaId(id),
+                    format!("r{id}").parse().expect("a valid name"),
+                    Timestamp(id),
+                );
+                let rules = (id <= with_rules).then(|| (name.clone(), Bytes::from("a")));
+                let declaration = Declaration {
+                    majority: [name.clone()].into(),
+                    rules: rules.into_iter().collect(),
+                    ..Declaration::default()
+                };
+                claims.0.insert(ReplicaId(id), vec![(1, declaration)]);
+            }
+            let empty = Scope {
+                origin: ReplicaId(9),
+                voters: [].into(),
+                collections: [].into(),
+                rules: [].into(),
+            };
+            empty.next(&members, &claims).collections.contains(&name)
+        };
+        assert_eq!([0, 1, 2].map(is_taken), [true, false, true]);
+    }
 
     #[test]
     fn rules_change_when_most_voters_want_others_or_none_wants_them() {
