@@ -51,7 +51,8 @@ pub fn apply_selected<S: WriteState>(
         effects.conflicts += write.write_slots(state, &mut index)?;
     }
     // `Entry::settle` can move a delete ahead of the fields that the same entry wrote before it.
-    for operation in entry.operations.iter().filter(|one| is_selected(one)) {
+    let counted = entry.operations.iter().take(deleted_fields::OPERATIONS_MAX);
+    for operation in counted.filter(|one| is_selected(one)) {
         EntryWrite { entry, operation }.count_deletes(state)?;
     }
     Ok(effects)
@@ -110,7 +111,10 @@ impl EntryWrite<'_> {
     /// When the state cannot be read.
     pub fn apply<S: WriteState>(&self, state: &mut S, index: &mut u32) -> Result<usize, S::Error> {
         let conflicts = self.write_slots(state, index)?;
-        self.count_deletes(state)?;
+        // Only the origin calls this, so the entry contains just the earlier operations.
+        if self.entry.operations.len() < deleted_fields::OPERATIONS_MAX {
+            self.count_deletes(state)?;
+        }
         Ok(conflicts)
     }
 

@@ -11,6 +11,10 @@ use crate::ids::Dot;
 use crate::slot::Version;
 use crate::state::WriteState;
 
+/// Deletes count only in this many operations at the start of an entry, because rewritten fields stay in memory until the commit.
+/// A budget of bytes would depend on arrival order. Changing this value requires a new level.
+pub(crate) const OPERATIONS_MAX: usize = 16;
+
 /// Counts a delete in each observed version below the objects that an operation deletes or replaces with a value.
 pub(crate) fn count<S: WriteState>(
     state: &mut S,

@@ -85,6 +85,28 @@ fn a_delete_covers_earlier_writes_of_its_own_batch() {
 }
 
 #[test]
+fn a_bulk_delete_rewrites_the_same_few_documents_in_every_region() {
+    let mut regions = with_pending_update(Level::DELETED_FIELDS, Policy::LastWriterWins);
+    let keys: Vec<_> = (0..40).map(|n| format!("bulk{n}")).collect();
+    for (ms, action) in [(30, put(DELETED)), (40, Action::Delete)] {
+        let batch: Vec<_> = keys
+            .iter()
+            .map(|k| intent("d", k, action.clone()))
+            .collect();
+        regions.write(0, ms, &batch).unwrap();
+    }
+    assert_converges_to(&mut regions, UPDATED);
+    let rewritten = keys.iter().filter(|k| {
+        let slots = query::slots(&**regions.seats[0].engine(), &name("d"), &key(k)).unwrap();
+        slots
+            .iter()
+            .flat_map(|(_, slot)| &slot.siblings)
+            .any(|v| v.provenance.deletes > 0)
+    });
+    assert_eq!(rewritten.count(), 16);
+}
+
+#[test]
 fn a_level_nine_delete_keeps_its_result() {
     let mut regions = with_pending_update(Level::NINTH, Policy::LastWriterWins);
     write(&mut regions, 0, 30, put(DELETED));
