@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use super::{Retraction, Twin, TwinState, shares_key, writes_to};
 use crate::counter::{Contribution, Counter, Discount, Floor, Position};
 use crate::entry::{Entry, SlotWrite};
+use crate::hlc::Timestamp;
 use crate::ids::{CollectionName, Dot, Key, ReplicaId};
 use crate::level::Level;
 use crate::rights;
@@ -13,6 +14,27 @@ use crate::state::{ReadState, SlotName};
 
 /// A counter, and the discount that cancels one addition to it.
 pub type Addition = (SlotName, Discount);
+
+/// Decides between equal amounts: the smallest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// By origin, so that one region's order prevails if two requests reach two regions in opposite orders.
+    Current(Dot),
+    /// Written below level 10.
+    Older(Timestamp, Dot),
+    /// Last, because a carrier also loses to twins that have left the log.
+    Carrier(Timestamp, Dot),
+}
+
+impl Rank {
+    fn of(entry: &Entry) -> Rank {
+        match entry.returns {
+            _ if entry.level < Level::RETRIES => Rank::Older(entry.time, entry.version_dot()),
+            Some(returned) => Rank::Carrier(entry.time, returned.dot),
+            None => Rank::Current(entry.dot),
+        }
+    }
+}
 
 /// The additions of `entry` and of `twin` that do not count, because the other entry does.
 ///
@@ -27,23 +49,22 @@ pub fn uncounted<S: TwinState>(
     twin: &Twin,
 ) -> Result<Vec<Addition>, S::Error> {
     let mut own = additions(state, entry);
-    let rank = |one: &Entry| (one.level >= Level::RETRIES, one.time, one.version_dot());
     let Some((theirs, their_rank)) =
-        state.read_entry(twin.dot, |one| (additions(state, one), rank(one)))?
+        state.read_entry(twin.dot, |one| (additions(state, one), Rank::of(one)))?
     else {
         own.retain(|(at, _)| shares_key(state, entry, twin, at));
         return Ok(own);
     };
-    let own_rank = rank(entry);
-    if !own_rank.0 && !their_rank.0 {
+    let own_rank = Rank::of(entry);
+    if let (Rank::Older(..), Rank::Older(..)) = (own_rank, their_rank) {
         // Regions that are still at level 9 decide this pair too.
         return Ok(if own_rank < their_rank { theirs } else { own });
     }
     let (own_amounts, their_amounts) = (amounts(&own), amounts(&theirs));
     let own_counts = |at: &SlotName| {
         let key = (&at.collection, &at.key);
-        let own = (own_rank.0, Reverse(own_amounts.get(&key)?), own_rank);
-        Some(own < (their_rank.0, Reverse(their_amounts.get(&key)?), their_rank))
+        let own = (Reverse(own_amounts.get(&key)?), own_rank);
+        Some(own < (Reverse(their_amounts.get(&key)?), their_rank))
     };
     let own_lost = own.iter().filter(|(at, _)| own_counts(at) == Some(false));
     let their_lost = theirs.iter().filter(|(at, _)| own_counts(at) == Some(true));

@@ -13,6 +13,7 @@
 use std::collections::BTreeMap;
 
 use atoll_core::conflict::conflict_id;
+use atoll_core::retries::Retraction;
 use atoll_core::slot::Partner;
 use atoll_core::state::{ConflictId, LedgerRow, SlotName};
 use atoll_core::view;
@@ -80,6 +81,16 @@ fn check_key(
             {
                 return Err(format!(
                     "{} holds {version:?}, not {said:?}",
+                    path.pointer()
+                ));
+            }
+        }
+        for (by, retraction) in &written.retractions {
+            if let Retraction::Version(dot, _) = retraction
+                && !one_application::has_copy(*dot, book)
+            {
+                return Err(format!(
+                    "{}: {by} retracts {dot}, which has no copy",
                     path.pointer()
                 ));
             }

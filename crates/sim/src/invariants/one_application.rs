@@ -1,6 +1,6 @@
 //! One application per idempotency key: a region that knows a key writes no second entry for its request, it
 //! answers with one that carries the key; and of entries that were made of one request in several regions, none
-//! of which had seen the other, counters count one: the smallest by (time, replica id, sequence).
+//! of which had seen the other, counters count one: the smallest by [`rank`].
 //!
 //! A region knows a key from the entry that brought it until it was told to forget entries of that age.
 //!
@@ -92,6 +92,12 @@ pub(crate) fn sum(slot: &SlotBook, book: &Book) -> i128 {
     counted.map(|addition| i128::from(addition.delta)).sum()
 }
 
+/// Whether another entry was made of the same request.
+pub(super) fn has_copy(dot: Dot, book: &Book) -> bool {
+    book.original(dot)
+        .is_some_and(|own| others(&own.entry, book).next().is_some())
+}
+
 /// A retraction is valid only if a reset has seen another entry of the same request.
 fn is_retracted(addition: &Addition, slot: &SlotBook, book: &Book) -> bool {
     let names_it = |(_, retraction): &(Dot, Retraction)| matches!(retraction, Retraction::Addition(one) if Dot::new(one.replica, one.position.seq) == addition.dot);
@@ -132,7 +138,11 @@ fn adds(entry: &Entry) -> bool {
     writes.any(|write| matches!(write, SlotWrite::Add { .. }))
 }
 
-fn rank(entry: &Entry) -> (bool, Timestamp, ReplicaId, u64) {
+fn rank(entry: &Entry) -> (Option<Timestamp>, ReplicaId, u64) {
     let Dot { replica, seq } = entry.dot;
-    (entry.level >= Level::RETRIES, entry.time, replica, seq)
+    (
+        (entry.level < Level::RETRIES).then_some(entry.time),
+        replica,
+        seq,
+    )
 }

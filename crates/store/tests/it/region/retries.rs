@@ -14,7 +14,7 @@ use super::commands::{
     all_types, at, configure, having_seen, intent, key, name, ops, patch, provided, put, request,
     spec,
 };
-use super::engines::{Kind, everything};
+use super::engines::{Kind, everything, identity};
 use super::recovery::ALL;
 use super::regions::Regions;
 use super::shown::shown;
@@ -330,10 +330,18 @@ fn two_requests_that_replace_each_other_do_not_both_vanish() {
     for (collection, actions, expected) in [
         ("r", [put("1"), put("2")], "2 siblings"),
         ("s", [ops(r#"{"add":[1]}"#), ops(r#"{"add":[1]}"#)], "[1]"),
-        ("c", [set(1), set(2)], "2"),
+        (
+            "c",
+            [set(1), set(2)],
+            if identity(0).replica < identity(1).replica {
+                "2"
+            } else {
+                "1"
+            },
+        ),
     ] {
         let mut regions = store(2);
-        for (ms, (place, which)) in (10..).zip([(0, 0), (0, 1), (1, 1), (1, 0)]) {
+        for (ms, (place, which)) in (10..).zip([(0, 0), (1, 1), (1, 0), (0, 1)]) {
             send(
                 &mut regions,
                 place,
