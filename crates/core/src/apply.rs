@@ -6,10 +6,8 @@
 use crate::conflict::{self, Seen};
 use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Position};
-use crate::deleted_fields;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
-use crate::level::Level;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps, Provenance};
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
@@ -28,32 +26,11 @@ pub struct Effects {
 /// # Errors
 /// When the state cannot be read; nothing must be committed then.
 pub fn apply<S: WriteState>(state: &mut S, entry: &Entry) -> Result<Effects, S::Error> {
-    apply_selected(state, entry, |_| true)
-}
-
-/// Applies some operations of an entry. `is_selected` must treat all operations on one key alike.
-///
-/// # Errors
-/// As for [`apply`].
-pub fn apply_selected<S: WriteState>(
-    state: &mut S,
-    entry: &Entry,
-    is_selected: impl Fn(&Operation) -> bool,
-) -> Result<Effects, S::Error> {
     let mut effects = Effects::default();
     let mut index = 0;
     for operation in &entry.operations {
-        if !is_selected(operation) {
-            index += operation.additions();
-            continue;
-        }
         let write = EntryWrite { entry, operation };
-        effects.conflicts += write.write_slots(state, &mut index)?;
-    }
-    // `Entry::settle` can move a delete ahead of the fields that the same entry wrote before it.
-    let counted = entry.operations.iter().take(deleted_fields::OPERATIONS_MAX);
-    for operation in counted.filter(|one| is_selected(one)) {
-        EntryWrite { entry, operation }.count_deletes(state)?;
+        effects.conflicts += write.apply(state, &mut index)?;
     }
     Ok(effects)
 }
@@ -110,29 +87,6 @@ impl EntryWrite<'_> {
     /// # Errors
     /// When the state cannot be read.
     pub fn apply<S: WriteState>(&self, state: &mut S, index: &mut u32) -> Result<usize, S::Error> {
-        let conflicts = self.write_slots(state, index)?;
-        // Only the origin calls this, so the entry contains just the earlier operations.
-        if self.entry.operations.len() < deleted_fields::OPERATIONS_MAX {
-            self.count_deletes(state)?;
-        }
-        Ok(conflicts)
-    }
-
-    fn count_deletes<S: WriteState>(&self, state: &mut S) -> Result<(), S::Error> {
-        if self.operation.lineage.is_none()
-            || self.entry.version_level() < Level::DELETED_FIELDS
-            || state.is_void(self.entry, self.operation)
-        {
-            return Ok(());
-        }
-        deleted_fields::count(state, self.operation, |dot| self.has_seen(dot))
-    }
-
-    fn write_slots<S: WriteState>(
-        &self,
-        state: &mut S,
-        index: &mut u32,
-    ) -> Result<usize, S::Error> {
         if state.is_void(self.entry, self.operation) {
             *index += self.operation.additions();
             return Ok(0);
@@ -216,7 +170,6 @@ impl EntryWrite<'_> {
                 births: births.clone(),
                 keeps: keeps.clone(),
                 retracted: None,
-                deletes: 0,
                 expires: self.expires(at),
             },
             conflict: ConflictMark::default(),

@@ -73,8 +73,6 @@ impl Level {
     pub const ESCROW_EXPIRY: Level = Level::TENTH;
     /// A write that replaces one copy of a retried request replaces all copies.
     pub const RETRIES: Level = Level::TENTH;
-    /// The fields of a deleted object lose against concurrent writes to the same fields.
-    pub const DELETED_FIELDS: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

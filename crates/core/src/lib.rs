@@ -27,7 +27,6 @@ pub mod conflict;
 pub mod constraint;
 pub mod content;
 pub mod counter;
-mod deleted_fields;
 pub mod drops;
 pub mod entry;
 pub mod expand;

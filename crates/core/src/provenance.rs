@@ -30,8 +30,6 @@ pub struct Provenance {
     pub expires: Option<u64>,
     /// Set once a write has replaced another copy of its request; from level 10 on.
     pub retracted: Option<Retracted>,
-    /// In a Document: how many deletes of an enclosing object have seen it; from level 10 on.
-    pub deletes: u32,
 }
 
 /// What a version keeps of those before it; from level 4 on.

@@ -4,7 +4,6 @@
 
 use crate::content::{Class, Content, Value};
 use crate::counter::Counter;
-use crate::deleted_fields::least_deleted;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::level::Level;
@@ -133,9 +132,9 @@ impl Slot {
         !self.siblings.is_empty() && !self.has_live_sibling() && !self.is_soft_deleted()
     }
 
-    /// The siblings of the greatest exclusive creation that the fewest deletes have seen. No policy shows the others.
+    /// The siblings of the greatest exclusive creation. No policy shows the others.
     pub fn current(&self) -> impl Iterator<Item = &Version> {
-        least_deleted(current(self.siblings.iter()))
+        current(self.siblings.iter())
     }
 
     /// The siblings that no [retraction](crate::retries) hides.
@@ -149,12 +148,6 @@ impl Slot {
         self.siblings
             .iter()
             .any(|v| v.provenance.retracted.is_some())
-    }
-
-    /// Whether a retraction, or a delete of an enclosing object, may hide a sibling.
-    #[must_use]
-    pub fn may_hide_siblings(&self) -> bool {
-        self.has_retracted() || least_deleted(self.siblings.iter()).count() < self.siblings.len()
     }
 
     /// Inserts a version in its place.
@@ -185,10 +178,10 @@ impl Slot {
     }
 }
 
-/// The visible versions of the greatest exclusive creation.
+/// [`Slot::current`] of some siblings.
 pub(crate) fn current<'a>(
     versions: impl Iterator<Item = &'a Version> + Clone,
-) -> impl Iterator<Item = &'a Version> + Clone {
+) -> impl Iterator<Item = &'a Version> {
     let visible = retries::visible(versions);
     let greatest = visible
         .clone()
@@ -257,7 +250,6 @@ impl Version {
                 keeps: Keeps::Nothing,
                 expires: None,
                 retracted: None,
-                deletes: 0,
                 ..provenance
             },
             digest,

@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use crate::records::drops;
 use atoll_core::Operation;
-use atoll_core::apply::apply_selected;
+use atoll_core::apply::EntryWrite;
 use atoll_core::content::Class;
 use atoll_core::counter::Counter;
 use atoll_core::drops::Drops;
@@ -257,17 +257,21 @@ impl Excerpt {
     }
 
     fn apply(&mut self, entry: &Entry) {
+        let mut index = 0;
         if let Some(dropping) = &entry.drops
             && !self.drops.has_copy(dropping, &self.vector)
         {
             let prefix = slot_key::collection_prefix(&dropping.collection);
             self.slots.retain(|key, _| !key.starts_with(&prefix));
         }
-        let (from, to) = (self.from.clone(), self.to.clone());
-        let Ok(_) = apply_selected(self, entry, |operation| {
+        for operation in &entry.operations {
             let key = slot_key::key_prefix(&operation.collection, &operation.key);
-            key[..] < to && (key[..] >= from || from.starts_with(&key))
-        });
+            if key[..] < self.to && (key[..] >= self.from || self.from.starts_with(&key)) {
+                let Ok(_) = EntryWrite { entry, operation }.apply(self, &mut index);
+            } else {
+                index += operation.additions();
+            }
+        }
         self.vector.raise(entry.dot);
         self.vector.raise(entry.version_dot());
     }

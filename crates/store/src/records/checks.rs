@@ -193,7 +193,6 @@ fn provenances() -> BoxedStrategy<Provenance> {
         keeps: Keeps::Nothing,
         expires: None,
         retracted: None,
-        deletes: 0,
     });
     prop_oneof![Just(Provenance::default()), second].boxed()
 }

@@ -18,7 +18,6 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         keeps,
         expires,
         retracted,
-        deletes,
     } = provenance;
     (*provenance != Provenance::default()).then(|| ProvenancePb {
         level: level.0.into(),
@@ -27,7 +26,6 @@ pub(super) fn to_pb(provenance: &Provenance) -> Option<ProvenancePb> {
         births: births.into(),
         keeps: keeps.into(),
         expires: *expires,
-        deletes: *deletes,
         is_removed: retracted.map(|how| how == Retracted::Removed),
     })
 }
@@ -46,7 +44,6 @@ pub(super) fn from_pb(
         births: message.births.into(),
         keeps: message.keeps.into(),
         expires: message.expires,
-        deletes: message.deletes,
         retracted: message.is_removed.map(|is_removed| match is_removed {
             true => Retracted::Removed,
             false => Retracted::Replaced,
@@ -87,8 +84,6 @@ pub(super) struct ProvenancePb {
     /// Present if the version is retracted.
     #[prost(bool, optional, tag = "10")]
     is_removed: Option<bool>,
-    #[prost(uint32, tag = "11")]
-    deletes: u32,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]

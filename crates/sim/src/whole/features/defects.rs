@@ -23,7 +23,6 @@ pub(super) const FIXED: &[Defect] = &[
     Defect::ShareAfterLeaderChange,
     Defect::ExpiryWithWrongClock,
     Defect::SlowLeader,
-    Defect::DeletedFieldReturns,
 ];
 
 /// A known defect.

@@ -14,7 +14,6 @@ mod commands;
 mod conflicts;
 mod consensus;
 mod convergence;
-mod deleted_fields;
 mod drop_copies;
 mod engines;
 mod escrow;

@@ -70,7 +70,7 @@ fn check_returned(key: &KeyHistory<'_>, read: &Operation, item: u64) -> Checked 
             }
             // An update that is concurrent with a delete keeps the whole Document.
             Action::Touch => {
-                (removal.action == Action::Delete || may_keep_copy(key, other, write, removal))
+                removal.action == Action::Delete
                     && !other.is_ordered
                     && are_concurrent(key, other, removal)
             }
@@ -84,28 +84,6 @@ fn check_returned(key: &KeyHistory<'_>, read: &Operation, item: u64) -> Checked 
         })?;
     }
     Ok(())
-}
-
-/// Copies of a write can update separately created Documents. If one of those is overwritten and then deleted, a
-/// concurrent update keeps the other Document whole, including its copy.
-fn may_keep_copy(
-    key: &KeyHistory<'_>,
-    update: &Operation,
-    write: &Operation,
-    overwrite: &Operation,
-) -> bool {
-    key.collection.kind == Kind::Document
-        && overwrite.written().is_some()
-        && write
-            .completion
-            .as_ref()
-            .is_none_or(|end| end.dot.is_none())
-        && key.may_precede(write, update)
-        && key.all().any(|delete| {
-            delete.action == Action::Delete
-                && key.may_precede(overwrite, delete)
-                && are_concurrent(key, update, delete)
-        })
 }
 
 /// A removal that finds the key expired writes nothing, so a concurrent renewal brings the item back.

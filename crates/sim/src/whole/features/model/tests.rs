@@ -166,20 +166,6 @@ fn a_delete_may_have_no_effect_only_on_an_expired_key() {
 }
 
 #[test]
-fn an_update_keeps_an_overwritten_value_of_a_deleted_document_only_if_it_has_copies() {
-    let mut history = history(
-        &[Write(1), Write(2), Delete, Action::Touch, read(&[1])],
-        None,
-    );
-    history.operations[3].seen = history.operations[1].seen.clone();
-    assert_eq!(verdict(Kind::Document, None, &history), "no-resurrection");
-    if let Some(end) = &mut history.operations[0].completion {
-        end.dot = None;
-    }
-    assert_eq!(verdict(Kind::Document, None, &history), "ok");
-}
-
-#[test]
 fn a_restore_recreates_only_what_the_backup_has() {
     for (backup_ms, expected) in [(1500, "ok"), (500, "no-resurrection")] {
         let history = history(&[Write(1), Delete, Restore { backup_ms }, read(&[1])], None);
