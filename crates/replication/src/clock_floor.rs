@@ -11,6 +11,9 @@ use crate::clock_jump::NOISE_MS;
 
 /// How long a node without any witness postpones cleanup after a gap in time, so that NTP can correct the clock.
 const PROBATION: Duration = Duration::from_secs(300);
+/// The same for writes that discard expired values. It is short, and applies only after [`LONG_GAP_MS`], because clients notice it.
+const WRITE_PROBATION: Duration = Duration::from_secs(20);
+const LONG_GAP_MS: i64 = 60_000;
 /// If the floor is further ahead of the witnesses, the cause is a wrong floor and not a delayed sample.
 const DELAY_MAX_MS: i64 = 60_000;
 
@@ -80,7 +83,7 @@ impl ClockFloor {
         match self.floor_ms(now) {
             Some(ms) if ms.abs_diff(wall_ms) <= self.tolerance_ms => confirmed(wall_ms, wall_ms),
             Some(ms) if self.is_witnessed(now) => confirmed(ms, ms),
-            floor if matches!(self.basis, Basis::Alone { .. }) => {
+            floor if self.trusts_itself(now) => {
                 confirmed(wall_ms, wall_ms.min(floor.unwrap_or(wall_ms)))
             }
             floor => Estimate {
@@ -160,6 +163,16 @@ impl ClockFloor {
         if is_trusted {
             self.floor_ms = Some(current_ms);
         }
+    }
+
+    fn trusts_itself(&self, now: Now) -> bool {
+        let Basis::Alone { wall_ms, since } = self.basis else {
+            return false;
+        };
+        let current_ms = now.start_ms();
+        self.floor_ms
+            .is_none_or(|ms| current_ms.saturating_sub(ms) <= LONG_GAP_MS)
+            || (self.agree(wall_ms, current_ms) && now.elapsed >= since + WRITE_PROBATION)
     }
 
     fn adjust(&mut self, lower_median_ms: i64, upper_median_ms: i64, latest_ms: i64) -> i64 {
@@ -270,11 +283,21 @@ mod tests {
     }
 
     #[test]
-    fn a_single_node_writes_at_once_and_postpones_cleanup() {
+    fn a_single_node_trusts_its_clock_at_once_after_a_short_restart() {
+        let mut floor = restarted(-30);
+        floor.observe_alone(false, at(0, 0));
+        assert_eq!(floor.estimate(at(0, 0)), range(-30, 0, true));
+    }
+
+    #[test]
+    fn a_single_node_postpones_discarding_after_a_long_gap() {
         let mut floor = restarted(-HOUR);
-        for (second, earliest) in [(0, -HOUR), (299, 299 - HOUR), (300, 300)] {
+        for (second, earliest) in [(0, -HOUR), (20, 20 - HOUR), (299, 299 - HOUR), (300, 300)] {
             floor.observe_alone(false, at(second, 0));
-            assert_eq!(floor.estimate(at(second, 0)), range(earliest, second, true));
+            assert_eq!(
+                floor.estimate(at(second, 0)),
+                range(earliest, second, second >= 20)
+            );
         }
     }
 
