@@ -164,7 +164,8 @@ fn of_family(settings: &Settings, family: Family) -> Options {
     // One family may fill half of all buffers; three more may wait to be flushed before its writers do.
     options.set_write_buffer_size((settings.memory.buffer_bytes / 2).max(1 << 20));
     options.set_max_write_buffer_number(4);
-    options.set_arena_block_size(256 << 10);
+    // A block counts in full once allocated, so one block for each family must stay well below the flush threshold.
+    options.set_arena_block_size((settings.memory.buffer_bytes / 32).clamp(4 << 10, 256 << 10));
     if is_asked_in_vain(family) {
         // At most 1 % more memory: some 20 bits a key, when keys with their values take 250 bytes.
         options.set_memtable_prefix_bloom_ratio(0.01);

@@ -466,6 +466,24 @@ fn a_long_value_enters_the_cache_only_when_it_is_asked_to() {
     assert!(is_cached() && settings.memory.used_bytes() >= before + LONG);
 }
 
+#[test]
+fn a_small_write_does_not_fill_small_buffers() {
+    let directory = tempfile::tempdir().unwrap();
+    let settings = Settings {
+        memory: Memory::new(1 << 20, 256 << 10),
+        ..Settings::default()
+    };
+    let engine = RocksEngine::open(directory.path(), &settings).unwrap();
+    let before = settings.memory.used_bytes();
+    let mut batch = Batch::new();
+    for number in 0..40_u8 {
+        batch.put(Family::Arrival, &[number], &[number; 100]);
+    }
+    engine.commit(&batch).unwrap();
+    let after = settings.memory.used_bytes();
+    assert!(after < before + (64 << 10), "from {before} to {after}");
+}
+
 /// A long command of this number, flushed.
 fn append_long(engine: &dyn Engine, number: u8) {
     let mut batch = Batch::new();
