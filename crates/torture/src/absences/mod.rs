@@ -29,6 +29,8 @@ const SHORT_LIFE: Duration = Duration::from_secs(15);
 const LONG_LIFE: Duration = Duration::from_secs(86_400);
 /// From a key's expiry until the store would have swept it.
 const SWEPT_AFTER: Duration = Duration::from_secs(15);
+/// The maximum number of attempts to renew keys before they expire.
+const EVICTION_ATTEMPTS: u8 = 3;
 
 /// A phase of this length has every kind of round, however slow the machine is.
 pub(crate) const EVERY_KIND_FROM: Duration = Duration::from_secs(120);
@@ -105,7 +107,7 @@ pub(crate) async fn play(
         let result = match absence {
             Absence::Eviction => {
                 played.let_go += 1;
-                rounds.let_go(away, &name).await
+                rounds.evict(away, &name, journal).await
             }
             Absence::StaleRegion => {
                 played.old_copies += 1;
@@ -150,8 +152,26 @@ async fn check(cluster: &Cluster, standing: &[Mark], gone: &[Mark]) -> anyhow::R
 }
 
 impl<'a> Rounds<'a> {
-    /// The region renews keys that the others see expire.
-    async fn let_go(&mut self, away: usize, name: &str) -> anyhow::Result<()> {
+    /// Starts again with new keys if the renewal was late, for example while the nodes truncate a long log.
+    async fn evict(&mut self, away: usize, name: &str, journal: &Journal) -> anyhow::Result<()> {
+        let (standing, gone) = (self.standing.len(), self.gone.len());
+        for attempt in 1..=EVICTION_ATTEMPTS {
+            let name = format!("{name}-{attempt}");
+            if self.try_evict(away, &name).await? {
+                return Ok(());
+            }
+            journal.note(&format!("{name}: the keys were not renewed in time"));
+            // It is unknown which keys of this attempt have expired.
+            self.standing.truncate(standing);
+            self.gone.truncate(gone);
+            self.cluster.heal().await?;
+            settle(self.cluster).await?;
+        }
+        bail!("the machine is too slow to renew keys in time ({EVICTION_ATTEMPTS} attempts)")
+    }
+
+    /// The region renews keys that the others see expire. Returns `false`, before the eviction, if the renewal was late.
+    async fn try_evict(&mut self, away: usize, name: &str) -> anyhow::Result<bool> {
         let other = (away + 1) % self.cluster.shape.regions;
         let expiry = Instant::now() + SHORT_LIFE;
         self.write(other, name, 0, Some(SHORT_LIFE)).await?;
@@ -172,10 +192,9 @@ impl<'a> Rounds<'a> {
         let former = self.replica(away).await?;
         self.run_only(|region| region == away).await?;
         self.write(away, name, 1, Some(LONG_LIFE)).await?;
-        ensure!(
-            Instant::now() < expiry,
-            "the machine is too slow to renew keys in time"
-        );
+        if Instant::now() >= expiry {
+            return Ok(false);
+        }
         self.run_only(|region| region != away).await?;
         for mark in deleted {
             mark.delete(self.node(other)).await?;
@@ -206,7 +225,8 @@ impl<'a> Rounds<'a> {
             mark.write(self.node(away), None).await?;
             self.standing.push(mark);
         }
-        self.take_back(away, &former).await
+        self.take_back(away, &former).await?;
+        Ok(true)
     }
 
     /// It writes fewer entries than its copy lacks, or more.
