@@ -13,7 +13,10 @@ use super::journal::Journal;
 use super::settle::patiently;
 
 /// What a region on an old copy has to tell people.
-const OF_OLD_COPIES: &str = "this region has a stale data directory: other regions have";
+const OF_OLD_COPIES: [&str; 2] = [
+    "this region has a stale data directory: other regions have",
+    "the archive has log entries that this region has not received",
+];
 
 /// The ranges of log lines that nodes wrote while their disk or clock was faulty.
 #[derive(Default)]
@@ -76,7 +79,7 @@ fn check_log(node: &Node, has_old_copies: bool, expected: &ExpectedErrors) -> an
     let log = fs::read_to_string(&node.log)?;
     let errors = log.lines().enumerate().filter(|(number, line)| {
         let is_expected = expected.contains(&node.log, *number)
-            || (has_old_copies && line.contains(OF_OLD_COPIES));
+            || (has_old_copies && OF_OLD_COPIES.iter().any(|text| line.contains(text)));
         line.contains("panicked") || (line.contains("ERROR") && !is_expected)
     });
     let errors = Vec::from_iter(errors.map(|(_, line)| line).take(10));
