@@ -56,11 +56,13 @@ impl Data {
 }
 
 impl<'a> Escrow<'a> {
-    async fn write(self, request: Request, within: Duration) -> Result<Written, DataError> {
+    async fn write(self, mut request: Request, within: Duration) -> Result<Written, DataError> {
         let until = Instant::now() + within;
         if request.is_share() {
             return Box::pin(self.serve(request, within)).await;
         }
+        let keeps_new_stock = self.keeps_new_stock(&request);
+        request.is_away |= keeps_new_stock;
         let counters = self.counters(&request);
         let change =
             |intent: &Intent, value: i64| types::counter_change(&intent.action, value.into());
@@ -77,6 +79,26 @@ impl<'a> Escrow<'a> {
             }
         }
         Ok(written?)
+    }
+
+    /// Whether dividing an increment would give a part to an unreachable region. `is_away` also lifts the home check for collections
+    /// with `WriteHere`, so for those, only an unreachable home may set it.
+    fn keeps_new_stock(self, request: &Request) -> bool {
+        let (node, catalog) = (self.0.node(), self.0.node().catalog());
+        let can_leave_home = |intent: &Intent| {
+            catalog
+                .collections
+                .get(&intent.collection)
+                .is_some_and(|spec| spec.rules.writes_when_away)
+        };
+        let adds_stock = |intent: &Intent| {
+            catalog.has_minimum(&intent.collection) && types::counter_change(&intent.action, 0) > 0
+        };
+        let mut members = catalog.regions.present();
+        request.idempotency.is_none()
+            && request.intents.iter().any(adds_stock)
+            && !request.intents.iter().any(can_leave_home)
+            && members.any(|member| node.is_away(&member.region))
     }
 
     /// Serves another region.

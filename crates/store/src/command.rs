@@ -122,7 +122,7 @@ pub struct Request {
     pub derived: Option<Box<Derived>>,
     /// Whether the store chooses the key of its first intent, which holds a UUID so far; from level 4 on.
     pub generates_key: bool,
-    /// Its home is away: collections that allow it are written here.
+    /// A region is unreachable: collections that allow it are written outside their home, and new stock stays in this region.
     pub is_away: bool,
     /// What merge functions have shown its writer, in order of the intents; from level 9 on.
     pub merged: Vec<Merged>,

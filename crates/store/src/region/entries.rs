@@ -167,7 +167,7 @@ impl Work<'_> {
                 request: named.as_deref(),
             };
             let operation = self
-                .originate(origin, intent, place, &mut index, &extent, answers)
+                .originate(origin, request, intent, place, &mut index, &extent, answers)
                 .map_err(|failure| failure.of(place, intents.len()))?;
             if !operation.writes.is_empty() {
                 entry.operations.push(if self.tx.has_spilled() {
@@ -242,9 +242,14 @@ impl Work<'_> {
     }
 
     /// Expands an intent and applies it; it sees what earlier ones of its entry did.
+    #[allow(
+        clippy::too_many_arguments,
+        reason = "the state of the loop in `draft`"
+    )]
     fn originate(
         &mut self,
         origin: Origin<'_>,
+        request: &Request,
         intent: &Intent,
         place: usize,
         index: &mut u32,
@@ -269,7 +274,7 @@ impl Work<'_> {
             }
             _ => {
                 let mut operation = expand(&self.tx, lens, intent, entry, extent)?;
-                self.keep_minimum(intent, place, origin.request.is_some(), &mut operation)?;
+                self.keep_minimum(intent, place, request, &mut operation)?;
                 operation
             }
         };

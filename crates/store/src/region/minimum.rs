@@ -11,6 +11,7 @@ use atoll_core::{
 };
 
 use super::Work;
+use crate::command::Request;
 use crate::error::StoreError;
 
 impl Work<'_> {
@@ -87,7 +88,7 @@ impl Work<'_> {
         &self,
         intent: &Intent,
         place: usize,
-        is_named: bool,
+        request: &Request,
         operation: &mut Operation,
     ) -> Result<(), Failure<StoreError>> {
         let key = intent.key.as_str();
@@ -118,7 +119,9 @@ impl Work<'_> {
         if delta >= 0 {
             writes.extend(match self.drafts_as {
                 Some(_) => Vec::new(),
-                None if is_named => rights::pooled(me, delta),
+                None if request.idempotency.is_some() => rights::pooled(me, delta),
+                // A part for an unreachable region would be stranded. The other regions can request shares.
+                None if request.is_away && self.catalog.level >= Level::ESCROW_QUORUM => Vec::new(),
                 None => rights::dealt(me, &self.sellers(), delta),
             });
             return Ok(());

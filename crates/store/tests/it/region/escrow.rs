@@ -82,6 +82,15 @@ fn a_write_does_not_sweep_expired_stock_that_another_region_has_sold() {
     assert_eq!(read(&regions, KEY).unwrap(), "3");
 }
 
+#[test]
+fn a_region_keeps_new_stock_while_another_is_unreachable() {
+    for is_away in [false, true] {
+        let mut regions = three_regions(true);
+        assert!(accepts(&mut regions, 1, 10, Request { is_away, ..add(9) }));
+        assert_eq!(accepts(&mut regions, 1, 20, add(-9)), is_away);
+    }
+}
+
 fn three_regions(has_minimum: bool) -> Regions {
     let mut regions = Regions::announced(3);
     regions.apply(
