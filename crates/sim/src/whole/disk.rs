@@ -89,6 +89,11 @@ impl Engine for Plugged {
     }
 
     fn writable(&self) -> Result<(), EngineError> {
-        self.engine.writable()
+        let mut writable = self.engine.writable();
+        // A full disk has used up its reserve too. Otherwise the region keeps replicating in order to apply deletes.
+        if let Err(EngineError::DiskFull { reserve_bytes, .. }) = &mut writable {
+            *reserve_bytes = u64::MAX;
+        }
+        writable
     }
 }
