@@ -31,6 +31,8 @@ use std::rc::Rc;
 
 use atoll_core::Dot;
 use tokio::task::LocalSet;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::prelude::*;
 
 use self::clients::Workload;
 pub use self::coverage::Coverage;
@@ -64,10 +66,14 @@ pub struct Options {
 /// Plays one schedule. Simulated time is global, so a process can play only one.
 pub(super) fn play(seed: u64, options: Options, is_shown: bool) -> Played {
     if let Ok(filter) = std::env::var(LOG_VARIABLE) {
-        tracing_subscriber::fmt()
-            .with_env_filter(filter)
+        // `EnvFilter` creates hash maps, which would shift the keys of later maps and change the schedule.
+        let targets: Targets = filter.parse().expect("a log filter such as atoll=info");
+        let output = tracing_subscriber::fmt::layer()
             .without_time()
-            .with_ansi(false)
+            .with_ansi(false);
+        tracing_subscriber::registry()
+            .with(targets)
+            .with(output)
             .init();
     } else {
         // Without a subscriber, every span is offered to the `log` crate, which is slower.
