@@ -21,6 +21,7 @@ use atoll_store::raft_log::RaftLog;
 use super::access_replay::AccessReplay;
 use super::member::{RegionNode, RegionNodes};
 use super::network::Network;
+use super::quorum::Quorum;
 use super::recovery::Recovery;
 use super::rounds::Rounds;
 use super::succession::Streams;
@@ -38,7 +39,7 @@ const COMMANDS_KEPT: u64 = 10_000;
 /// How long a stop waits for another node to lead.
 const HAND_OVER_WITHIN: Duration = Duration::from_secs(3);
 /// How long a leader waits for its followers to confirm it.
-const CONFIRMED_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const CONFIRMED_WITHIN: Duration = Duration::from_secs(3);
 const CONFIRMED_EVERY: Duration = Duration::from_millis(10);
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 const RECOVER_WITHIN: Duration = Duration::from_secs(600);
@@ -59,6 +60,7 @@ pub struct Group {
     pub(super) streams: Streams,
     pub(super) log: Arc<RaftLog>,
     leadership: watch::Receiver<bool>,
+    quorum: Quorum,
     reads: Arc<Rounds<Result<u64, NotCurrent>>>,
 }
 
@@ -167,7 +169,8 @@ impl Group {
             let access_replay = AccessReplay::scan(&raft, Arc::clone(&raft_log), work).await;
             let (lead, leadership) = watch::channel(leads(&raft));
             let mut changes = raft.server_metrics();
-            let watched = raft.clone();
+            let quorum = Quorum::default();
+            let (watched, watched_quorum) = (raft.clone(), quorum.clone());
             let mut stall = network.own_disk.changes();
             // Ends with the group: its metrics end then.
             tokio::spawn(async move {
@@ -177,11 +180,12 @@ impl Group {
                         changed = changes.changed() => if changed.is_err() { return },
                         Ok(()) = stall.changed() => {}
                     }
+                    // Checked at every change, so that a new leader is timed from its election.
+                    let is_cut_off = watched_quorum.is_lost(&watched, me);
                     // A replaced leader remains the leader in Raft's metrics until the new vote is on its disk. A stalled node
                     // rejects messages, and may never see that vote.
                     let is_stalled = stall.borrow().is_some();
-                    let is_deposed =
-                        is_stalled && (vote_sync.is_running() || lacks_quorum(&watched, me));
+                    let is_deposed = is_stalled && (vote_sync.is_running() || is_cut_off);
                     let now = leads(&watched) && !is_deposed;
                     lead.send_if_modified(|known| std::mem::replace(known, now) != now);
                     if lead.is_closed() {
@@ -200,6 +204,7 @@ impl Group {
                 streams: Streams::default(),
                 log: raft_log,
                 leadership,
+                quorum,
                 reads: Arc::default(),
             })
         })
@@ -402,7 +407,7 @@ impl Group {
 
     /// Whether this node leads, and no majority has answered it for so long that another one may lead.
     pub fn is_cut_off(&self) -> bool {
-        lacks_quorum(&self.raft, self.me)
+        self.quorum.is_lost(&self.raft, self.me)
     }
 
     /// Waits until nobody here is likely to learn what became of what was proposed: the disk is stalled, no majority answers this leader,
@@ -496,14 +501,8 @@ fn leads(raft: &Raft) -> bool {
     raft.metrics().borrow_watched().state == ServerState::Leader
 }
 
-/// Whether a quorum has stopped acknowledging the leader `me`.
-fn lacks_quorum(raft: &Raft, me: u64) -> bool {
-    let confirmed = raft.metrics().borrow_watched().last_quorum_acked;
-    !alone(raft, me) && confirmed.is_some_and(|at| at.elapsed() > CONFIRMED_WITHIN)
-}
-
 /// Whether `me` is the only node with a vote, now.
-fn alone(raft: &Raft, me: u64) -> bool {
+pub(super) fn alone(raft: &Raft, me: u64) -> bool {
     let metrics = raft.metrics();
     let metrics = metrics.borrow_watched();
     match &metrics.membership_config.membership().get_joint_config()[..] {

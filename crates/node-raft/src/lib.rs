@@ -9,7 +9,7 @@
 //! - `snapshot`, `progress`, `spool`: the state on its way to a node; `replay`: the log of a damaged directory
 //! - `network`, `message`, `serve`: what nodes say to each other; `levels`: which level each can go on to
 //! - `append_stream`, `write_stream`, `frames`, `piggyback`, `rounds`: how they say it with fewer messages
-//! - `succession`: who stands when the leader's process is gone; `vote_sync`: elections on slow disks
+//! - `succession`: who stands when the leader's process is gone; `vote_sync`: elections on slow disks; `quorum`: whether a leader has one
 //! - `stall`: what a node does while its disk is stalled; `staleness`: guards against a start from an old copy of the disk
 //! - `access_replay`: whether a restarted node has reapplied its changes of users
 //! - `proposer` batches writes into commands, `write_error` says why not; `published`: what is known after each commit, with
@@ -38,6 +38,7 @@ mod progress;
 pub mod proposer;
 pub mod published;
 pub mod purging;
+mod quorum;
 mod rates;
 mod recovery;
 pub mod replay;
