@@ -12,6 +12,7 @@ use crate::content::Value;
 use crate::expiry::Expiry;
 use crate::ids::{CollectionName, Key};
 pub use crate::rejection::{Refusal, Rejection};
+use crate::state::SlotName;
 use crate::version_vector::VersionVector;
 
 /// Most fields, elements or operations of one key in one intent.
@@ -92,6 +93,20 @@ pub enum Precondition {
 }
 
 impl Intent {
+    /// An intent on the key of this slot, without a precondition, context or expiry.
+    #[must_use]
+    pub fn for_key(root: &SlotName, action: Action) -> Intent {
+        Intent {
+            collection: root.collection.clone(),
+            key: root.key.clone(),
+            action,
+            precondition: None,
+            context: None,
+            expiry: None,
+            parsed: Parsed::default(),
+        }
+    }
+
     /// An intent that concerns a collection, and none of its keys in particular.
     #[must_use]
     pub fn for_collection(collection: CollectionName, action: Action) -> Intent {

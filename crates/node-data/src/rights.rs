@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
-use atoll_core::intent::{Action, Intent, Parsed, Refusal};
+use atoll_core::intent::{Intent, Refusal};
 use atoll_core::rights::{PoolStep, Rights, Share, Supply};
 use atoll_core::state::SlotName;
 use atoll_core::{RegionName, types};
@@ -145,7 +145,8 @@ impl<'a> Escrow<'a> {
             self.state().queue.push(job.clone());
             Box::pin(distribution::by_quorum(self, &[job])).await?;
         }
-        self.commit(vec![intent(root, share.action())]).await
+        self.commit(vec![Intent::for_key(root, share.action())])
+            .await
     }
 
     async fn check_history(self) -> Result<(), DataError> {
@@ -235,7 +236,7 @@ impl<'a> Escrow<'a> {
             region,
             Write {
                 within,
-                ..Write::of(vec![intent(root, share.action())])
+                ..Write::of(vec![Intent::for_key(root, share.action())])
             },
         )
         .await
@@ -244,16 +245,4 @@ impl<'a> Escrow<'a> {
 
 fn root_of(intent: &Intent) -> SlotName {
     SlotName::root(&intent.collection, &intent.key)
-}
-
-fn intent(root: &SlotName, action: Action) -> Intent {
-    Intent {
-        collection: root.collection.clone(),
-        key: root.key.clone(),
-        action,
-        precondition: None,
-        context: None,
-        expiry: None,
-        parsed: Parsed::default(),
-    }
 }

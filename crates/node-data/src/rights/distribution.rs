@@ -12,7 +12,7 @@ use atoll_core::state::SlotName;
 use atoll_core::{Level, agreement};
 use atoll_node_host::chores;
 
-use super::{CAN_WRITE, Escrow, intent};
+use super::{CAN_WRITE, Escrow};
 use crate::{Data, DataError, Write};
 
 const QUEUED_MAX: usize = 4096;
@@ -135,7 +135,7 @@ pub(super) async fn by_quorum(escrow: Escrow<'_>, jobs: &[Job]) -> Result<(), Da
         };
         Intent {
             context: Some((*context).clone()),
-            ..intent(root, step.action())
+            ..Intent::for_key(root, step.action())
         }
     }));
     escrow.commit(settlements).await.map(drop)
@@ -173,7 +173,11 @@ async fn reserve(escrow: Escrow<'_>, supply: &Supply, jobs: &[Job]) -> Result<()
         })
     });
     let action = PoolStep::Reserve { among }.action();
-    let intents = Vec::from_iter(roots.into_iter().map(|root| intent(root, action.clone())));
+    let intents = Vec::from_iter(
+        roots
+            .into_iter()
+            .map(|root| Intent::for_key(root, action.clone())),
+    );
     escrow.commit(intents).await.map(drop)
 }
 
@@ -187,7 +191,7 @@ fn sync_request<'a>(
         within: RESPONSE_TIMEOUT,
         ..Write::of(
             roots
-                .map(|root| intent(root, PoolStep::Sync.action()))
+                .map(|root| Intent::for_key(root, PoolStep::Sync.action()))
                 .collect(),
         )
     })

@@ -20,7 +20,7 @@ use atoll_node_host::chores;
 use atoll_store::Catalog;
 use atoll_store::query::{self, Page, PageBounds};
 
-use super::{Escrow, Job, intent};
+use super::{Escrow, Job};
 use crate::{Data, DataError, Write, lens};
 
 const PAGE_KEYS: usize = 256;
@@ -184,7 +184,7 @@ async fn read_page(
 async fn remove_expiry(data: Data, root: SlotName) {
     let touch = Intent {
         expiry: Some(Expiry::Never),
-        ..intent(&root, Action::Touch)
+        ..Intent::for_key(&root, Action::Touch)
     };
     if let Err(error) = Box::pin(data.write(Write::of(vec![touch]))).await.result {
         tracing::debug!(%error, "cannot remove the expiry of an escrow counter yet");

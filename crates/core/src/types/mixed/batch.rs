@@ -8,7 +8,6 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use prost::Message;
 
-use super::stored::intent;
 use super::{Command, Draft, Outcome, Protocol, names};
 use crate::intent::{Action, Intent};
 use crate::state::SlotName;
@@ -165,11 +164,11 @@ impl Batch {
         let mut text = Some(self.encode());
         let writes = written
             .iter()
-            .map(|root| intent(root, Action::Ops(text.take().unwrap_or(SIGN.into()))));
+            .map(|root| Intent::for_key(root, Action::Ops(text.take().unwrap_or(SIGN.into()))));
         writes
             .chain(
                 read.difference(&written)
-                    .map(|root| intent(root, Action::Check)),
+                    .map(|root| Intent::for_key(root, Action::Check)),
             )
             .collect()
     }

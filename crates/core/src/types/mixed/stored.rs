@@ -275,19 +275,7 @@ impl Stored for MixedKey<'_> {
         Ok(vec![Intent {
             expiry: edits.expiry.or(Some(Expiry::Never)),
             parsed: Parsed(Some(Arc::new(Change::Drafted(writes)))),
-            ..intent(&self.root, Action::Ops(Bytes::new()))
+            ..Intent::for_key(&self.root, Action::Ops(Bytes::new()))
         }])
-    }
-}
-
-pub(super) fn intent(root: &SlotName, action: Action) -> Intent {
-    Intent {
-        collection: root.collection.clone(),
-        key: root.key.clone(),
-        action,
-        precondition: None,
-        context: None,
-        expiry: None,
-        parsed: Parsed::default(),
     }
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
 use super::element::{self, Edit, Element, Kind};
-use super::stored::{Edits, Keyspace, Span, Stored, intent};
+use super::stored::{Edits, Keyspace, Span, Stored};
 use super::{Outcome, index, names, numbers};
 use crate::expiry::{self, Expiry};
 use crate::intent::{Action, Intent, Rejection};
@@ -182,13 +182,13 @@ impl Stored for TypedKey {
     }
 
     fn intents(&self, edits: Edits) -> Outcome<Vec<Intent>> {
-        let delete = intent(&self.root, Action::Delete);
+        let delete = Intent::for_key(&self.root, Action::Delete);
         if !edits.is_present {
             return Ok(vec![delete]);
         }
         let expiring = |action, expiry| Intent {
             expiry,
-            ..intent(&self.root, action)
+            ..Intent::for_key(&self.root, action)
         };
         if edits.elements.is_empty() {
             return Ok(vec![expiring(Action::Touch, edits.expiry)]);
