@@ -180,6 +180,7 @@ impl Shop {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            keeps_stock: false,
             derived: None,
             merged: Vec::new(),
         };

@@ -48,6 +48,7 @@ impl Write {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            keeps_stock: false,
             derived: None,
             merged: Vec::new(),
         };

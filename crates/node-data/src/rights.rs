@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use atoll_core::intent::{Intent, Refusal};
 use atoll_core::rights::{PoolStep, Rights, Share, Supply};
 use atoll_core::state::SlotName;
-use atoll_core::{RegionName, types};
+use atoll_core::{Level, RegionName, types};
 use atoll_node_region::escrow::{History, holders};
 use atoll_store::{Request, Written, query};
 
@@ -61,8 +61,7 @@ impl<'a> Escrow<'a> {
         if request.is_share() {
             return Box::pin(self.serve(request, within)).await;
         }
-        let keeps_new_stock = self.keeps_new_stock(&request);
-        request.is_away |= keeps_new_stock;
+        request.keeps_stock = self.keeps_new_stock(&request);
         let counters = self.counters(&request);
         let change =
             |intent: &Intent, value: i64| types::counter_change(&intent.action, value.into());
@@ -81,23 +80,16 @@ impl<'a> Escrow<'a> {
         Ok(written?)
     }
 
-    /// Whether dividing an increment would give a part to an unreachable region. `is_away` also lifts the home check for collections
-    /// with `WriteHere`, so for those, only an unreachable home may set it.
+    /// Whether dividing an increment would give a part to an unreachable region.
     fn keeps_new_stock(self, request: &Request) -> bool {
         let (node, catalog) = (self.0.node(), self.0.node().catalog());
-        let can_leave_home = |intent: &Intent| {
-            catalog
-                .collections
-                .get(&intent.collection)
-                .is_some_and(|spec| spec.rules.writes_when_away)
-        };
         let adds_stock = |intent: &Intent| {
             catalog.has_minimum(&intent.collection) && types::counter_change(&intent.action, 0) > 0
         };
         let mut members = catalog.regions.present();
         request.idempotency.is_none()
             && request.intents.iter().any(adds_stock)
-            && !request.intents.iter().any(can_leave_home)
+            && catalog.level >= Level::ESCROW_QUORUM
             && members.any(|member| node.is_away(&member.region))
     }
 

@@ -188,6 +188,7 @@ mod tests {
                 idempotency: None,
                 generates_key: false,
                 is_away: false,
+                keeps_stock: false,
                 derived: None,
                 merged: Vec::new(),
             },

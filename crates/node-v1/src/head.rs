@@ -147,6 +147,7 @@ impl Head {
                 idempotency: self.idempotency,
                 generates_key: self.generates_key,
                 is_away: false,
+                keeps_stock: false,
                 derived: None,
                 merged: Vec::new(),
             },

@@ -378,6 +378,7 @@ impl World {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            keeps_stock: false,
             derived: None,
             merged: Vec::new(),
         };

@@ -122,8 +122,10 @@ pub struct Request {
     pub derived: Option<Box<Derived>>,
     /// Whether the store chooses the key of its first intent, which holds a UUID so far; from level 4 on.
     pub generates_key: bool,
-    /// A region is unreachable: collections that allow it are written outside their home, and new stock stays in this region.
+    /// Its home is away: collections that allow it are written here.
     pub is_away: bool,
+    /// A region is unreachable, so new stock stays in this region; from level 10 on.
+    pub keeps_stock: bool,
     /// What merge functions have shown its writer, in order of the intents; from level 9 on.
     pub merged: Vec<Merged>,
 }
@@ -374,6 +376,7 @@ impl From<&Request> for RequestPb {
             intents: request.intents.iter().map(Into::into).collect(),
             generates_key: request.generates_key,
             is_away: request.is_away,
+            keeps_stock: request.keeps_stock,
             derived: request.derived.as_deref().map(derived_to_pb),
             merged: request.merged.iter().map(Into::into).collect(),
             trace: request.trace.map(Into::into),
@@ -396,6 +399,7 @@ impl TryFrom<RequestPb> for Request {
                 .transpose()?,
             generates_key: request.generates_key,
             is_away: request.is_away,
+            keeps_stock: request.keeps_stock,
             merged: wire::read_all(request.merged, TryInto::try_into)?,
         })
     }
@@ -515,6 +519,8 @@ struct RequestPb {
     merged: Vec<pb::Merged>,
     #[prost(message, optional, boxed, tag = "12")]
     derived: Option<Box<pb::Idempotency>>,
+    #[prost(bool, tag = "13")]
+    keeps_stock: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -29,6 +29,7 @@ fn write() -> Write {
             idempotency: Some("once".parse().unwrap()),
             generates_key: false,
             is_away: false,
+            keeps_stock: false,
             derived: None,
             merged: Vec::new(),
         },

@@ -33,6 +33,7 @@ pub(crate) fn request(collection: &str, key: &str, action: Action) -> Request {
         idempotency: None,
         generates_key: false,
         is_away: false,
+        keeps_stock: false,
         derived: None,
         merged: Vec::new(),
     }

@@ -419,6 +419,7 @@ pub(super) fn request(intents: Vec<Intent>) -> Request {
         idempotency: None,
         generates_key: false,
         is_away: false,
+        keeps_stock: false,
         derived: None,
         merged: Vec::new(),
     }

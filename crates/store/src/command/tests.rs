@@ -55,6 +55,7 @@ fn write(action: Action, precondition: Option<Precondition>) -> Command {
             idempotency: None,
             generates_key: false,
             is_away: false,
+            keeps_stock: false,
             derived: None,
             merged: Vec::new(),
         }],
@@ -340,6 +341,7 @@ fn commands() -> impl Strategy<Value = Command> {
             idempotency,
             generates_key: false,
             is_away: false,
+            keeps_stock: false,
             derived: None,
             merged: Vec::new(),
         });

@@ -121,7 +121,9 @@ impl Work<'_> {
                 Some(_) => Vec::new(),
                 None if request.idempotency.is_some() => rights::pooled(me, delta),
                 // A part for an unreachable region would be stranded. The other regions can request shares.
-                None if request.is_away && self.catalog.level >= Level::ESCROW_QUORUM => Vec::new(),
+                None if request.keeps_stock && self.catalog.level >= Level::ESCROW_QUORUM => {
+                    Vec::new()
+                }
                 None => rights::dealt(me, &self.sellers(), delta),
             });
             return Ok(());

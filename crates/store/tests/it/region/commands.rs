@@ -69,6 +69,7 @@ pub(crate) fn request(intents: &[Intent]) -> Request {
         idempotency: None,
         generates_key: false,
         is_away: false,
+        keeps_stock: false,
         derived: None,
         merged: Vec::new(),
     }

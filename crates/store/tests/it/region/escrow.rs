@@ -84,10 +84,18 @@ fn a_write_does_not_sweep_expired_stock_that_another_region_has_sold() {
 
 #[test]
 fn a_region_keeps_new_stock_while_another_is_unreachable() {
-    for is_away in [false, true] {
+    for keeps_stock in [false, true] {
         let mut regions = three_regions(true);
-        assert!(accepts(&mut regions, 1, 10, Request { is_away, ..add(9) }));
-        assert_eq!(accepts(&mut regions, 1, 20, add(-9)), is_away);
+        assert!(accepts(
+            &mut regions,
+            1,
+            10,
+            Request {
+                keeps_stock,
+                ..add(9)
+            }
+        ));
+        assert_eq!(accepts(&mut regions, 1, 20, add(-9)), keeps_stock);
     }
 }
 
