@@ -24,6 +24,8 @@ pub struct Trial<'a> {
     scope: &'a Arc<Scope>,
     draft: Draft<'a>,
     writes: Vec<Call>,
+    /// Set while the clock is unconfirmed: a time that has certainly passed.
+    floor_ms: Option<u64>,
 }
 
 impl Trial<'_> {
@@ -32,7 +34,13 @@ impl Trial<'_> {
             return Ok(Reply::Error(format!("NOPERM {refusal}").into()));
         }
         let reply = self.draft.run(&call)?;
-        self.writes.extend(self.draft.has_written().then_some(call));
+        // A wrong clock can make a write look like a no-op, so the leader's clock guard must decide.
+        let is_in_doubt = self
+            .floor_ms
+            .is_some_and(|ms| call.writes() && self.draft.found_expired_since(&call, ms));
+        if self.draft.has_written() || is_in_doubt {
+            self.writes.push(call);
+        }
         Ok(reply)
     }
 
@@ -157,6 +165,7 @@ impl Data {
     ) -> Result<T, DataError> {
         let tried = self.run(move |data| {
             let (catalog, scope) = (data.catalog(), &scope);
+            let time = data.node().clock.estimate();
             let (made, _) = data.snapshot(|read| {
                 let work = |draft: Draft<'_>| {
                     work(Trial {
@@ -164,6 +173,7 @@ impl Data {
                         scope,
                         draft,
                         writes: Vec::new(),
+                        floor_ms: (!time.is_confirmed).then_some(time.earliest_ms),
                     })
                 };
                 Ok(Space::stored(read, &catalog).draft(scope, now_ms(data), work))

@@ -10,10 +10,11 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use crate::support::store::{Plan, PlannedRegion, Store};
+use crate::support::store::{Plan, PlannedRegion, Store, has_newest_level};
 use crate::support::{changes, equal, until};
 use atoll_api::http::{ClockState, Reason, Receipt};
 use atoll_client::{Client, ClientError, Content, ReadOptions, WriteOptions};
+use atoll_testkit::Port;
 use rand::{Rng as _, SeedableRng as _};
 use reqwest::StatusCode;
 use serde_json::json;
@@ -191,6 +192,64 @@ async fn a_write_that_saw_another_wins_against_any_clock() {
     }
     assert_eq!(equal::ledger(&store).await, [], "nothing was concurrent");
     check_times_follow_causality(&clients).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_script_gets_an_error_for_writing_a_key_that_an_unconfirmed_clock_hides() {
+    let collections = json!([{"name": "cache", "type": "Mixed"}]);
+    let (mut store, port) = (
+        Plan::new(&["eu", "us"], collections).lay_down(),
+        Port::take(),
+    );
+    store.region("eu").reconfigure(|config| {
+        config["redis"] = json!({"listen": port.address.to_string(), "databases": ["cache"]});
+    });
+    for region in &mut store.regions {
+        region.start();
+    }
+    has_newest_level(store.region("eu")).await;
+    assert_eq!(
+        script_error(&port, "'SET', 'lease', 'a', 'EX', '1800'").await,
+        None
+    );
+
+    for region in &mut store.regions {
+        region.kill();
+    }
+    let eu = store.region_mut("eu");
+    eu.reconfigure(|config| config["testing"] = json!({"clockShiftMs": HOUR_MS}));
+    eu.start();
+    eu.ready().await;
+    for (call, expected) in [
+        ("'DEL', 'lease'", Some("MISCONF")),
+        ("'PERSIST', 'lease'", Some("MISCONF")),
+        ("'GET', 'lease'", None),
+        ("'DEL', 'absent'", None),
+    ] {
+        assert_eq!(
+            script_error(&port, call).await.as_deref(),
+            expected,
+            "{call}"
+        );
+    }
+}
+
+/// Runs one call in a Redis script once the node serves requests, and returns the error code, if any.
+async fn script_error(port: &Port, call: &str) -> Option<String> {
+    let client = redis::Client::open(format!("redis://{}", port.address)).unwrap();
+    let mut command = redis::cmd("EVAL");
+    command.arg(format!("return redis.call({call})")).arg("0");
+    until(call, async || {
+        let mut connection = client.get_connection().ok()?;
+        let Err(error) = command.query::<redis::Value>(&mut connection) else {
+            return Some(None);
+        };
+        match error.code()? {
+            "LOADING" | "TRYAGAIN" => None,
+            code => Some(Some(code.to_owned())),
+        }
+    })
+    .await
 }
 
 /// The one chain of writes has ascending times, in regions with three different clocks.

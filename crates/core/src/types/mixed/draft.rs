@@ -114,6 +114,15 @@ impl<'a> Draft<'a> {
         self.effort.has_written.get()
     }
 
+    /// Whether a call that has run found a key expired that was still live at `since_ms`.
+    #[must_use]
+    pub fn found_expired_since(&self, call: &Call, since_ms: u64) -> bool {
+        call.keys()
+            .flat_map(|name| self.scope.locate(name))
+            .filter_map(|root| self.keys.get(&root))
+            .any(|key| key.has_expired_since(since_ms))
+    }
+
     /// Whether all these keys were as they had been when the draft began.
     ///
     /// # Errors

@@ -115,6 +115,13 @@ impl<'a> KeyDraft<'a> {
         self.expires
     }
 
+    /// Whether the stored key has expired, but later than `since_ms`.
+    pub(super) fn has_expired_since(&self, since_ms: u64) -> bool {
+        self.stored
+            .expires()
+            .is_some_and(|at| since_ms < at && at <= self.now_ms)
+    }
+
     /// A time that has passed deletes it.
     pub(super) fn expire(&mut self, at_ms: Option<u64>) {
         if at_ms.is_some_and(|at| at <= self.now_ms) {
