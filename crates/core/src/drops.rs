@@ -56,6 +56,8 @@ pub struct DropsOfName {
     pub dots: VersionVector,
     /// Covers all versions that they took in this region.
     pub taken: VersionVector,
+    /// Covers the writes that any of them had seen. Unknown below level 10, where `taken` is an upper bound.
+    pub seen: Option<VersionVector>,
 }
 
 /// The drops of a store.
@@ -72,6 +74,13 @@ impl Dropped {
 }
 
 impl DropsOfName {
+    /// Whether they discarded a write that none of them had seen. Does not need the log.
+    #[must_use]
+    pub fn have_voided(&self, dot: Dot, arrived_void: bool) -> bool {
+        let seen = self.seen.as_ref().unwrap_or(&self.taken);
+        (arrived_void || self.taken.covers(dot)) && !seen.covers(dot)
+    }
+
     /// Whether a context covers this drop, or a copy of it.
     #[must_use]
     pub fn is_seen(&self, drop: &Dropped, context: &VersionVector) -> bool {
@@ -144,10 +153,21 @@ impl Drops {
         (self.0.get(collection)).is_some_and(|drops| drops.taken.covers(dot))
     }
 
-    /// Takes in a drop, in a region that has `applied` so much before it.
-    pub fn note(&mut self, collection: &CollectionName, new: Dropped, applied: &VersionVector) {
+    /// Takes in a drop, in a region that has `applied` so much before it. `context` is what the drop had seen; from level 10 on.
+    pub fn note(
+        &mut self,
+        collection: &CollectionName,
+        new: Dropped,
+        context: Option<&VersionVector>,
+        applied: &VersionVector,
+    ) {
         let drops = self.0.entry(collection.clone()).or_default();
         drops.dots.raise(new.dot);
+        drops.seen = context.map(|context| {
+            let mut seen = context.clone();
+            seen.merge(drops.seen.as_ref().unwrap_or(&drops.taken));
+            seen
+        });
         if !drops.has_copy(new.request, applied) {
             drops.taken.merge(applied);
         }

@@ -21,9 +21,9 @@ use bytes::Bytes;
 
 use crate::entry::{Entry, SlotWrite};
 use crate::hlc::Timestamp;
-use crate::ids::{Dot, InvalidName, Key, ReplicaId};
+use crate::ids::{CollectionName, Dot, InvalidName, Key, ReplicaId};
 use crate::level::Level;
-use crate::retries::Twin;
+use crate::retries::{Addition, Twin};
 
 /// Longest idempotency key in bytes.
 pub const KEY_BYTES_MAX: usize = 128;
@@ -91,7 +91,7 @@ pub struct Idempotency {
     pub request: u128,
     /// The value of a Counter that it was answered with. From level 4. For a delete by prefix, the number of keys.
     pub count: Option<i64>,
-    /// Where the next page of a delete by prefix starts. From level 10.
+    /// Where the next page of a delete by prefix starts, or the key that an earlier copy generated. From level 10.
     pub next: Option<Key>,
 }
 
@@ -141,8 +141,10 @@ pub struct Application {
     pub key: Option<Key>,
     /// See [`Idempotency::count`].
     pub count: Option<i64>,
-    /// See [`Twin::missed_drop`]. From level 10 on, as are the following.
-    pub missed_drop: bool,
+    /// The collections in which a drop voided it on arrival. From level 10 on, as are the following.
+    pub voided: Vec<CollectionName>,
+    /// Its additions to escrow counters. A twin with other amounts can return after the entry has left the log.
+    pub stock: Vec<Addition>,
     /// Whether the region has a record of its twins.
     pub has_twins: bool,
     /// Whether it has expired, and is retained only for an evicted region.
@@ -167,7 +169,8 @@ impl Application {
             key: generated
                 .map(|first| first.key.clone())
                 .or_else(|| asked?.next.clone()),
-            missed_drop: false,
+            voided: Vec::new(),
+            stock: Vec::new(),
             has_twins: false,
             is_pinned: false,
             is_noop: entry.level >= Level::RETRIES
@@ -183,7 +186,7 @@ impl Application {
         Twin {
             dot: self.dot,
             time: self.time,
-            missed_drop: self.missed_drop,
+            missed_drop: !self.voided.is_empty(),
         }
     }
 

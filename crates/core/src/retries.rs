@@ -10,7 +10,7 @@
 mod additions;
 mod versions;
 
-pub use self::additions::{Addition, uncounted};
+pub use self::additions::{Addition, additions, uncounted};
 use crate::counter::Discount;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::hlc::Timestamp;

@@ -41,26 +41,43 @@ impl Rank {
 /// For each key, twins are totally ordered, so the first one counts in any order of arrival. The greatest amount comes
 /// first: setting a stock adds a different amount in each region, and a region may already have sold what it added.
 ///
+/// If the twin has left the log, `stock` has its additions to escrow counters. Its other amounts equal those of `entry`.
+///
 /// # Errors
 /// When the state cannot be read.
 pub fn uncounted<S: TwinState>(
     state: &S,
     entry: &Entry,
     twin: &Twin,
+    stock: &[Addition],
 ) -> Result<Vec<Addition>, S::Error> {
-    let mut own = additions(state, entry);
+    let (mut own, own_rank) = (additions(state, entry), Rank::of(entry));
     let Some((theirs, their_rank)) =
         state.read_entry(twin.dot, |one| (additions(state, one), Rank::of(one)))?
     else {
-        own.retain(|(at, _)| shares_key(state, entry, twin, at));
+        let lost = losers(&own, own_rank, stock, Rank::Current(twin.dot));
+        let known = amounts(stock);
+        own.retain(|(at, _)| {
+            !known.contains_key(&(&at.collection, &at.key)) && shares_key(state, entry, twin, at)
+        });
+        own.extend(lost);
         return Ok(own);
     };
-    let own_rank = Rank::of(entry);
     if let (Rank::Older(..), Rank::Older(..)) = (own_rank, their_rank) {
         // Regions that are still at level 9 decide this pair too.
         return Ok(if own_rank < their_rank { theirs } else { own });
     }
-    let (own_amounts, their_amounts) = (amounts(&own), amounts(&theirs));
+    Ok(losers(&own, own_rank, &theirs, their_rank))
+}
+
+/// For each key that both twins add to, the additions of the twin that comes second.
+fn losers(
+    own: &[Addition],
+    own_rank: Rank,
+    theirs: &[Addition],
+    their_rank: Rank,
+) -> Vec<Addition> {
+    let (own_amounts, their_amounts) = (amounts(own), amounts(theirs));
     let own_counts = |at: &SlotName| {
         let key = (&at.collection, &at.key);
         let own = (Reverse(own_amounts.get(&key)?), own_rank);
@@ -68,7 +85,7 @@ pub fn uncounted<S: TwinState>(
     };
     let own_lost = own.iter().filter(|(at, _)| own_counts(at) == Some(false));
     let their_lost = theirs.iter().filter(|(at, _)| own_counts(at) == Some(true));
-    Ok(own_lost.chain(their_lost).cloned().collect())
+    own_lost.chain(their_lost).cloned().collect()
 }
 
 pub(super) fn retractions<S: TwinState>(
@@ -208,7 +225,8 @@ fn floor_of(counter: &Counter, origin: ReplicaId) -> Position {
 }
 
 /// The additions of an entry, except void ones.
-fn additions<S: ReadState>(state: &S, entry: &Entry) -> Vec<Addition> {
+#[must_use]
+pub fn additions<S: ReadState>(state: &S, entry: &Entry) -> Vec<Addition> {
     let (Dot { replica, seq }, mut index, mut all) = (entry.version_dot(), 0, Vec::new());
     for operation in &entry.operations {
         for write in &operation.writes {

@@ -51,6 +51,7 @@ pub(crate) fn encode(DropRecord { drops, clearing }: &DropRecord) -> Vec<u8> {
         collection: name.to_string(),
         all: drops.all.iter().map(dropped).collect(),
         taken: (&drops.taken).into(),
+        seen: drops.seen.as_ref().map(Into::into),
     });
     super::encode(&DropsPb {
         names: names.collect(),
@@ -75,6 +76,7 @@ pub(crate) fn decode(bytes: Option<Bytes>) -> Result<DropRecord, BadRecord> {
             dots: dots.collect(),
             all: name.all.iter().map(dropped).collect(),
             taken: vector(KIND, name.taken)?,
+            seen: name.seen.map(|seen| vector(KIND, seen)).transpose()?,
         };
         let collection = name.collection.parse().map_err(|e| damaged(KIND, e))?;
         drops.0.insert(collection, of_name);
@@ -99,6 +101,8 @@ struct NamePb {
     all: Vec<DroppedPb>,
     #[prost(message, required, tag = "3")]
     taken: pb::Vector,
+    #[prost(message, optional, tag = "4")]
+    seen: Option<pb::Vector>,
 }
 
 #[derive(Clone, PartialEq, Message)]

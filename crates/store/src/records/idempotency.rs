@@ -8,10 +8,12 @@
 use bytes::Bytes;
 use prost::Message;
 
+use atoll_core::counter::{Discount, Position};
 use atoll_core::idempotency::{Application, Applications};
-use atoll_core::{Dot, IdempotencyKey, Key, ReplicaId, Timestamp};
+use atoll_core::retries::Addition;
+use atoll_core::{CollectionName, Dot, IdempotencyKey, Key, ReplicaId, Timestamp};
 
-use super::{BadRecord, FORMAT, damaged, number};
+use super::{BadRecord, FORMAT, damaged, number, slot_key};
 
 const KIND: &str = "idempotency key";
 pub(crate) const PREFIX: &[u8] = b"once/";
@@ -38,7 +40,8 @@ pub fn encode(applications: &Applications) -> Vec<u8> {
             repeats,
             key,
             count,
-            missed_drop,
+            voided,
+            stock,
             has_twins,
             is_pinned,
             is_noop,
@@ -52,7 +55,8 @@ pub fn encode(applications: &Applications) -> Vec<u8> {
             repeats: *repeats,
             key: key.as_ref().map(Key::bytes),
             count: *count,
-            missed_drop: *missed_drop,
+            voided: voided.iter().map(ToString::to_string).collect(),
+            stock: stock.iter().map(AdditionPb::new).collect(),
             has_twins: *has_twins,
             is_pinned: *is_pinned,
             is_noop: *is_noop,
@@ -73,14 +77,21 @@ pub fn decode(bytes: Bytes) -> Result<Applications, BadRecord> {
         let request = pb.request[..]
             .try_into()
             .map_err(|_| damaged(KIND, "a hash that is not 16 bytes"))?;
+        let dot = Dot::new(ReplicaId(pb.replica), pb.seq);
+        let voided = pb
+            .voided
+            .iter()
+            .map(|name| name.parse::<CollectionName>().map_err(|e| damaged(KIND, e)));
+        let stock = pb.stock.iter().map(|one| one.addition(dot));
         Ok(Application {
-            dot: Dot::new(ReplicaId(pb.replica), pb.seq),
+            dot,
             time: Timestamp(pb.time),
             request: u128::from_le_bytes(request),
             counts: pb.counts,
             repeats: pb.repeats,
             count: pb.count,
-            missed_drop: pb.missed_drop,
+            voided: voided.collect::<Result<_, BadRecord>>()?,
+            stock: stock.collect::<Result<_, BadRecord>>()?,
             has_twins: pb.has_twins,
             is_pinned: pb.is_pinned,
             is_noop: pb.is_noop,
@@ -172,14 +183,48 @@ struct ApplicationPb {
     key: Option<Bytes>,
     #[prost(sint64, optional, tag = "8")]
     count: Option<i64>,
-    #[prost(bool, tag = "9")]
-    missed_drop: bool,
     #[prost(bool, tag = "10")]
     has_twins: bool,
     #[prost(bool, tag = "11")]
     is_pinned: bool,
     #[prost(bool, tag = "12")]
     is_noop: bool,
+    #[prost(string, repeated, tag = "13")]
+    voided: Vec<String>,
+    #[prost(message, repeated, tag = "14")]
+    stock: Vec<AdditionPb>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+struct AdditionPb {
+    #[prost(bytes = "vec", tag = "1")]
+    slot: Vec<u8>,
+    #[prost(uint32, tag = "2")]
+    index: u32,
+    #[prost(sint64, tag = "3")]
+    delta: i64,
+}
+
+impl AdditionPb {
+    fn new((at, added): &Addition) -> AdditionPb {
+        AdditionPb {
+            slot: slot_key::encode(at),
+            index: added.position.index,
+            delta: added.delta,
+        }
+    }
+
+    fn addition(&self, dot: Dot) -> Result<Addition, BadRecord> {
+        let added = Discount {
+            replica: dot.replica,
+            position: Position {
+                seq: dot.seq,
+                index: self.index,
+            },
+            delta: self.delta,
+        };
+        Ok((slot_key::decode(&self.slot)?, added))
+    }
 }
 
 #[cfg(test)]
@@ -201,7 +246,8 @@ mod tests {
             repeats,
             key: None,
             count: None,
-            missed_drop: false,
+            voided: Vec::new(),
+            stock: Vec::new(),
             has_twins: false,
             is_pinned: false,
             is_noop: false,
@@ -252,7 +298,8 @@ mod tests {
             repeats,
             key: None,
             count: None,
-            missed_drop: false,
+            voided: Vec::new(),
+            stock: Vec::new(),
             has_twins: false,
             is_pinned: false,
             is_noop: false,

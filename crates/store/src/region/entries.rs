@@ -60,7 +60,7 @@ impl Work<'_> {
             ControlFlow::Continue(unmet) => unmet,
             ControlFlow::Break(answer) => return Ok(answer),
         };
-        let request = part.as_ref().unwrap_or(request);
+        let intents = part.as_ref().unwrap_or(&request.intents);
         if let Some(dropping) = request.as_drop() {
             return self.drop_as_requested(now, request, dropping, idempotency);
         }
@@ -72,6 +72,7 @@ impl Work<'_> {
             work.draft(
                 now,
                 request,
+                intents,
                 idempotency.as_ref(),
                 &mut answers,
                 &mut replies,
@@ -91,9 +92,11 @@ impl Work<'_> {
         let first = entry.operations.first();
         let derived_count = idempotency.as_ref().and_then(|asked| asked.count);
         let named = (first.is_some() || derived_count.is_some()).then_some((entry.dot, entry.time));
-        let key = first
+        let earlier_key = idempotency.as_ref().and_then(|asked| asked.next.as_ref());
+        let key = earlier_key
+            .or(first.map(|operation| &operation.key))
             .filter(|_| request.generates_key)
-            .map(|operation| operation.key.clone());
+            .cloned();
         let count = self.count_after(&entry)?;
         let tag = self.tag_after(&request.intents, &entry)?;
         if named.is_some() || self.needs_noop_entry(request)? {
@@ -116,10 +119,12 @@ impl Work<'_> {
     }
 
     /// Makes the entry of a request, and applies it. It has no operations when there was nothing to do.
+    /// `intents` may be only a part of the request, but the whole request determines the home region.
     fn draft(
         &mut self,
         now: Timestamp,
         request: &Request,
+        intents: &[Intent],
         idempotency: Option<&Idempotency>,
         answers: &mut Vec<Answer>,
         replies: &mut Vec<Bytes>,
@@ -131,19 +136,20 @@ impl Work<'_> {
         if self.catalog.has_homes_for(request) && !request.only_checks() {
             self.check_is_home(request)?;
         }
-        let batch = Batch::of(&request.intents)
-            .map_err(|error| Failure::State(damaged("command", error).into()))?;
+        let batch =
+            Batch::of(intents).map_err(|error| Failure::State(damaged("command", error).into()))?;
         let mut intents = match batch {
             Some(batch) if self.catalog.level >= Level::MIXED => {
                 self.run_batch(now, &batch, replies)?.into()
             }
-            _ => Cow::from(&request.intents),
+            _ => Cow::from(intents),
         };
         self.check_stock_has_not_expired(now, &intents)?;
         self.clear_expired(now, &mut intents)?;
         let mut entry = self.next_entry(now);
         entry.idempotency = idempotency.cloned();
         if request.generates_key
+            && idempotency.is_none_or(|asked| asked.next.is_none())
             && let [intent, ..] = &mut intents.to_mut()[..]
         {
             entry.generated = Some(Box::new(self.generate(intent)?));
@@ -383,7 +389,9 @@ impl Work<'_> {
         frame: Option<Bytes>,
     ) -> Result<(), StoreError> {
         match self.catalog.level >= Level::RETRIES {
-            true => self.tx.admit(&entry, sender.is_none())?,
+            true => self.tx.admit(&entry, sender.is_none(), |name| {
+                self.catalog.has_minimum(name)
+            })?,
             false => self.tx.remember_key(&entry)?,
         }
         self.index_revisions(&entry)?;

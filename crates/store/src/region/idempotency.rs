@@ -21,7 +21,7 @@ const RETRACTION_ROUNDS: usize = 8;
 
 /// The response to a write that is not to be done. Otherwise what its entry says of its request, and the part of the
 /// request that is to be applied, if that is not all of it.
-type Met = ControlFlow<Result<Written, Rejection>, (Option<Idempotency>, Option<Request>)>;
+type Met = ControlFlow<Result<Written, Rejection>, (Option<Idempotency>, Option<Vec<Intent>>)>;
 
 impl Work<'_> {
     /// Looks whether a request was written before. One without a key costs nothing.
@@ -37,7 +37,7 @@ impl Work<'_> {
                 ..Derived::default()
             },
         };
-        let named = Idempotency {
+        let mut named = Idempotency {
             key: key.clone(),
             request: asked.request,
             count: asked.count,
@@ -68,6 +68,16 @@ impl Work<'_> {
             && intact.is_none()
             && let Some(part) = self.voided_part(request, &copies)?
         {
+            // The key that an earlier copy generated still exists, unless its own collection was dropped.
+            if request.generates_key && part[0].action == Action::Check {
+                let is_dropped = |copy: &&Application| {
+                    self.tx.may_be_dropped(&part[0].collection, &copy.as_twin())
+                };
+                named.next = copies
+                    .iter()
+                    .min_by_key(is_dropped)
+                    .and_then(|copy| copy.key.clone());
+            }
             return Ok(ControlFlow::Continue((Some(named), Some(part))));
         }
         Ok(ControlFlow::Break(Ok(Written {
@@ -148,20 +158,22 @@ impl Work<'_> {
         &self,
         request: &Request,
         copies: &[Application],
-    ) -> Result<Option<Request>, StoreError> {
+    ) -> Result<Option<Vec<Intent>>, StoreError> {
         let mut voided = BTreeSet::new();
-        for collection in BTreeSet::from_iter(request.intents.iter().map(|one| &one.collection)) {
+        let writes = request
+            .intents
+            .iter()
+            .filter(|one| !matches!(one.action, Action::Check | Action::Drop { .. }));
+        for collection in BTreeSet::from_iter(writes.map(|one| &one.collection)) {
             if self.are_voided(copies, collection)? {
                 voided.insert(collection);
             }
         }
-        let generated = request.intents.first().filter(|_| request.generates_key);
-        // Only a replay can return the key that an earlier copy generated.
-        if voided.is_empty() || generated.is_some_and(|first| !voided.contains(&first.collection)) {
+        if voided.is_empty() {
             return Ok(None);
         }
-        let mut part = request.clone();
-        for intent in &mut part.intents {
+        let mut part = request.intents.clone();
+        for intent in &mut part {
             if !voided.contains(&intent.collection) && intent.action != Action::Check {
                 (intent.action, intent.parsed) = (Action::Check, Parsed::default());
                 (intent.precondition, intent.context, intent.expiry) = (None, None, None);
@@ -189,6 +201,9 @@ impl Work<'_> {
         let mut has_void = false;
         for copy in copies {
             match self.tx.with_entry(copy.dot, is_void)? {
+                None if drops.have_voided(copy.dot, copy.voided.contains(collection)) => {
+                    has_void = true
+                }
                 None | Some(Some(false)) => return Ok(false),
                 Some(Some(true)) => has_void = true,
                 Some(None) => continue,

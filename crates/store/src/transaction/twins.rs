@@ -24,8 +24,13 @@ pub(super) struct Twins {
 
 impl Transaction<'_> {
     /// Remembers an applied entry under its idempotency key, and counts its request once.
-    pub(crate) fn admit(&mut self, entry: &Entry, is_local: bool) -> Result<(), StoreError> {
-        let has_twins = self.link_twins(entry)?;
+    pub(crate) fn admit(
+        &mut self,
+        entry: &Entry,
+        is_local: bool,
+        is_stock: impl Fn(&CollectionName) -> bool,
+    ) -> Result<(), StoreError> {
+        let has_twins = self.link_twins(entry, is_stock)?;
         self.twins.unchecked.clear();
         self.twins.only = Some(entry.version_dot());
         for operation in &entry.operations {
@@ -74,8 +79,10 @@ impl Transaction<'_> {
         let known = known.filter(|one| {
             one.request == named.request && one.counts && !carrier.seen().covers(one.dot)
         });
-        for twin in Vec::from_iter(known.map(Application::as_twin)) {
-            for (at, discount) in retries::uncounted(self, carrier, &twin)? {
+        for (twin, mut stock) in Vec::from_iter(known.map(|one| (one.as_twin(), one.stock.clone())))
+        {
+            stock.retain(|(at, _)| !self.drops.have_taken(&at.collection, twin.dot));
+            for (at, discount) in retries::uncounted(self, carrier, &twin, &stock)? {
                 let is_on_key =
                     |one: &&mut Operation| one.key == at.key && one.collection == at.collection;
                 if let Some(last) = carrier.operations.iter_mut().rfind(is_on_key) {
@@ -116,12 +123,24 @@ impl Transaction<'_> {
     }
 
     /// Returns whether the entry has twins.
-    fn link_twins(&mut self, entry: &Entry) -> Result<bool, StoreError> {
+    fn link_twins(
+        &mut self,
+        entry: &Entry,
+        is_stock: impl Fn(&CollectionName) -> bool,
+    ) -> Result<bool, StoreError> {
         let Some(named) = &entry.idempotency else {
             return Ok(false);
         };
         let mut new = Application::of(entry, named.request);
-        new.missed_drop = entry.operations.iter().any(|one| self.is_void(entry, one));
+        for operation in &entry.operations {
+            if self.is_void(entry, operation) && !new.voided.contains(&operation.collection) {
+                new.voided.push(operation.collection.clone());
+            }
+        }
+        if new.counts && entry.operations.iter().any(|one| is_stock(&one.collection)) {
+            new.stock = retries::additions(self, entry);
+            new.stock.retain(|(at, _)| is_stock(&at.collection));
+        }
         let (own, mut found) = (new.as_twin(), Vec::new());
         let known = self.applications(&named.key)?;
         for other in &mut known.0 {
@@ -140,7 +159,7 @@ impl Transaction<'_> {
             self.link(twin.dot, own)?;
             // A concurrent twin is not stable, so every region has it and derives the same discounts.
             if both_count && !entry.dependencies.covers(twin.dot) {
-                for (at, discount) in retries::uncounted(self, entry, &twin)? {
+                for (at, discount) in retries::uncounted(self, entry, &twin, &[])? {
                     let mut slot = self.slot(&at)?;
                     slot.counter.discount(discount);
                     self.put_slot(&at, slot);

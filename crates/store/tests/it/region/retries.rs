@@ -3,6 +3,7 @@
 use atoll_core::drops::Dropping;
 use atoll_core::expiry::Expiry;
 use atoll_core::intent::{Action, Intent, Precondition};
+use atoll_core::rights::Rights;
 use atoll_core::view::Answer;
 use atoll_core::{DataType, Level, MemberState, Policy, UpdateDelete, text, types};
 use atoll_store::engine::Family;
@@ -388,35 +389,126 @@ fn only_a_drop_that_has_seen_a_batch_suppresses_its_retry() {
         ("before the retry", "3"),
         ("last", "3"),
     ] {
-        let mut regions = store(2);
-        send(&mut regions, 1, 10, "a", &batch);
-        if arrival == "before the drop" {
+        for truncates in [false, true] {
+            let mut regions = store(2);
+            drop_collection(&mut regions, 5, "m");
             regions.settle();
+            send(&mut regions, 1, 10, "a", &batch);
+            if arrival == "before the drop" {
+                regions.settle();
+            }
+            drop_collection(&mut regions, 20, "c");
+            if arrival == "before the retry" {
+                regions.settle();
+            }
+            if truncates && arrival != "last" {
+                regions.settle();
+                regions.rest(&[0, 1]);
+            }
+            assert!(
+                send(&mut regions, 0, 30, "a", &batch) && send(&mut regions, 0, 40, "a", &batch)
+            );
+            converge(&mut regions);
+            assert_eq!(
+                [read(&regions, 1, "c"), read(&regions, 1, "m")],
+                [expected, r#"{"n":4}"#],
+                "{arrival} {truncates}"
+            );
         }
-        let dropping = Dropping {
-            collection: name("c"),
-            stays_declared: true,
-            discarded: 0,
-            request: None,
+    }
+}
+
+#[test]
+fn a_retry_after_a_drop_returns_the_key_that_the_first_copy_generated() {
+    for (place, truncates) in [(0, false), (0, true), (1, false), (1, true)] {
+        let attempt = |regions: &mut Regions, place: usize, ms: u64, uuid: &str| {
+            let requests = vec![Request {
+                idempotency: "a".parse().ok(),
+                generates_key: true,
+                ..request(&[
+                    intent("d", uuid, put(r#"{"a":1}"#)),
+                    intent("c", "k", ops(r#"{"increment":3}"#)),
+                ])
+            }];
+            let mut group = regions.apply(
+                place,
+                Command::Write {
+                    now: at(ms),
+                    requests,
+                },
+            );
+            let Outcome::Written(mut results) = group.outcomes.remove(0) else {
+                panic!("a write has a result");
+            };
+            let written = results.remove(0).unwrap();
+            assert_eq!(written.key, Some(key("first")));
+            written
         };
-        regions.apply(
-            0,
-            Command::Upkeep(Upkeep::Drop {
-                now: at(20),
-                dropping,
-            }),
-        );
-        if arrival == "before the retry" {
-            regions.settle();
+        let mut regions = store(2);
+        let (dot, _) = attempt(&mut regions, 1, 10, "first").entry.unwrap();
+        drop_collection(&mut regions, 20, "c");
+        regions.settle();
+        if truncates {
+            regions.rest(&[0, 1]);
         }
-        assert!(send(&mut regions, 0, 30, "a", &batch) && send(&mut regions, 0, 40, "a", &batch));
+        let logged = query::arrival_of(&**regions.seats[place].engine(), dot).unwrap();
+        assert_eq!(logged.is_none(), truncates);
+        assert!(!attempt(&mut regions, place, 30, "k").repeats);
         converge(&mut regions);
+        assert!(attempt(&mut regions, 1 - place, 40, "k").repeats);
         assert_eq!(
-            [read(&regions, 1, "c"), read(&regions, 1, "m")],
-            [expected, r#"{"n":4}"#],
-            "{arrival}"
+            [read(&regions, 0, "c"), read(&regions, 0, "d")],
+            ["3", ABSENT]
         );
     }
+}
+
+#[test]
+fn the_copy_that_adds_most_to_a_stock_counts_after_eviction_and_truncation() {
+    for (seller, target) in [(0, 90), (1, 90), (0, 70), (1, 70), (1, 50)] {
+        let mut regions = store(2);
+        regions.write(0, 10, &on("stock", ops(r#"{"increment":80}"#)));
+        regions.settle();
+        regions.write(seller, 11, &on("stock", ops(r#"{"decrement":25}"#)));
+        let set = on(
+            "stock",
+            ops(&format!(r#"{{"reset":true,"increment":{target}}}"#)),
+        );
+        (0..2).for_each(|place| assert!(send(&mut regions, place, 20, "a", &set)));
+        regions.set_state(0, 1, MemberState::Retired);
+        regions.rest(&[0]);
+        forget(&mut regions, 0);
+        regions.anew(1);
+        regions.copy(0, 1, ALL, ALL);
+        regions.return_entries(1);
+        regions.set_state(1, 1, MemberState::Active);
+        converge(&mut regions);
+        assert_eq!(read(&regions, 0, "stock"), target.to_string(), "{seller}");
+        // Only the copy that counts has added to the pool.
+        let region = regions.seats[0].region();
+        let slots = query::slots(&**region.engine(), &name("stock"), &key("k")).unwrap();
+        let rights = Rights::of(&slots, &region.catalog().regions);
+        assert_eq!(
+            rights.own(&identity(0).region) + rights.own(&identity(1).region),
+            i128::min(target, 55)
+        );
+    }
+}
+
+fn drop_collection(regions: &mut Regions, ms: u64, collection: &str) {
+    let dropping = Dropping {
+        collection: name(collection),
+        stays_declared: true,
+        discarded: 0,
+        request: None,
+    };
+    regions.apply(
+        0,
+        Command::Upkeep(Upkeep::Drop {
+            now: at(ms),
+            dropping,
+        }),
+    );
 }
 
 /// A batch that writes every type.
