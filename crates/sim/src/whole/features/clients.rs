@@ -104,6 +104,7 @@ pub(super) fn begin(
         began_ms: now_ms(),
         seen: world.store.applied_in(region),
         is_ordered: false,
+        may_have_copies: false,
         completion: None,
     }
 }
@@ -305,6 +306,7 @@ impl Client<'_> {
         let has_one_copy = operation.is_ordered
             || !retries
             || !has_moved && collection.fixed_placement() == Some(Placement::Anywhere);
+        operation.may_have_copies = !has_one_copy || is_repeated;
         if let Some(end) = &mut operation.completion {
             if !has_one_copy {
                 end.dot = None;

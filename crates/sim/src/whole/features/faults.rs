@@ -279,6 +279,7 @@ pub(super) fn isolate(world: &World, condition: Condition) {
 }
 
 pub(super) fn destroy(world: &World, region: usize) {
+    world.history.borrow_mut().destroyed_ms = Some(now_ms());
     world
         .store
         .hosts_in(region)

@@ -156,11 +156,12 @@ impl Plan {
         }
     }
 
-    /// Whether `unique` is enforced across regions.
+    /// Whether `unique` is enforced across regions. A home region enforces only the constraints that it declares.
     pub(super) fn is_exact(&self, collection: &Collection) -> bool {
         self.is_ordered(collection)
             || collection.fixed_placement() == Some(Placement::HomeByField)
                 && !self.fault.removes_region()
+                && self.fault != Fault::OldConfiguration
     }
 
     /// Whether clients take a write that may have been applied to another region.

@@ -78,7 +78,8 @@ fn check_returned(key: &KeyHistory<'_>, read: &Operation, item: u64) -> Checked 
         };
         let is_removed = (is_voided || has_seen(key, removal, item))
             && !key.all().any(revives)
-            && !may_miss_renewal(key, write, removal);
+            && !may_miss_renewal(key, write, removal)
+            && !may_know_only_void_copy(key, write, item, removal);
         ensure(!is_removed, "no-resurrection", || {
             format!("{name}: {read} has {write}, despite {removal}")
         })?;
@@ -97,6 +98,30 @@ fn may_miss_renewal(key: &KeyHistory<'_>, write: &Operation, removal: &Operation
         && may_have_expired(key, write, removal)
         && key.all().any(|other| {
             !std::ptr::eq(other, removal) && may_renew(other) && are_concurrent(key, other, removal)
+        })
+}
+
+/// A drop can void one copy of a request and keep another. A removal that knows only the void copy spares the other one.
+fn may_know_only_void_copy(
+    key: &KeyHistory<'_>,
+    write: &Operation,
+    item: u64,
+    removal: &Operation,
+) -> bool {
+    let knows_kept_copy = |dropping: &Operation| {
+        key.precedes(dropping, write)
+            || key.precedes(dropping, removal) && key.precedes(write, removal)
+            || key.all().any(|read| {
+                returns(read, item) && key.precedes(dropping, read) && key.precedes(read, removal)
+            })
+    };
+    write.may_have_copies
+        && removal.action != Action::Drop
+        && key.all().any(|one| {
+            one.action == Action::Drop
+                && !one.is_ordered
+                && key.may_precede(one, write)
+                && !knows_kept_copy(one)
         })
 }
 

@@ -51,6 +51,8 @@ pub(super) struct Operation {
     pub(super) seen: VersionVector,
     /// Whether the key's home region or cross-region consensus orders the operation.
     pub(super) is_ordered: bool,
+    /// Whether retries may have logged the request more than once.
+    pub(super) may_have_copies: bool,
     /// `None` if the outcome is unknown.
     pub(super) completion: Option<Completion>,
 }
@@ -69,6 +71,8 @@ pub(super) struct History {
     pub(super) operations: Vec<Operation>,
     /// At the end of each period, every node had all that was complete at its start.
     pub(super) barriers: Vec<Range<u64>>,
+    /// When a region lost its disks.
+    pub(super) destroyed_ms: Option<u64>,
 }
 
 impl History {
@@ -90,9 +94,12 @@ impl History {
     /// Consensus has no such exception.
     pub(super) fn lose_from(&mut self, first_lost: Dot) {
         for operation in self.operations.iter_mut().filter(|one| !one.is_ordered) {
+            // Without a token, the vector is read from the disks when the response arrives, which can be too late.
+            let period = operation.began_ms..=operation.ended_ms();
+            let was_in_flight = self.destroyed_ms.is_some_and(|ms| period.contains(&ms));
             operation
                 .completion
-                .take_if(|end| end.vector.covers(first_lost));
+                .take_if(|end| end.vector.covers(first_lost) || was_in_flight && end.dot.is_none());
         }
     }
 

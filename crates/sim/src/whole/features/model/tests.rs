@@ -26,6 +26,7 @@ fn history(actions: &[Action], concurrent: Option<(u64, u64)>) -> History {
             began_ms,
             seen: vector(place),
             is_ordered: false,
+            may_have_copies: false,
             completion: Some(Completion {
                 at_ms: began_ms + 10,
                 vector: vector(place + 1),
@@ -35,7 +36,7 @@ fn history(actions: &[Action], concurrent: Option<(u64, u64)>) -> History {
     };
     History {
         operations: (0..).zip(actions).map(operation).collect(),
-        barriers: Vec::new(),
+        ..History::default()
     }
 }
 
@@ -107,6 +108,41 @@ fn a_write_survives_a_concurrent_delete_but_not_a_concurrent_drop() {
             expected,
             "{actions:?}"
         );
+    }
+}
+
+#[test]
+fn a_delete_that_a_drop_voids_spares_only_a_retried_write() {
+    for (may_have_copies, concurrent, expected) in [
+        (true, Some((0, 3)), "ok"),
+        (false, Some((0, 3)), "no-resurrection"),
+        (true, None, "no-resurrection"),
+    ] {
+        let mut history = history(
+            &[Drop, Write(1), read(&[1]), Delete, read(&[1])],
+            concurrent,
+        );
+        // The first copy and its reader have missed the drop.
+        history.operations[1].may_have_copies = may_have_copies;
+        history.operations[1].seen = VersionVector::new();
+        history.operations[2].seen = VersionVector::new();
+        if let Some(end) = &mut history.operations[2].completion {
+            end.vector = VersionVector::new();
+        }
+        assert_eq!(verdict(Kind::Set, None, &history), expected);
+    }
+}
+
+#[test]
+fn a_reply_in_flight_from_a_destroyed_region_proves_no_durability() {
+    for (destroyed_ms, expected) in [(999, "no-loss"), (1010, "ok"), (1011, "no-loss")] {
+        let mut history = history(&[Write(1), read(&[])], None);
+        if let Some(end) = &mut history.operations[0].completion {
+            end.dot = None;
+        }
+        history.destroyed_ms = Some(destroyed_ms);
+        history.lose_from(Dot::new(ReplicaId(9), 1));
+        assert_eq!(verdict(Kind::Set, None, &history), expected);
     }
 }
 
