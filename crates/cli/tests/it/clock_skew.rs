@@ -219,7 +219,6 @@ async fn a_script_gets_an_error_for_writing_a_key_that_an_unconfirmed_clock_hide
     let eu = store.region_mut("eu");
     eu.reconfigure(|config| config["testing"] = json!({"clockShiftMs": HOUR_MS}));
     eu.start();
-    eu.ready().await;
     for (call, expected) in [
         ("'DEL', 'lease'", Some("MISCONF")),
         ("'PERSIST', 'lease'", Some("MISCONF")),
