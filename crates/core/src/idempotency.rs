@@ -141,7 +141,7 @@ pub struct Application {
     pub key: Option<Key>,
     /// See [`Idempotency::count`].
     pub count: Option<i64>,
-    /// The collections in which a drop voided it on arrival. From level 10 on, as are the following.
+    /// See [`Twin::voided`]. From level 10 on, as are the following.
     pub voided: Vec<CollectionName>,
     /// Its additions to escrow counters. A twin with other amounts can return after the entry has left the log.
     pub stock: Vec<Addition>,
@@ -186,7 +186,7 @@ impl Application {
         Twin {
             dot: self.dot,
             time: self.time,
-            missed_drop: !self.voided.is_empty(),
+            voided: self.voided.clone(),
         }
     }
 

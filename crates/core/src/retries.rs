@@ -37,14 +37,14 @@ pub enum Retracted {
 }
 
 /// Another entry of the same request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Twin {
     /// The dot of its versions.
     pub dot: Dot,
     /// Its hybrid time.
     pub time: Timestamp,
-    /// Whether a drop voided any of its operations on arrival.
-    pub missed_drop: bool,
+    /// The collections in which a drop voided it on arrival.
+    pub voided: Vec<CollectionName>,
 }
 
 /// What a region knows about twins. The methods fail if the storage does.

@@ -11,9 +11,9 @@ use prost::Message;
 use atoll_core::counter::{Discount, Position};
 use atoll_core::idempotency::{Application, Applications};
 use atoll_core::retries::Addition;
-use atoll_core::{CollectionName, Dot, IdempotencyKey, Key, ReplicaId, Timestamp};
+use atoll_core::{Dot, IdempotencyKey, Key, ReplicaId, Timestamp};
 
-use super::{BadRecord, FORMAT, damaged, number, slot_key};
+use super::{BadRecord, FORMAT, damaged, number, slot_key, twins};
 
 const KIND: &str = "idempotency key";
 pub(crate) const PREFIX: &[u8] = b"once/";
@@ -78,10 +78,6 @@ pub fn decode(bytes: Bytes) -> Result<Applications, BadRecord> {
             .try_into()
             .map_err(|_| damaged(KIND, "a hash that is not 16 bytes"))?;
         let dot = Dot::new(ReplicaId(pb.replica), pb.seq);
-        let voided = pb
-            .voided
-            .iter()
-            .map(|name| name.parse::<CollectionName>().map_err(|e| damaged(KIND, e)));
         let stock = pb.stock.iter().map(|one| one.addition(dot));
         Ok(Application {
             dot,
@@ -90,7 +86,7 @@ pub fn decode(bytes: Bytes) -> Result<Applications, BadRecord> {
             counts: pb.counts,
             repeats: pb.repeats,
             count: pb.count,
-            voided: voided.collect::<Result<_, BadRecord>>()?,
+            voided: twins::decode_names(&pb.voided)?,
             stock: stock.collect::<Result<_, BadRecord>>()?,
             has_twins: pb.has_twins,
             is_pinned: pb.is_pinned,

@@ -7,9 +7,9 @@ use prost::Message;
 
 use atoll_core::retries::Twin;
 use atoll_core::wire::pb;
-use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector};
+use atoll_core::{CollectionName, Dot, ReplicaId, Timestamp, VersionVector};
 
-use super::BadRecord;
+use super::{BadRecord, damaged};
 
 const KIND: &str = "twins";
 const BY_DOT: &[u8] = b"once/c/";
@@ -33,7 +33,7 @@ pub(crate) fn encode(twins: &[Twin]) -> Vec<u8> {
         replica: twin.dot.replica.0,
         seq: twin.dot.seq,
         time: twin.time.0,
-        missed_drop: twin.missed_drop,
+        voided: twin.voided.iter().map(ToString::to_string).collect(),
     };
     super::encode(&TwinsPb {
         twins: twins.iter().map(to_pb).collect(),
@@ -42,12 +42,21 @@ pub(crate) fn encode(twins: &[Twin]) -> Vec<u8> {
 
 pub(crate) fn decode(bytes: Vec<u8>) -> Result<Vec<Twin>, BadRecord> {
     let message: TwinsPb = super::decode(KIND, bytes.into())?;
-    let from_pb = |twin: &TwinPb| Twin {
-        dot: Dot::new(ReplicaId(twin.replica), twin.seq),
-        time: Timestamp(twin.time),
-        missed_drop: twin.missed_drop,
+    let from_pb = |twin: &TwinPb| {
+        Ok(Twin {
+            dot: Dot::new(ReplicaId(twin.replica), twin.seq),
+            time: Timestamp(twin.time),
+            voided: decode_names(&twin.voided)?,
+        })
     };
-    Ok(message.twins.iter().map(from_pb).collect())
+    message.twins.iter().map(from_pb).collect()
+}
+
+pub(super) fn decode_names(names: &[String]) -> Result<Vec<CollectionName>, BadRecord> {
+    names
+        .iter()
+        .map(|name| name.parse::<CollectionName>().map_err(|e| damaged(KIND, e)))
+        .collect()
 }
 
 pub(crate) fn encode_vector(vector: &VersionVector) -> Vec<u8> {
@@ -73,6 +82,6 @@ struct TwinPb {
     seq: u64,
     #[prost(fixed64, tag = "3")]
     time: u64,
-    #[prost(bool, tag = "4")]
-    missed_drop: bool,
+    #[prost(string, repeated, tag = "5")]
+    voided: Vec<String>,
 }

@@ -200,13 +200,12 @@ impl Work<'_> {
         };
         let mut has_void = false;
         for copy in copies {
-            match self.tx.with_entry(copy.dot, is_void)? {
-                None if drops.have_voided(copy.dot, copy.voided.contains(collection)) => {
-                    has_void = true
-                }
-                None | Some(Some(false)) => return Ok(false),
-                Some(Some(true)) => has_void = true,
-                Some(None) => continue,
+            let without_log = drops.have_voided(copy.dot, copy.voided.contains(collection));
+            let logged = self.tx.with_entry(copy.dot, is_void)?;
+            match logged.unwrap_or(Some(without_log)) {
+                Some(false) => return Ok(false),
+                Some(true) => has_void = true,
+                None => continue,
             }
             for dropped in drops.all.iter().filter(|one| one.time > copy.time) {
                 if self

@@ -154,9 +154,10 @@ impl Transaction<'_> {
         if entry.returns.is_some_and(|returned| returned.repeats) {
             apply::discount(self, entry)?;
         }
-        for &(twin, both_count) in &found {
-            self.link(own.dot, twin)?;
-            self.link(twin.dot, own)?;
+        let has_twins = !found.is_empty();
+        for (twin, both_count) in found {
+            self.link(own.dot, twin.clone())?;
+            self.link(twin.dot, own.clone())?;
             // A concurrent twin is not stable, so every region has it and derives the same discounts.
             if both_count && !entry.dependencies.covers(twin.dot) {
                 for (at, discount) in retries::uncounted(self, entry, &twin, &[])? {
@@ -166,7 +167,7 @@ impl Transaction<'_> {
                 }
             }
         }
-        Ok(!found.is_empty())
+        Ok(has_twins)
     }
 
     fn link(&mut self, dot: Dot, twin: Twin) -> Result<(), StoreError> {
@@ -228,7 +229,6 @@ impl TwinState for Transaction<'_> {
     }
 
     fn may_be_dropped(&self, collection: &CollectionName, twin: &Twin) -> bool {
-        self.drops.have_taken(collection, twin.dot)
-            || (twin.missed_drop && self.drops.0.contains_key(collection))
+        self.drops.have_taken(collection, twin.dot) || twin.voided.contains(collection)
     }
 }

@@ -495,6 +495,29 @@ fn the_copy_that_adds_most_to_a_stock_counts_after_eviction_and_truncation() {
     }
 }
 
+#[test]
+fn a_truncated_copy_that_missed_one_drop_still_counts_in_other_collections() {
+    let batch = [
+        on("c", ops(r#"{"increment":3}"#)),
+        on("m", ops(r#"{"increment":{"n":4}}"#)),
+    ]
+    .concat();
+    let mut regions = store(3);
+    drop_collection(&mut regions, 5, "m");
+    regions.settle();
+    (1..3).for_each(|place| assert!(send(&mut regions, place, 10, "a", &batch)));
+    drop_collection(&mut regions, 20, "c");
+    regions.set_state(0, 2, MemberState::Retired);
+    regions.rest(&[0, 1]);
+    regions.anew(2);
+    regions.copy(0, 2, ALL, ALL);
+    regions.return_entries(2);
+    assert_eq!(
+        [read(&regions, 2, "c"), read(&regions, 2, "m")],
+        [ABSENT, r#"{"n":4}"#]
+    );
+}
+
 fn drop_collection(regions: &mut Regions, ms: u64, collection: &str) {
     let dropping = Dropping {
         collection: name(collection),
