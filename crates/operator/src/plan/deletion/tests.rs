@@ -166,6 +166,45 @@ fn the_first_cluster_drops_unless_another_cluster_retains() {
 }
 
 #[test]
+fn another_cluster_can_retain_until_a_drop_has_taken_effect() {
+    const BLOCKED: &str = "blocked: region us retains";
+    fn record(case: &mut Case, region: &str, request: DropRequest) {
+        case.progress
+            .requests
+            .insert(region.parse().unwrap(), request);
+    }
+    check(
+        |case| {
+            case.move_us_to_another_cluster();
+            record(case, "eu", DropRequest::Unknown);
+        },
+        &[
+            (|_| {}, BLOCKED),
+            (|case| record(case, "us", DropRequest::Unknown), BLOCKED),
+            (|case| case.silence("eu"), BLOCKED),
+            // The policy was changed to Retain and back after the failed request.
+            (
+                |case| record(case, "eu", DropRequest::Bounded(Vector::new())),
+                BLOCKED,
+            ),
+            (
+                |case| case.objects[0].deletes_data = false,
+                "skip: deletionPolicy is Retain",
+            ),
+            // Only the response was lost.
+            (|case| case.apply_drop("eu"), "drop in us"),
+            (
+                |case| {
+                    record(case, "eu", DropRequest::Committed(drop_vector()));
+                    case.silence("eu");
+                },
+                "drop in us",
+            ),
+        ],
+    );
+}
+
+#[test]
 fn all_copies_of_a_drop_share_one_idempotency_key() {
     let key = |case: &Case, region: &str| {
         case.deletion()
