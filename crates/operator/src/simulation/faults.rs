@@ -53,6 +53,12 @@ impl Faults {
             .any(|one| one.fault == fault && one.target == target)
     }
 
+    pub(super) fn has_lasted(&self, fault: Fault, target: &str, period: Duration) -> bool {
+        self.active
+            .iter()
+            .any(|one| one.fault == fault && one.target == target && one.since.elapsed() >= period)
+    }
+
     pub(super) fn is_reported_isolated(&self, region: &str) -> bool {
         self.active.iter().any(|one| {
             matches!(one.fault, Fault::InboundCut | Fault::OutboundCut)

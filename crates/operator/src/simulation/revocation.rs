@@ -23,6 +23,8 @@ const RECONCILES_MAX: u32 = 3;
 const CONTACT_EVERY: Duration = Duration::from_secs(35);
 /// The operator limits the rate of status updates that change only a message.
 const STATUS_DELAY: Duration = Duration::from_secs(6);
+/// How long an unreachable region delays the replacement of a token that all other regions reject.
+pub(super) const UNREACHABLE_WAIT: Duration = Duration::from_secs(120);
 
 #[derive(Default)]
 pub(super) struct History {
@@ -232,7 +234,8 @@ pub(super) fn check_removal(world: &mut World, user: &str) {
     }
 }
 
-/// Called when the operator has written a Secret. A new token must work wherever the previous token does.
+/// Called when the operator has written a Secret. A new token must work wherever the previous token does, unless that is
+/// only in regions that have been unreachable for [`UNREACHABLE_WAIT`].
 pub(super) fn check_binding(world: &mut World, secret: &Value) {
     let (user, token) = (
         secret_value(secret, "username"),
@@ -246,8 +249,16 @@ pub(super) fn check_binding(world: &mut World, secret: &Value) {
         return;
     }
     if let Some(old) = published.iter().rfind(|known| known.owner == owner) {
+        let is_in_use = world.regions.serving().any(|region| {
+            grant(region, &user, &old.token).is_some()
+                && !world
+                    .faults
+                    .has_lasted(Fault::Unreachable, &region.name, UNREACHABLE_WAIT)
+        });
         let is_locked_out = |region: &&Region| {
-            grant(region, &user, &old.token).is_some() && grant(region, &user, &token).is_none()
+            is_in_use
+                && grant(region, &user, &old.token).is_some()
+                && grant(region, &user, &token).is_none()
         };
         match readiness::established(world)
             .into_iter()

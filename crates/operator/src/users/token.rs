@@ -2,6 +2,8 @@
 //!
 //! A new token replaces the published one only when no region of the binding would start to reject the application. The old token's
 //! last day begins after that. An unpublished token exists only in memory, and is created again after a restart.
+//!
+//! The exception is a token that no reachable region accepts: unreachable regions delay its replacement only for a limited time.
 
 use std::time::Duration;
 
@@ -22,6 +24,8 @@ use crate::plan::Explanation;
 
 /// How long a new token waits for regions in which the application has no working token anyway.
 const REPLICATION_WAIT: Duration = Duration::from_secs(10);
+/// How long a new token waits for unreachable regions if no reachable region accepts the published token.
+const UNREACHABLE_WAIT: Duration = Duration::from_secs(120);
 const ID_DIGITS: usize = 16;
 /// The first feature level of the version whose nodes accept supplied tokens.
 const IMPORTS_FROM_LEVEL: u8 = 10;
@@ -107,6 +111,9 @@ impl Tools {
                 .import_token(&holder.user.name, &token, &request)
         }))
         .await;
+        // The published token may still work in an unreachable region, whatever the other regions say.
+        let awaits_unreachable = published.is_some()
+            && (since.elapsed() < UNREACHABLE_WAIT || regions().any(accepts_published));
         let waiting = holder
             .store
             .declared
@@ -117,8 +124,7 @@ impl Tools {
                     lacks_token(region)
                         && (accepts_published(region) || since.elapsed() < REPLICATION_WAIT)
                 }
-                // The published token may still work there, whatever the other regions say.
-                None => published.is_some() && holder.store.observed.may_serve(name),
+                None => awaits_unreachable && holder.store.observed.may_serve(name),
             });
         let waiting = Vec::from_iter(waiting.map(RegionName::as_str)).join(", ");
         match waiting.is_empty() {
