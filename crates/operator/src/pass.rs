@@ -5,7 +5,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use atoll_api::manifest::conditions::ConditionReason;
-use atoll_api::manifest::{CollectionStatus, DeletionPolicy, GeoStore, GeoStoreStatus, RegionName};
+use atoll_api::manifest::{
+    CollectionStatus, DeletionPolicy, GeoStore, GeoStoreStatus, RegionName, ReplicationLink,
+    ReplicationLinkStatus,
+};
 use atoll_client::{Client, ClientError, Network};
 use jiff::Timestamp;
 use kube::Resource as _;
@@ -419,25 +422,29 @@ impl Tools {
         let links = links.filter(|link| declared.made(&link.kept));
         for link in links.filter_map(|link| link.link.as_ref()) {
             let status = report::of_link(link, &found);
-            let (namespace, name) = report::place(link);
-            let object = Written {
-                kind: "ReplicationLink",
-                plural: "replicationlinks",
-                namespace: &namespace,
-                name: &name,
-                version: None,
-            };
-            let is_news = report::is_news_of_link(link.status.as_ref(), &status);
-            let writing = self.statuses.write(
-                &self.applier,
-                &object,
-                link.status.as_ref(),
-                &status,
-                is_news,
-            );
-            failed = failed.or(writing.await.err());
+            failed = failed.or(self.write_link(link, &status).await.err());
         }
         failed
+    }
+
+    pub(crate) async fn write_link(
+        &self,
+        link: &ReplicationLink,
+        status: &ReplicationLinkStatus,
+    ) -> Result<(), PassError> {
+        let (namespace, name) = report::place(link);
+        let object = Written {
+            kind: "ReplicationLink",
+            plural: "replicationlinks",
+            namespace: &namespace,
+            name: &name,
+            version: None,
+        };
+        let before = link.status.as_ref();
+        let is_news = report::is_news_of_link(before, status);
+        self.statuses
+            .write(&self.applier, &object, before, status, is_news)
+            .await
     }
 
     /// An event for each thing that happened since the store was looked at last.

@@ -3,6 +3,7 @@
 //! The nodes of such a store keep serving requests. The operator builds and drops nothing, but still revokes access, retains
 //! volumes and releases Collections, using the parts of the spec that are usable on their own.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::access::check_permissions;
@@ -15,6 +16,8 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use crate::ask::{self, NodeClients};
+use crate::cache::Children;
+use crate::cache::collections::CollectionObject;
 use crate::error::{Class, PassError};
 use crate::observe::objects::observe;
 use crate::pass::{SOON, Store, Tools};
@@ -93,6 +96,11 @@ impl Tools {
                     .await
                     .err(),
             );
+            if store.metadata.deletion_timestamp.is_none() {
+                failures.extend(
+                    Box::pin(self.report_unchecked(declared, &children, &collections)).await,
+                );
+            }
             is_busy = !seen.unrevoked.is_empty();
             access = Some(seen);
         }
@@ -114,6 +122,33 @@ impl Tools {
             self.settings.look_every
         };
         failures.into_iter().next().map_or(Ok(again), Err)
+    }
+
+    /// Marks the health of the store's links and Collections as unknown, because no reconcile keeps it current.
+    async fn report_unchecked(
+        &self,
+        declared: &Declared,
+        children: &Children,
+        collections: &[Arc<CollectionObject>],
+    ) -> Vec<PassError> {
+        let (mut failures, now) = (Vec::new(), Timestamp::now());
+        for object in collections {
+            if let Some(before) = &object.status
+                && !object.is_deleted()
+            {
+                let status = report::of_unchecked_collection(before, now);
+                failures.extend(self.write_collection(object, &status).await.err());
+            }
+        }
+        for (_, cached) in &children.links {
+            if declared.made(&cached.kept)
+                && let Some(link) = &cached.link
+                && let Some(status) = report::of_unchecked_link(link, now)
+            {
+                failures.extend(self.write_link(link, &status).await.err());
+            }
+        }
+        failures
     }
 }
 

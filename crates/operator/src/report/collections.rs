@@ -7,7 +7,7 @@ use atoll_api::manifest::{
 };
 use jiff::Timestamp;
 
-use super::conditions::{Holds, dated};
+use super::conditions::{Holds, dated, unchecked};
 use super::{ConditionState, Found};
 use crate::cache::collections::{CollectionObject, has_finalizer};
 use crate::error::PassError;
@@ -51,6 +51,24 @@ pub(crate) fn not_ready(
         observed_generation: object.meta.generation,
         conditions: dated(states, before, object.meta.generation, now),
     }
+}
+
+/// The status while the GeoStore is invalid. `Ready` stays, because the regions keep the collection.
+pub(crate) fn of_unchecked_collection(
+    before: &CollectionStatus,
+    now: Timestamp,
+) -> CollectionStatus {
+    let measured = [
+        ConditionKind::InForce.as_str(),
+        ConditionKind::ConstraintsHold.as_str(),
+    ];
+    let mut status = before.clone();
+    for condition in &mut status.conditions {
+        if measured.contains(&condition.type_.as_str()) {
+            *condition = unchecked(condition, before.observed_generation, now);
+        }
+    }
+    status
 }
 
 fn status(
@@ -116,6 +134,12 @@ fn rules(name: &str, found: &Found<'_>) -> Vec<ConditionState> {
     };
     let mut states = vec![match said().find_map(|rules| rules.pending.as_deref()) {
         Some(why) => ConditionState::new(InForce, Holds::False, RulesPending, why),
+        None if !found.all_local_regions_respond() => ConditionState::new(
+            InForce,
+            Holds::Unknown,
+            ConditionReason::NotKnown,
+            "some regions are unreachable",
+        ),
         None => ConditionState::new(
             InForce,
             Holds::True,
@@ -231,6 +255,7 @@ fn under_way(reason: ConditionReason, words: &str) -> Vec<ConditionState> {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
     use super::*;
+    use crate::observe::Answer;
     use crate::plan::scenarios::{STORE, at_rest, declared, world};
     use crate::plan::{Chore, plan};
 
@@ -291,5 +316,27 @@ mod tests {
             "{}",
             stalled.message
         );
+    }
+
+    #[test]
+    fn rules_are_unknown_while_a_region_is_unreachable_or_the_store_is_invalid() {
+        let has = "isConverged: true\n      rules: [{definition: {name: pages, type: Document}}]";
+        let declared = declared(STORE);
+        let mut observed = world(&at_rest().replace("isConverged: true", has));
+        let (plan, now) = (plan(&declared, &observed), Timestamp::UNIX_EPOCH);
+        let states = rules("pages", &Found::of(&declared, &observed, &plan));
+        assert_eq!(states[0].holds, Holds::True);
+
+        let before = CollectionStatus {
+            observed_generation: None,
+            conditions: dated(states, &[], None, now),
+        };
+        let status = of_unchecked_collection(&before, now);
+        assert_eq!(status.conditions[0].status, "Unknown");
+        assert_eq!(of_unchecked_collection(&status, Timestamp::MAX), status);
+
+        observed.regions.values_mut().next().unwrap().answer = Answer::Silent("timeout".into());
+        let states = rules("pages", &Found::of(&declared, &observed, &plan));
+        assert_eq!(states[0].holds, Holds::Unknown);
     }
 }

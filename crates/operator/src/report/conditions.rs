@@ -11,6 +11,8 @@ use crate::error::{Class, PassError};
 use crate::observe::{AccessSeen, Answer, RegionSeen};
 use crate::plan::{Chore, Explanation, Next};
 
+pub(super) const NOT_CHECKED: &str = "not checked while the GeoStore is invalid";
+
 /// Whether a condition holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Holds {
@@ -126,20 +128,25 @@ pub(super) fn unusable(
     let rest = before
         .iter()
         .filter(|old| !ours.contains(&old.type_.as_str()));
+    all.extend(rest.map(|old| unchecked(old, generation, now)));
+    all
+}
+
+/// A condition that the operator no longer evaluates, because the GeoStore is invalid.
+pub(super) fn unchecked(old: &Condition, generation: Option<i64>, now: Timestamp) -> Condition {
     let unknown = word(Holds::Unknown);
-    all.extend(rest.map(|old| Condition {
+    Condition {
         type_: old.type_.clone(),
         status: unknown.to_owned(),
         reason: ConditionReason::NotKnown.as_str().to_owned(),
-        message: "not checked while the GeoStore is paused or invalid".to_owned(),
+        message: NOT_CHECKED.to_owned(),
         observed_generation: generation,
         last_transition_time: if old.status == unknown {
             old.last_transition_time.clone()
         } else {
             Time(now)
         },
-    }));
-    all
+    }
 }
 
 pub(super) fn of_store(
@@ -593,6 +600,35 @@ fn storage(found: &Found<'_>) -> ConditionState {
             );
         }
     }
+    if found.observed.findings.is_none() || !found.all_local_regions_respond() {
+        let message =
+            "all volumes are bound, but some regions have not reported the state of their disks";
+        return ConditionState::new(kind, Holds::Unknown, ConditionReason::NotKnown, message);
+    }
     let message = "all volumes are bound and have the declared size";
     ConditionState::new(kind, Holds::True, ConditionReason::VolumesBound, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::observe::Observed;
+    use crate::plan::plan;
+    use crate::plan::scenarios::{STORE, at_rest, declared, world};
+
+    #[test]
+    fn storage_health_is_unknown_until_every_region_has_reported() {
+        let (declared, mut observed) = (declared(STORE), world(&at_rest()));
+        let plan = plan(&declared, &observed);
+        let holds = |observed: &Observed| storage(&Found::of(&declared, observed, &plan)).holds;
+        // The scenario has no volume claims.
+        for seen in observed.regions.values_mut() {
+            seen.objects = None;
+        }
+        assert_eq!(holds(&observed), Holds::Unknown);
+        observed.findings = Some(Vec::new());
+        assert_eq!(holds(&observed), Holds::True);
+        observed.regions.values_mut().next().unwrap().answer = Answer::Silent("timeout".into());
+        assert_eq!(holds(&observed), Holds::Unknown);
+    }
 }

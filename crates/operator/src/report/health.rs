@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_paused_store_does_not_stay_healthy() {
+    fn an_invalid_store_does_not_stay_healthy() {
         let now = jiff::Timestamp::UNIX_EPOCH;
         let healthy = ConditionState::new(
             ConditionKind::Healthy,
@@ -122,17 +122,17 @@ mod tests {
         );
         let before = dated(vec![healthy], &[], Some(1), now);
         let why = Explanation {
-            reason: ConditionReason::ReconciliationPaused,
+            reason: ConditionReason::InvalidSpec,
             message: String::new(),
         };
-        let paused = unusable(&before, Some(2), &why, None, now);
+        let invalid = unusable(&before, Some(2), &why, None, now);
         assert!(
-            paused
+            invalid
                 .iter()
                 .any(|one| one.type_ == "Healthy" && one.status == "Unknown")
         );
         let later = now + jiff::SignedDuration::from_secs(60);
-        assert_eq!(unusable(&paused, Some(2), &why, None, later), paused);
+        assert_eq!(unusable(&invalid, Some(2), &why, None, later), invalid);
     }
 
     #[test]

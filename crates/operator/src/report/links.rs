@@ -5,7 +5,7 @@ use atoll_api::manifest::conditions::{ConditionKind, ConditionReason};
 use atoll_api::manifest::{ReplicationLink, ReplicationLinkStatus};
 use jiff::Timestamp;
 
-use super::conditions::{Holds, dated};
+use super::conditions::{Holds, NOT_CHECKED, dated};
 use super::{ConditionState, Found};
 use crate::rate;
 
@@ -24,30 +24,11 @@ pub(crate) fn of_link(link: &ReplicationLink, found: &Found<'_>) -> ReplicationL
             Some(_) => format!("region {to} has no such link yet"),
             None => format!("region {to} is unreachable"),
         };
-        let conditions = dated(vec![
-            ConditionState::new(
-                ConditionKind::Ready,
-                Holds::Unknown,
-                ConditionReason::NotKnown,
-                &*why,
-            ),
-            ConditionState::new(
-                ConditionKind::Reconciling,
-                Holds::True,
-                ConditionReason::NotKnown,
-                &*why,
-            ),
-        ]);
-        let stale = before.state.is_some().then_some(true);
-        return ReplicationLinkStatus {
-            observed_generation: generation,
-            conditions,
-            state: before.state.as_ref().map(|_| "Unknown".to_owned()),
-            stale,
-            detail: Some(why),
-            ..before
-        };
+        return unknown(link, why, found.now);
     };
+    if seen.state == LinkState::Streaming && seen.silent_seconds.is_some() {
+        return unknown(link, format!("region {from} does not respond"), found.now);
+    }
     let conflicts = found.conflicts.get(to.as_str()).copied();
     let is_cut = matches!(seen.state, LinkState::Connecting | LinkState::BackingOff);
     // Over a cut link its end hears of no new entries.
@@ -77,6 +58,34 @@ pub(crate) fn of_link(link: &ReplicationLink, found: &Found<'_>) -> ReplicationL
         round_trip: seen.rtt_seconds.map(rate::milliseconds),
         stale: None,
         detail: detail.as_deref().map(super::shortened),
+    }
+}
+
+/// The status while the GeoStore is invalid. `None` for a link that has never had a state.
+pub(crate) fn of_unchecked_link(
+    link: &ReplicationLink,
+    now: Timestamp,
+) -> Option<ReplicationLinkStatus> {
+    let has_state = link.status.as_ref()?.state.is_some();
+    has_state.then(|| unknown(link, NOT_CHECKED.to_owned(), now))
+}
+
+/// Keeps the last known figures, and marks them as stale.
+fn unknown(link: &ReplicationLink, why: String, now: Timestamp) -> ReplicationLinkStatus {
+    let before = link.status.clone().unwrap_or_default();
+    let generation = link.metadata.generation;
+    let states = [
+        (ConditionKind::Ready, Holds::Unknown),
+        (ConditionKind::Reconciling, Holds::True),
+    ]
+    .map(|(kind, holds)| ConditionState::new(kind, holds, ConditionReason::NotKnown, &*why));
+    ReplicationLinkStatus {
+        observed_generation: generation,
+        conditions: dated(states.into(), &before.conditions, generation, now),
+        state: before.state.as_ref().map(|_| "Unknown".to_owned()),
+        stale: before.state.is_some().then_some(true),
+        detail: Some(why),
+        ..before
     }
 }
 
@@ -189,5 +198,28 @@ mod tests {
             told("2026-01-01T12:00:00Z"),
             "region eu has been unreachable since 2026-01-01T12:00:00Z: no answer"
         );
+    }
+
+    #[test]
+    fn a_link_is_not_ready_while_its_source_is_unresponsive_or_the_store_is_invalid() {
+        let link: ReplicationLink = serde_json::from_value(json!({
+            "apiVersion": "atoll.dev/v1alpha1", "kind": "ReplicationLink", "metadata": { "name": "a" },
+            "spec": { "storeRef": { "name": "shop" }, "from": "eu", "to": "us" },
+            "status": { "state": "Streaming" },
+        })).unwrap();
+        let declared = declared(STORE);
+        for (silence, expected) in [("null", "True"), ("9.0", "Unknown")] {
+            let seen = format!(
+                "links: [{{name: 'eu:us', from: eu, to: us, state: Streaming, lagEntries: 0, lagSeconds: 0.0, \
+                 queue: 0, silentSeconds: {silence}}}]\n      members: ["
+            );
+            let observed = world(&at_rest().replace("members: [", &seen));
+            let plan = plan(&declared, &observed);
+            let status = of_link(&link, &Found::of(&declared, &observed, &plan));
+            assert_eq!(status.conditions[0].status, expected);
+        }
+        let status = of_unchecked_link(&link, Timestamp::UNIX_EPOCH).unwrap();
+        assert_eq!(status.conditions[0].status, "Unknown");
+        assert_eq!(status.state.as_deref(), Some("Unknown"));
     }
 }

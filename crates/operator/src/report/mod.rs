@@ -34,9 +34,9 @@ use crate::rate::{self, Rates};
 use crate::validate::Declared;
 
 pub(crate) use backups::{JobProgress, of_job};
-pub(crate) use collections::{not_ready, of_collection};
+pub(crate) use collections::{not_ready, of_collection, of_unchecked_collection};
 pub(crate) use conditions::{ConditionState, Holds, dated};
-pub(crate) use links::{is_news as is_news_of_link, of_link};
+pub(crate) use links::{is_news as is_news_of_link, of_link, of_unchecked_link};
 
 /// Who we are to server-side apply of statuses.
 const MANAGER: &str = "atoll-operator-status";

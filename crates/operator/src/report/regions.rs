@@ -46,7 +46,8 @@ fn one(found: &Found<'_>, name: &RegionName, old: Option<&RegionStatus>) -> Regi
             nodes,
             leader: leader(said),
             version: Some(said.version.clone()),
-            lag: Some(rate::span(said.lag_seconds)),
+            // Only a leader measures the lag.
+            lag: said.leader.as_ref().map(|_| rate::span(said.lag_seconds)),
             stale: None,
             stale_since: None,
             message: None,
