@@ -27,6 +27,9 @@ pub(super) struct Words<'a> {
 struct Reach {
     seen_by: Vec<String>,
     not_yet: Vec<String>,
+    /// Some region has not confirmed the change, but the list of members was unavailable or outdated.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    others_pending: bool,
 }
 
 /// A region that takes no writes cannot revoke either, so the next one is asked.
@@ -49,12 +52,12 @@ pub(super) async fn change(
             .await
             .map(|list| list.members)
             .unwrap_or_default();
-        let mut seen_by = match make(&client, &options).await {
-            Ok(receipt) => receipt.seen_by.unwrap_or_default(),
+        let (mut seen_by, has_timed_out) = match make(&client, &options).await {
+            Ok(receipt) => (receipt.seen_by.unwrap_or_default(), false),
             Err(ClientError::Refused(problem))
                 if problem.reason() == Some(Reason::WriteConcernTimeout) =>
             {
-                problem.seen_by.unwrap_or_default()
+                (problem.seen_by.unwrap_or_default(), true)
             }
             Err(error) if candidates.defer(&place, &error) => continue,
             Err(error) if is_of_the_region(&error) => {
@@ -73,13 +76,16 @@ pub(super) async fn change(
         let runs = members.iter().filter(|one| {
             one.state != MemberState::Retired || (one.let_go && !is_back(&one.region))
         });
-        let not_yet = runs
+        let not_yet: Vec<String> = runs
             .map(|one| one.name.clone())
             .filter(|name| !seen_by.contains(name))
             .collect();
-        return output::show(target.format(), &Reach { seen_by, not_yet }, |reach| {
-            told(&words, reach)
-        });
+        let reach = Reach {
+            others_pending: has_timed_out && not_yet.is_empty(),
+            seen_by,
+            not_yet,
+        };
+        return output::show(target.format(), &reach, |reach| told(&words, reach));
     }
     Err(first_failure.map_or_else(
         || {
@@ -100,7 +106,9 @@ fn is_of_the_region(error: &ClientError) -> bool {
 }
 
 fn told(Words { holds, until_then }: &Words<'_>, reach: &Reach) -> String {
-    let lacking = reach.not_yet.iter().map(|region| {
+    let unnamed = reach.others_pending.then_some("at least one other region");
+    let named = reach.not_yet.iter().map(String::as_str);
+    let lacking = named.chain(unnamed).map(|region| {
         format!(
             "; {region} has not confirmed the change, and {until_then} until the change arrives"
         )
@@ -113,4 +121,25 @@ fn told(Words { holds, until_then }: &Words<'_>, reach: &Reach) -> String {
             .replacen(" and ", ", ", reach.seen_by.len().saturating_sub(2)),
         String::from_iter(lacking)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unconfirmed_change_is_reported_even_without_the_names_of_the_regions() {
+        let words = Words {
+            holds: "ann is removed",
+            until_then: "accepts ann",
+        };
+        let reach = Reach {
+            seen_by: vec!["eu".to_owned()],
+            not_yet: Vec::new(),
+            others_pending: true,
+        };
+        let text = told(&words, &reach);
+        assert!(text.contains("eu; at least one other region has not confirmed"));
+        assert_eq!(serde_json::json!(reach)["othersPending"], true);
+    }
 }

@@ -384,7 +384,11 @@ fn region_row(known: &Vector, region: &RegionOverview) -> [String; 9] {
         clock(status),
         wording::counted(entries, "entry", "entries"),
         wording::count(lacks(known, status)),
-        wording::seconds(convergence.lag_seconds),
+        // Only the leader has links, and measures their lag.
+        match status.leads {
+            Some(false) => "unknown".to_owned(),
+            Some(true) | None => wording::seconds(convergence.lag_seconds),
+        },
         wording::count(convergence.open_conflicts),
     ]
 }
@@ -569,5 +573,21 @@ mod tests {
         let known = known(&overview);
         let lacking = statuses(&overview).map(|status| lacks(&known, status));
         assert_eq!(lacking.collect::<Vec<_>>(), [2, 3]);
+    }
+
+    #[test]
+    fn the_lag_is_unknown_unless_the_leader_reports_it() {
+        for leads in [true, false] {
+            let status = json!({
+                "store": "shop", "region": "eu", "replica": "0", "role": "Leader", "vector": {}, "version": "",
+                "peers": [], "collections": [], "leads": leads,
+                "clock": {"state": "Unknown", "offsetSeconds": {}, "maxSkewSeconds": 0.5},
+                "convergence": {"converged": true, "lagSeconds": 0.0, "lagEntries": 0, "openConflicts": 0},
+            });
+            let region = json!({"region": "eu", "server": "", "status": status});
+            let region: RegionOverview = serde_json::from_value(region).unwrap();
+            let [.., lag, _] = region_row(&Vector::new(), &region);
+            assert_eq!(lag != "unknown", leads);
+        }
     }
 }
