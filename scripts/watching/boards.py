@@ -30,6 +30,8 @@ ABSENT = f"0 * max by (atoll_region) (atoll:regions:expected{{{R}}})"
 # An absent series means zero only while its source is scraped.
 ZERO = f"0 * count(atoll_raft_nodes{{{R}}})"
 NODE_ZERO = f"0 * count(atoll_raft_nodes{{{N}}})"
+# The result of a rule is zero only while Prometheus evaluates the rules, and every region reports a leader.
+RULES_ZERO = f"0 * (max(atoll:region:state{{{S}}}) < 3)"
 OPERATOR_ZERO = f"0 * count(atoll_operator_leads{{{O}}})"
 
 
@@ -44,15 +46,16 @@ def quantile(share, metric, matchers, by):
 
 OVERVIEW = Board("atoll-overview", "Atoll: Store overview", "Health, replication lag, load and disk space of each region.", STORE, [
     Row("Store", [
-        Panel("Regions", "Health of each region.", "stat", "short", [(f"max by (atoll_region) (atoll:region:state{{{R}}})", "{{atoll_region}}")], 14,
-              ((1, ODD), (2, BAD)), ["Atoll: Replication"], ["healthy", "peer unreachable", "partitioned", "no leader", "unreachable"], 5),
+        Panel("Regions", "Health of each region.", "stat", "short",
+              [(f"max by (atoll_region) (atoll:region:state{{{R}}} or 5 * (atoll_disk_stalled{{{R}}} == 1))", "{{atoll_region}}")], 14,
+              ((1, ODD), (2, BAD)), ["Atoll: Replication"], ["healthy", "peer unreachable", "partitioned", "no leader", "unreachable", "disk stalled"], 5),
         Panel("Firing alerts", "Run `atoll doctor explain ALERT` to read an alert's runbook.", "table", "short", [(f'count by (alertname, severity, atoll_region) (ALERTS{{{S},alertstate="firing"}})', "")], 10, height=5),
         Panel("Connected", "Whether all regions can reach each other, directly or through other regions.", "stat", "bool_yes_no", [(if_complete(f"min(atoll_topology_connected{{{S}}})", "== 0"), "connected")], 4, YES, ["Atoll: Replication"], height=4),
         Panel("Redundant", "Whether all regions would stay connected after any single link failure.", "stat", "bool_yes_no", [(if_complete(f"min(atoll_topology_redundant{{{S}}})", "== 0"), "redundant")], 4, ((0, ODD), (1, "green")), ["Atoll: Replication"], height=4),
         Panel("Maximum lag", "Replication lag of the slowest link.", "stat", "s", [(if_complete(f"max(atoll:link_lag_seconds{{{S}}})", ">= 2"), "lag")], 4, ((2, ODD), (10, BAD)), ["Atoll: Replication"], height=4),
         Panel("Last converged", "Longest time since any two regions were last known to have converged.", "stat", "s", [(if_complete(f"max(atoll_converged_age_seconds{{{S}}})", ">= 20"), "age")], 4, ((20, ODD), (60, BAD)), ["Atoll: Replication"], height=4),
-        Panel("Conflicts", "Conflicts per second, in the region with the highest rate.", "stat", "cps", [(f"max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}})) or 0 * count(atoll_raft_nodes{{{S}}})", "conflicts")], 4, ((1, ODD),), ["Atoll: Conflicts"], height=4),
-        Panel("Alerts", "Number of firing alerts for this store.", "stat", "short", [(f'count(ALERTS{{{S},alertstate="firing"}}) or 0 * count(atoll_raft_nodes{{{S}}})', "alerts")], 4, NO, height=4),
+        Panel("Conflicts", "Conflicts per second, in the region with the highest rate.", "stat", "cps", [(f"max(sum by (atoll_region) (atoll:conflicts:rate5m{{{S}}})) or {RULES_ZERO}", "conflicts")], 4, ((1, ODD),), ["Atoll: Conflicts"], height=4),
+        Panel("Alerts", "Number of firing alerts for this store.", "stat", "short", [(f'count(ALERTS{{{S},alertstate="firing"}}) or {RULES_ZERO}', "alerts")], 4, NO, height=4),
     ]),
     Row("Regions", [
         Panel("Leader", "Whether each region has a Raft leader.", "stat", "bool_yes_no", [(f"max by (atoll_region) (atoll_raft_leads{{{R}}}) or {ABSENT}", "{{atoll_region}}")], 6, YES, ["Atoll: Node"]),

@@ -30,6 +30,8 @@ interface Collection {
   rules?: { definition: { fields?: { path: string }[]; expiresAfter?: string; writes?: { at?: string } }; homes?: string[] };
 }
 interface Status {
+  /** Only a leader measures the lag. */
+  leads?: boolean;
   store: string; region: string; state: string; role: string; version?: string; collections: Collection[];
   peers: { region: string; heardSecondsAgo?: number }[];
   convergence: { lagSeconds?: number; openConflicts: number };

@@ -56,7 +56,7 @@ function finding({ name, subject, summary, seconds, evidence = [], explains = []
 /** @param {Region[]} regions */
 function figures(regions) {
   const heard = regions.flatMap(({ status }) => status ?? []);
-  const isWhole = regions.every(({ status, error }) => status && !error);
+  const isWhole = regions.every(({ status, error }) => status && status.leads !== false && !error);
   const isCut = regions.some(({ links = [] }) => links.some(({ state }) => !["Streaming", "CatchingUp", "Standby"].includes(state)));
   const most = (/** @type {(status: Status) => number} */ of) => Math.max(...heard.map(of));
   const archive = most(({ backup }) => (backup ? (backup.ageSeconds ?? Infinity) : -1));
@@ -93,7 +93,7 @@ function stateOf({ region, status, error }) {
 function row(region) {
   const [{ tone, text }, last] = [stateOf(region), session.known.get(region.region)?.status];
   const disk = last?.disk && `${Math.round((100 * last.disk.usedBytes) / last.disk.sizeBytes)} %`;
-  const figures = [region.nodes?.length || undefined, last && span(last.convergence.lagSeconds ?? 0), last?.convergence.openConflicts.toLocaleString("en"), disk, last?.version];
+  const figures = [region.nodes?.length || undefined, last && (last.leads === false ? "Unknown" : span(last.convergence.lagSeconds ?? 0)), last?.convergence.openConflicts.toLocaleString("en"), disk, last?.version];
   return [region.region, badge(tone, text), ...figures.map((figure) => element(region.status ? "span" : "span.muted", {}, figure ?? "–"))];
 }
 

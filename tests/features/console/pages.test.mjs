@@ -91,6 +91,8 @@ test("sixteen regions are a table", WITH_BROWSER, async (t) => {
   regions[0].error = "region region-0 currently has no leader";
   await page.shows(/Health unknown/);
   await page.shows(/Incomplete status/);
+  regions[0].status = { ...status, leads: false };
+  await page.getByRole("group", { name: "Regions" }).getByText("Unknown", { exact: true }).waitFor();
 });
 
 test("of 1,000 conflicts of two kinds, one is settled by a click and the rest of its kind by another", WITH_BROWSER, async (t) => {
