@@ -3,7 +3,7 @@
 use atoll_core::Operation;
 use atoll_core::view::Lens;
 
-use super::Kind;
+use super::{Keys, Kind};
 use crate::StoreError;
 use crate::engine::Read;
 
@@ -12,10 +12,14 @@ pub(super) struct Mixed;
 impl Kind for Mixed {
     fn deletes_key(
         &self,
-        _: &dyn Read,
-        _: Option<Lens<'_>>,
+        read: &dyn Read,
+        lens: Option<Lens<'_>>,
         of: &Operation,
     ) -> Result<bool, StoreError> {
+        // A retraction removes one copy's root mark, whether or not the key has a newer value.
+        if of.is_retraction() {
+            return Keys.deletes_key(read, lens, of);
+        }
         Ok(of
             .writes
             .iter()

@@ -35,11 +35,12 @@ impl Kind for Texts {
     }
 
     fn is_change(&self, operation: &Operation) -> bool {
-        Notice::of(operation).is_some()
+        Notice::of(operation).is_some() || operation.is_retraction()
     }
 
     fn deletes_key(&self, read: &dyn Read, _: Option<Lens<'_>>, of: &Operation) -> Found<bool> {
-        Ok(Notice::of(of) == Some(Notice::Delete)
+        let may_delete = Notice::of(of) == Some(Notice::Delete) || of.is_retraction();
+        Ok(may_delete
             && Reader::open(read, &of.collection, &of.key)?
                 .text
                 .is_deleted())

@@ -243,6 +243,31 @@ fn a_change_replaces_both_copies_after_eviction_and_garbage_collection() {
 }
 
 #[test]
+fn the_last_change_after_a_retraction_says_whether_the_key_exists() {
+    for (first, change, expected) in changes() {
+        let (mut regions, collection) = (store(2), &first[0].collection);
+        (0..2).for_each(|place| assert!(send(&mut regions, place, 10, "a", &first)));
+        regions.write(0, 20, &on(collection.as_str(), change));
+        converge(&mut regions);
+        let region = regions.seats[0].region();
+        let catalog = region.catalog();
+        let kind = catalog.kind(collection);
+        let last = regions
+            .log(0)
+            .into_iter()
+            .flat_map(|one| {
+                atoll_core::wire::decode_entry(&one.frame)
+                    .unwrap()
+                    .operations
+            })
+            .rfind(|one| one.collection == *collection && kind.is_change(one))
+            .unwrap();
+        let is_deleted = kind.deletes_key(&**region.engine(), catalog.lens(collection), &last);
+        assert_eq!(is_deleted.unwrap(), expected == ABSENT, "{last:?}");
+    }
+}
+
+#[test]
 fn a_context_that_covers_one_copy_covers_both() {
     let mut regions = store(2);
     (0..2).for_each(|place| assert!(send(&mut regions, place, 10, "a", &on("r", put("1")))));
