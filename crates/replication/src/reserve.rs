@@ -1,6 +1,7 @@
 //! Which remote entries a region with a full disk applies from its reserve.
 //!
 //! Deletes free space, but entries apply in causal order. A bounded amount of other entries may therefore precede them.
+//! Deletes by consensus also need elections and empty rounds, which count towards that amount.
 
 use std::collections::BTreeSet;
 
@@ -17,27 +18,37 @@ pub struct Reserve {
     other_bytes: usize,
     /// Entries that were decoded and charged.
     inspected: VersionVector,
-    /// Deletes that are not applied yet.
-    deletes: BTreeSet<Dot>,
-    /// Whether consensus has proposed deletes, and the decision is still to come.
-    awaits_decision: bool,
+    /// Entries to apply, which are not applied yet.
+    wanted: BTreeSet<Dot>,
+    /// The purpose of the proposals whose decision is still to come.
+    undecided: Purpose,
+}
+
+/// Why a full region would apply an entry, from the weakest reason to the strongest.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Purpose {
+    #[default]
+    Other,
+    /// A vote, or a round without writes: the first of a term, or the barrier before a bulk delete.
+    Consensus,
+    Delete,
 }
 
 impl Reserve {
-    /// How many bytes of the `ready` entries to apply: up to the last delete that is within reach.
+    /// How many bytes of the `ready` entries to apply: up to the last wanted entry that is within reach.
     pub fn admit<'a>(
         &mut self,
         ready: impl Iterator<Item = (Dot, &'a EntryFrame)>,
         applied: &VersionVector,
     ) -> usize {
-        self.deletes.retain(|dot| !applied.covers(*dot));
+        self.wanted.retain(|dot| !applied.covers(*dot));
         let (mut bytes, mut admitted) = (0, 0);
         for (dot, frame) in ready {
             if !self.inspected.covers(dot) && !self.inspect(dot, frame) {
                 break;
             }
             bytes += frame.size();
-            if self.deletes.contains(&dot) {
+            if self.wanted.contains(&dot) {
                 admitted = bytes;
             }
         }
@@ -49,13 +60,14 @@ impl Reserve {
         if self.other_bytes > OTHER_BYTES_MAX {
             return false;
         }
-        if frame
+        let purpose = frame
             .clone()
-            .read(|entry| self.frees_space(entry))
-            .unwrap_or(false)
-        {
-            self.deletes.insert(dot);
-        } else {
+            .read(|entry| self.purpose(entry))
+            .unwrap_or_default();
+        if purpose != Purpose::Other {
+            self.wanted.insert(dot);
+        }
+        if purpose != Purpose::Delete {
             self.other_bytes += frame.size();
         }
         let fits = self.other_bytes <= OTHER_BYTES_MAX;
@@ -65,18 +77,26 @@ impl Reserve {
         fits
     }
 
-    fn frees_space(&mut self, entry: &Entry) -> bool {
+    fn purpose(&mut self, entry: &Entry) -> Purpose {
         match entry.agrees.as_deref() {
             Some(Statement::Proposed { frames, .. }) => {
-                let deletes = !frames.is_empty()
-                    && frames.iter().all(|frame| {
-                        wire::decode_entry(frame).is_ok_and(|write| only_deletes(&write))
-                    });
-                self.awaits_decision |= deletes;
-                deletes
+                let purpose = if frames.is_empty() {
+                    Purpose::Consensus
+                } else if frames
+                    .iter()
+                    .all(|frame| wire::decode_entry(frame).is_ok_and(|write| only_deletes(&write)))
+                {
+                    Purpose::Delete
+                } else {
+                    Purpose::Other
+                };
+                self.undecided = self.undecided.max(purpose);
+                purpose
             }
-            Some(Statement::Decided { .. }) => std::mem::take(&mut self.awaits_decision),
-            Some(Statement::Vote(_)) | None => only_deletes(entry),
+            Some(Statement::Decided { .. }) => std::mem::take(&mut self.undecided),
+            Some(Statement::Vote(_)) => Purpose::Consensus,
+            None if only_deletes(entry) => Purpose::Delete,
+            None => Purpose::Other,
         }
     }
 }
@@ -88,12 +108,44 @@ fn only_deletes(entry: &Entry) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use atoll_core::agreement::{Round, Scope, Term, Vote};
     use atoll_core::state::SlotName;
     use atoll_core::{Level, Path, ReplicaId, SlotWrite, Timestamp};
 
     use super::*;
 
-    /// How many entries are admitted. `d` deletes and `w` writes.
+    /// `v` votes, `p` proposes an empty round, and `c` commits a round.
+    fn statement(kind: char) -> Option<Statement> {
+        let (leader, origin) = (ReplicaId(1), ReplicaId(0x6d61_6a6f_0000_0001));
+        let scope = Scope {
+            origin,
+            voters: [leader].into(),
+            collections: BTreeSet::new(),
+            rules: [].into(),
+        };
+        match kind {
+            'v' => Some(Statement::Vote(Vote {
+                term: Term { number: 1, leader },
+                retired: 0,
+            })),
+            'p' => Some(Statement::Proposed {
+                round: Round {
+                    term: 1,
+                    after: None,
+                    scope,
+                    last: 0,
+                },
+                frames: Vec::new(),
+            }),
+            'c' => Some(Statement::Decided {
+                proposal: 1,
+                last: Dot::new(origin, 1),
+            }),
+            _ => None,
+        }
+    }
+
+    /// How many entries are admitted. `d` deletes, `w` writes, and other letters are statements.
     fn admitted(kinds: &str, other_bytes: usize) -> usize {
         let root = SlotName::root(&"tags".parse().unwrap(), &"k".parse().unwrap());
         let (mut vector, mut ready) = (VersionVector::new(), Vec::new());
@@ -111,7 +163,10 @@ mod tests {
             } else {
                 SlotWrite::Mark { path }
             };
-            entry.operations.push(root.operation(vec![write]));
+            entry.agrees = statement(kind).map(Box::new);
+            if entry.agrees.is_none() {
+                entry.operations.push(root.operation(vec![write]));
+            }
             vector.raise(entry.dot);
             ready.push((entry.dot, EntryFrame::from(wire::encode_entry(&entry))));
         }
@@ -135,6 +190,14 @@ mod tests {
         (0..=ready.len())
             .find(|count| size_of(*count) == bytes)
             .unwrap()
+    }
+
+    #[test]
+    fn elections_and_empty_rounds_are_applied_within_the_allowance() {
+        assert_eq!(admitted("wvw", 0), 2);
+        assert_eq!(admitted("vpw", 0), 2);
+        assert_eq!(admitted("pcwc", 0), 2);
+        assert_eq!(admitted("vpc", OTHER_BYTES_MAX), 0);
     }
 
     #[test]
