@@ -157,7 +157,16 @@ impl Catalog {
         })
     }
 
-    /// The same, also of the collection of users.
+    /// Whether all members know of every forced removal and eviction.
+    pub(crate) fn is_every_removal_stable(&self, stable: &atoll_core::VersionVector) -> bool {
+        let mut removals = self
+            .regions
+            .members()
+            .filter_map(|member| member.removed_by);
+        removals.all(|by| stable.covers(by))
+    }
+
+    /// Like [`Catalog::lens`], also for the collection of users.
     pub(crate) fn lens_to_write(&self, collection: &CollectionName) -> Option<Lens<'_>> {
         self.lens(collection).or_else(|| {
             (collection.is_access() && self.level >= Level::ACCESS).then(|| Lens {

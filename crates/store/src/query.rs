@@ -16,8 +16,9 @@ use crate::kinds;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival::{self, Arrival};
 use crate::records::ledger_row::{self, KeptRow};
+use crate::records::retained::Retained;
 use crate::records::{idempotency, ledger_values, log_index, slot, slot_key};
-use crate::transaction::Transaction;
+use crate::transaction::{KEYS_A_CALL, Retention, Transaction};
 
 /// All slots of a key, in path order.
 pub type Slots = Vec<(Path, Slot)>;
@@ -34,26 +35,40 @@ pub fn applied(read: &dyn Read) -> Result<Applied, StoreError> {
     Ok(bytes.map(applied::decode).transpose()?.unwrap_or_default())
 }
 
-/// Whether idempotency keys are remembered of writes before `before`, or more than `keys_max` of them.
+/// Whether [`Command::Forget`](crate::Command::Forget) would find an idempotency key that is old or surplus, and no longer needed.
 ///
 /// # Errors
 /// When it cannot be read.
 pub fn remembers_too_much(
     read: &dyn Read,
+    catalog: &Catalog,
+    retained: &Retained,
     before: Timestamp,
     keys_max: u64,
 ) -> Result<bool, StoreError> {
-    let mut oldest = None;
+    let applied = applied(read)?;
+    let (before, keeps_unstable) = match Retention::of(catalog, retained, &applied.stable) {
+        Retention::UnstableCounts => (before, false),
+        Retention::Unstable => (before, true),
+        Retention::Awaited(_) => (Timestamp(0), true),
+    };
+    let surplus = applied.idempotency_keys.saturating_sub(keys_max);
+    let (mut skipped, mut found) = (0_usize, Ok(false));
     let mut visit = |place: &[u8], _: &[u8]| {
-        oldest = Some(idempotency::decode_time_key(place));
+        match idempotency::decode_time_key(place) {
+            Ok((time, _))
+                if skipped == KEYS_A_CALL || (skipped as u64 >= surplus && time >= before) => {}
+            Ok((_, dot)) if keeps_unstable && !applied.stable.covers(dot) => {
+                skipped += 1;
+                return ControlFlow::Continue(());
+            }
+            due => found = due.map(|_| true),
+        }
         ControlFlow::Break(())
     };
     let ages = idempotency::time_prefix();
     read.scan_prefix(Family::Meta, ages, Direction::Forward, &mut visit)?;
-    let Some((time, _)) = oldest.transpose()? else {
-        return Ok(false);
-    };
-    Ok(time < before || applied(read)?.idempotency_keys > keys_max)
+    Ok(found?)
 }
 
 /// Whether a Document of a collection has ever had an expiry.

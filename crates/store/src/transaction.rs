@@ -37,7 +37,7 @@ use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
-pub(crate) use self::idempotency::Retention;
+pub(crate) use self::idempotency::{KEYS_A_CALL, Retention};
 pub(crate) use self::index::Review;
 pub(crate) use self::mixed::Moved;
 pub(crate) use self::slots::Damage;

@@ -174,7 +174,11 @@ impl Inbound {
         let keys_max = kept.max_keys;
         // A disk that cannot be read stops the node where it applies.
         let engine = &*self.node.engine;
-        if query::remembers_too_much(engine, before, keys_max).unwrap_or(false) {
+        let (catalog, retained) = (self.node.catalog(), self.node.published.retained());
+        if self.node.group.leads()
+            && query::remembers_too_much(engine, &catalog, &retained, before, keys_max)
+                .unwrap_or(false)
+        {
             self.node
                 .propose_quietly(Command::Forget { before, keys_max });
         }

@@ -97,12 +97,7 @@ impl Work<'_> {
     }
 
     fn is_every_removal_stable(&self) -> bool {
-        let mut removals = self
-            .catalog
-            .regions
-            .members()
-            .filter_map(|member| member.removed_by);
-        removals.all(|by| self.next.stable.covers(by))
+        self.catalog.is_every_removal_stable(&self.next.stable)
     }
 }
 

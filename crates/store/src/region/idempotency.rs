@@ -3,12 +3,11 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use atoll_core::awaited::Awaited;
 use atoll_core::idempotency::{Application, Derived, request_hash};
 use atoll_core::intent::{Action, Intent, Parsed, Rejection};
 use atoll_core::retries::{self, TwinState};
 use atoll_core::wire::pb;
-use atoll_core::{CollectionName, Entry, Idempotency, Level, MemberState, Timestamp, UpdateDelete};
+use atoll_core::{CollectionName, Entry, Idempotency, Level, Timestamp, UpdateDelete};
 use prost::Message;
 
 use super::{Work, Written};
@@ -133,21 +132,7 @@ impl Work<'_> {
         before: Timestamp,
         keys_max: u64,
     ) -> Result<(), StoreError> {
-        let members = &self.catalog.regions;
-        let retention = if self.catalog.level < Level::RETRIES {
-            Retention::UnstableCounts
-        } else if self.awaits_anybody()
-            || members
-                .present()
-                .any(|one| one.state == MemberState::Joining)
-        {
-            Retention::Awaited(Awaited {
-                known: &self.retained.known_to_removed,
-                members,
-            })
-        } else {
-            Retention::Unstable
-        };
+        let retention = Retention::of(&self.catalog, &self.retained, &self.next.stable);
         let (kept, stable) = (self.next.idempotency_keys, &self.next.stable);
         self.tx
             .forget_keys(before, keys_max, kept, stable, retention)

@@ -5,11 +5,13 @@ use std::ops::ControlFlow;
 
 use atoll_core::awaited::Awaited;
 use atoll_core::idempotency::{Application, Applications};
-use atoll_core::{Dot, Entry, IdempotencyKey, Timestamp, VersionVector, apply};
+use atoll_core::{Dot, Entry, IdempotencyKey, Level, MemberState, Timestamp, VersionVector, apply};
 
 use super::Transaction;
+use crate::catalog::Catalog;
 use crate::engine::{Batch, Direction, Family, Read};
 use crate::error::StoreError;
+use crate::records::retained::Retained;
 use crate::records::{damaged, idempotency, twins};
 
 /// Most keys that one call forgets.
@@ -33,6 +35,29 @@ pub(crate) enum Retention<'a> {
     Unstable,
     /// Also those from before an eviction. They are pinned, and do not count towards the limit.
     Awaited(Awaited<'a>),
+}
+
+impl<'a> Retention<'a> {
+    /// The rule that applies in this state of the store.
+    pub(crate) fn of(catalog: &'a Catalog, retained: &'a Retained, stable: &VersionVector) -> Self {
+        let members = &catalog.regions;
+        let awaited = Awaited {
+            known: &retained.known_to_removed,
+            members,
+        };
+        if catalog.level < Level::RETRIES {
+            Retention::UnstableCounts
+        } else if awaited.is_anybody()
+            || !catalog.is_every_removal_stable(stable)
+            || members
+                .present()
+                .any(|one| one.state == MemberState::Joining)
+        {
+            Retention::Awaited(awaited)
+        } else {
+            Retention::Unstable
+        }
+    }
 }
 
 /// A remembered entry: in order of age.

@@ -191,6 +191,32 @@ fn the_oldest_keys_are_forgotten_by_age_and_by_number() {
     });
 }
 
+#[test]
+fn a_key_is_due_only_when_forgetting_it_has_an_effect() {
+    let is_due = |seat: &Seat, before_ms: u64, keys_max: u64| {
+        let region = seat.region();
+        atoll_store::query::remembers_too_much(
+            &**region.engine(),
+            region.catalog(),
+            region.retained(),
+            at(before_ms),
+            keys_max,
+        )
+        .unwrap()
+    };
+    check(|mut seat| {
+        let (now, level) = (at(0), atoll_core::Level::RETRIES);
+        seat.apply(&[Command::Announce { now }]);
+        seat.apply(&[Command::Level { now, level }]);
+        seat.apply(&[configure(specs())]);
+        let vector = ask(&mut seat, 10, "k", &add(1)).unwrap().session;
+        assert!(!is_due(&seat, 1000, 0), "the entry is not stable");
+        seat.apply(&[Command::Stable { vector }]);
+        assert!(is_due(&seat, 1000, 1) && is_due(&seat, 0, 0));
+        assert!(!is_due(&seat, 0, 1));
+    });
+}
+
 /// Steps of three regions that count one request in many ways. Drawn as bytes, so that a failing history
 /// shrinks by leaving steps out.
 fn play(steps: &[[u8; 4]]) -> Regions {
