@@ -38,6 +38,17 @@ pub(crate) fn refresh(region: &LocalRegion) -> Estimate {
     clock.estimate()
 }
 
+/// In a single-region store, how far this node's wall clock is ahead of the other nodes, if they disagree.
+pub(crate) fn error_ms(region: &LocalRegion) -> Option<i64> {
+    if region.catalog().regions.present().count() > 1 || !region.config.peers.is_empty() {
+        return None;
+    }
+    let others_ms = region.group.levels().clocks.follower_times_ms();
+    region
+        .clock
+        .with_floor(|floor, now| floor.error_ms(&others_ms, now))
+}
+
 pub(crate) async fn watch(region: Arc<LocalRegion>) {
     let mut was_corrected = false;
     loop {

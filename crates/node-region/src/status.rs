@@ -318,6 +318,7 @@ fn clock(inner: &LocalRegion, regions: &Regions) -> ClockStatus {
         .map(|(replica, ms)| (regions.shown(replica), seconds(-ms)));
     let jump = inner
         .clock_jump(now)
+        .or_else(|| crate::clock_witnesses::error_ms(inner))
         .map(|ms| (regions.shown(inner.replica()), seconds(ms)));
     ClockStatus {
         state,

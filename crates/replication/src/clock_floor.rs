@@ -107,6 +107,27 @@ impl ClockFloor {
         matches!(self.basis, Basis::Witnessed { wall_ms } if self.agree(wall_ms, now.start_ms()))
     }
 
+    /// How far the wall clock is ahead of the witnessed time, or else of the nearest other clock. `None` within the tolerance.
+    #[must_use]
+    pub fn error_ms(&self, others_ms: &[u64], now: Now) -> Option<i64> {
+        let nearest_ms = others_ms.iter().min_by_key(|ms| ms.abs_diff(now.wall_ms));
+        let witnessed_ms = self.floor_ms(now).filter(|_| self.is_witnessed(now));
+        let (wall_ms, true_ms) = (
+            signed(now.wall_ms),
+            signed(witnessed_ms.or(nearest_ms.copied())?),
+        );
+        (!self.agree(wall_ms, true_ms)).then_some(wall_ms - true_ms)
+    }
+
+    /// When, on the monotonic clock, a node without witnesses found a long gap in time. `None` once the floor has caught up.
+    #[must_use]
+    pub fn gap_found_at(&self) -> Option<Duration> {
+        let Basis::Alone { wall_ms, since } = self.basis else {
+            return None;
+        };
+        (wall_ms.saturating_sub(self.floor_ms?) > LONG_GAP_MS).then_some(since)
+    }
+
     /// Records that a time has passed, such as the floor of an earlier process.
     pub fn raise(&mut self, passed_ms: u64, now: Now) {
         self.floor_ms = self.floor_ms.max(Some(start_ms(passed_ms, now)));
@@ -298,6 +319,35 @@ mod tests {
                 floor.estimate(at(second, 0)),
                 range(earliest, second, second >= 20)
             );
+        }
+    }
+
+    #[test]
+    fn a_single_node_reports_each_long_gap_until_the_floor_catches_up() {
+        let mut floor = restarted(-30);
+        for (second, error, found_at) in [
+            (0, 0, None),
+            (1, HOUR, Some(1)),
+            (2, HOUR, Some(1)),
+            (3, 2 * HOUR, Some(3)),
+            (303, 2 * HOUR, None),
+        ] {
+            floor.observe_alone(false, at(second, error));
+            assert_eq!(floor.gap_found_at(), found_at.map(Duration::from_secs));
+        }
+    }
+
+    #[test]
+    fn only_another_clock_shows_that_the_wall_clock_is_wrong() {
+        for (others, error, expected) in [
+            (vec![], HOUR, None),
+            (vec![ms(1), ms(HOUR)], 0, None),
+            (vec![ms(1), ms(1)], -9, Some(-9000)),
+            (vec![ms(1)], 9, Some(9000)),
+        ] {
+            let mut floor = restarted(-20);
+            floor.observe(&others, at(1, error));
+            assert_eq!(floor.error_ms(&others, at(1, error)), expected);
         }
     }
 

@@ -52,6 +52,10 @@ impl Found {
             let others = other.subject.regions();
             others.iter().any(|region| regions.contains(region))
         };
+        // The wrong clock of one node stops nothing else.
+        if self.kind == ClockSkew && matches!(self.subject, Subject::Node { .. }) {
+            return false;
+        }
         // Any worse finding about the same region is the likely cause.
         if other.kind == Kind::ConsensusStalled {
             return is_near();

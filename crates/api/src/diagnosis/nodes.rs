@@ -17,6 +17,7 @@ const FREE_BYTES_AMPLE: u64 = 4 << 30;
 pub(super) fn look(world: &World<'_>) -> Vec<Found> {
     let mut found: Vec<Found> = world.regions().flat_map(down).collect();
     for status in world.nodes() {
+        found.extend(wrong_clock(status));
         found.extend(damage(status));
         found.extend(differences(status));
         found.extend(backup(status));
@@ -35,6 +36,25 @@ pub(super) fn of(status: &Status) -> Subject {
         node: status.node.clone(),
         region: status.region.clone(),
     }
+}
+
+/// A wrong clock that does not stop the region's writes.
+fn wrong_clock(status: &Status) -> Option<Found> {
+    let mut offsets = status.clock.offset_seconds.iter();
+    let (_, seconds) = offsets.find(|(name, _)| super::world::life_of(name) == status.region)?;
+    let is_reported = status.clock.state == crate::http::ClockState::Unknown
+        && status.uptime_seconds? >= PATIENCE_SECONDS;
+    is_reported.then(|| {
+        let direction = if *seconds > 0.0 { "ahead of" } else { "behind" };
+        let summary = format!(
+            "the clock of {} is {:.1} s {direction} the other nodes of {}",
+            status.node,
+            seconds.abs(),
+            status.region
+        );
+        Found::new(Kind::ClockSkew, of(status), summary)
+            .remedy("synchronize the clocks of the region's machines with NTP")
+    })
 }
 
 fn down(region: &RegionOverview) -> impl Iterator<Item = Found> {

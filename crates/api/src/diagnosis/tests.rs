@@ -452,6 +452,15 @@ fn a_region_that_takes_no_writes_says_why() {
 }
 
 #[test]
+fn a_node_whose_clock_differs_from_its_region_is_named() {
+    let mut skewed = store();
+    let clock = json!({"state": "Unknown", "offsetSeconds": {"us": -9.0}, "maxSkewSeconds": 0.5});
+    status_of(&mut skewed, "us").clock = serde_json::from_value(clock).unwrap();
+    let found = check(&skewed, &["ClockSkew us-0"]);
+    assert!(found[0].summary.contains("9.0 s behind"), "{found:?}");
+}
+
+#[test]
 fn certificates_and_addresses_that_are_wrong_are_told_by_whose_they_are() {
     let mut expiring = store();
     let tls = json!({"name": "eu-0", "refused": 0, "certificateSecondsLeft": 3600.0, "certificateLifetimeSeconds": 7.0e6});

@@ -192,7 +192,7 @@ pub struct ClockStatus {
     /// Whether it is good enough to originate writes.
     pub state: ClockState,
     /// Region → how far this clock is ahead of its, in seconds. Under the region's own name: how far it has jumped
-    /// ahead, while the new time is not trusted.
+    /// ahead, while the new time is not trusted, or how far it is ahead of the other nodes of a single-region store.
     pub offset_seconds: BTreeMap<String, f64>,
     /// The offset beyond which writes are refused, in seconds.
     pub max_skew_seconds: f64,
