@@ -22,6 +22,7 @@ mod compat;
 mod condition;
 mod conflicts;
 mod differences;
+pub mod expiry_export;
 mod find;
 mod forward;
 mod head;

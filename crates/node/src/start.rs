@@ -383,6 +383,10 @@ impl Node {
         let data = Data::new(Arc::clone(&inner));
         inner.chore("keep-access", data.clone().keep_access());
         data.start_escrow_tasks();
+        if inner.surroundings.engine.is_none() {
+            let export = atoll_node_v1::expiry_export::run(Arc::clone(&inner));
+            inner.chore("export-expiring", export);
+        }
         let serving = serve(&node, data.clone(), doors, listener, for_nodes, for_redis);
         Ok(Running {
             node,

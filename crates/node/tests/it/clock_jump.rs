@@ -16,7 +16,7 @@ use tempfile::TempDir;
 const HOUR_MS: i64 = 3_600_000;
 
 /// How far each node's clock is shifted; no two nodes share one.
-static SHIFTS_MS: [AtomicI64; 10] = [const { AtomicI64::new(0) }; 10];
+static SHIFTS_MS: [AtomicI64; 11] = [const { AtomicI64::new(0) }; 11];
 
 struct Region<const CLOCK: usize> {
     running: Running,
@@ -242,5 +242,36 @@ async fn a_partitioned_region_that_restarts_with_its_clock_ahead_keeps_leases() 
     }
     let eu = Box::pin(eu.restart_at(0)).await;
     assert_eq!(eu.acquire("held").await, 412);
+    eu.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_single_node_that_restarts_with_its_clock_ahead_exports_its_leases() {
+    let here = Port::take();
+    let eu = Region::<10>::start("eu", here.address, None).await;
+    assert_eq!(eu.acquire("held").await, 200);
+    assert_eq!(eu.write_at(0).await, None);
+    let node = eu.running.node();
+    node.clock
+        .with_floor(|floor, now| floor.raise(now.wall_ms, now));
+    node.group.levels().clocks.save_floor().unwrap();
+    let exports = node.config.data.join("expiring");
+    for old in 5..10 {
+        std::fs::create_dir_all(exports.join(old.to_string())).unwrap();
+    }
+
+    let eu = Box::pin(eu.restart_at(HOUR_MS)).await;
+    let oldest_is_removed = async {
+        while exports.join("5").exists() {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), oldest_is_removed)
+        .await
+        .unwrap();
+    let file = std::fs::read(exports.join("10/pages.ndjson")).unwrap();
+    let only: Value = serde_json::from_slice(&file).unwrap();
+    assert_eq!((&only["key"], &only["value"]), (&json!("held"), &json!(1)));
+    assert!(only["expiresAt"].is_string() && exports.join("6").exists());
     eu.running.stop().await;
 }

@@ -2,10 +2,13 @@
 //!
 //! The records are a function of the root slots.
 
+use std::ops::ControlFlow;
+
 use bytes::Bytes;
 
 use atoll_core::ReplicaId;
 use atoll_core::expiry::Expires;
+use atoll_core::state::SlotName;
 
 use super::{BadRecord, number};
 use crate::engine::{Family, Read};
@@ -56,4 +59,39 @@ pub fn due(read: &dyn Read, before: Expires, from: &[u8]) -> Result<Vec<Bytes>, 
         SWEPT,
     )?;
     Ok(part.pairs.into_iter().map(|(key, _)| key).collect())
+}
+
+/// Visits the keys that expire after `after_ms` and before `before_ms`, by origin and then by time, until `visit` breaks.
+///
+/// # Errors
+/// When the records cannot be read.
+pub fn visit_between<B>(
+    read: &dyn Read,
+    after_ms: u64,
+    before_ms: u64,
+    mut visit: impl FnMut(SlotName) -> ControlFlow<B>,
+) -> Result<Option<B>, StoreError> {
+    let at = after_ms.saturating_add(1);
+    let vector = crate::query::applied(read)?.vector;
+    for (origin, _) in vector.iter().filter(|_| at < before_ms) {
+        let end = key(
+            Expires {
+                at: before_ms,
+                origin,
+            },
+            b"",
+        );
+        let mut next = Some(Bytes::from(key(Expires { at, origin }, b"")));
+        while let Some(from) = next {
+            let part = Part::read(read, Family::Meta, &from, &end, SWEPT)?;
+            for (record, _) in &part.pairs {
+                let root = super::slot_key::decode(decode_key(record)?.1)?;
+                if let ControlFlow::Break(result) = visit(root) {
+                    return Ok(Some(result));
+                }
+            }
+            next = part.next;
+        }
+    }
+    Ok(None)
 }
