@@ -3,6 +3,7 @@
 //! The check precedes the Raft log, so it covers all protocols and feature levels. A confirmed clock skips it.
 
 use std::collections::BTreeSet;
+use std::ops::ControlFlow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use atoll_core::{CollectionName, Dot, Slot};
 use atoll_node_raft::write_error::WriteError;
 use atoll_replication::Now;
 use atoll_replication::clock_floor::Estimate;
+use atoll_store::records::expiry;
 use atoll_store::{Catalog, Request, query};
 
 use crate::clock_witnesses::refresh;
@@ -96,6 +98,10 @@ impl ClockGuard {
         if region.clock.estimate().is_confirmed {
             return Ok(());
         }
+        let batch = Batch::of(&request.intents).unwrap_or_default();
+        if batch.as_ref().is_some_and(uses_unnamed_keys) && is_any_key_in_doubt(region).await {
+            return Err(WriteError::ClockUnconfirmed);
+        }
         let keys: Vec<_> = request
             .intents
             .iter()
@@ -121,7 +127,6 @@ impl ClockGuard {
         let (time, now) = region
             .clock
             .with_floor(|floor, now| (floor.estimate(now), now));
-        let batch = Batch::of(&request.intents).unwrap_or_default();
         let calls = batch.iter().flat_map(|batch| &batch.calls);
         let absolute = request
             .intents
@@ -175,6 +180,23 @@ impl Tenure {
         let margin_ms = MARGIN_MAX_MS.min((time.now_ms - time.earliest_ms) / 100);
         at_ms > time.now_ms.saturating_add(margin_ms)
     }
+}
+
+/// Such as `FLUSHDB` in a transaction, or `SORT` with patterns.
+fn uses_unnamed_keys(batch: &Batch) -> bool {
+    batch
+        .calls
+        .iter()
+        .any(|call| call.writes() && call.reaches_all_keys())
+}
+
+async fn is_any_key_in_doubt(region: &LocalRegion) -> bool {
+    let time = region.clock.estimate();
+    let before_ms = time.now_ms.saturating_add(MARGIN_MAX_MS);
+    let first = region.read_aside(move |engine| {
+        expiry::visit_between(engine, time.earliest_ms, before_ms, ControlFlow::Break)
+    });
+    !matches!(first.await, Ok(None))
 }
 
 /// The collections in which consensus may delete expired keys that the request does not name, to satisfy a constraint.
