@@ -35,9 +35,9 @@ impl Trial<'_> {
         }
         let reply = self.draft.run(&call)?;
         // A wrong clock can make a write look like a no-op, so the leader's clock guard must decide.
-        let is_in_doubt = self
-            .floor_ms
-            .is_some_and(|ms| call.writes() && self.draft.found_expired_since(&call, ms));
+        let is_in_doubt = self.floor_ms.is_some_and(|ms| {
+            call.writes() && (call.reaches_all_keys() || self.draft.found_expired_since(&call, ms))
+        });
         if self.draft.has_written() || is_in_doubt {
             self.writes.push(call);
         }

@@ -222,6 +222,11 @@ async fn a_script_gets_an_error_for_writing_a_key_that_an_unconfirmed_clock_hide
     for (call, expected) in [
         ("'DEL', 'lease'", Some("MISCONF")),
         ("'PERSIST', 'lease'", Some("MISCONF")),
+        ("'FLUSHDB'", Some("MISCONF")),
+        (
+            "'SORT', 'ids', 'GET', 'l*', 'STORE', 'out'",
+            Some("MISCONF"),
+        ),
         ("'GET', 'lease'", None),
         ("'DEL', 'absent'", None),
     ] {
