@@ -104,7 +104,11 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
                 Err(why) => chores::failed(why),
             }
         }
-        (known, has_joined) = (Arc::clone(&catalog.dropped.drops), is_joining || asks_again);
+        has_joined = is_joining || asks_again;
+        // A joining region receives all past drops, and must not depend on a single query to get those collections back.
+        if !is_joining {
+            known = Arc::clone(&catalog.dropped.drops);
+        }
         let mut goes_on = catalog.dropped.clearing.is_some();
         while goes_on && inner.group.leads() {
             let step = inner.propose_upkeep(Upkeep::ClearDropped).await;
@@ -145,6 +149,7 @@ impl LocalRegion {
     ) -> Result<bool, WriteError> {
         let statuses = regions_statuses(self).await;
         let has_response = statuses.iter().any(joining::is_active);
+        let guard = self.declaring.lock().await;
         let catalog = self.catalog();
         let mut collections = catalog.collections.clone();
         for (_, status) in statuses
@@ -160,7 +165,8 @@ impl LocalRegion {
         if collections.len() == catalog.collections.len() {
             return Ok(has_response);
         }
-        self.configure(collections.into_values().collect()).await?;
+        self.configure_locked(guard, collections.into_values().collect())
+            .await?;
         Ok(has_response)
     }
 }

@@ -63,6 +63,8 @@ pub struct LocalRegion {
     pub me: RegionNode,
     /// Held while the region's nodes are being changed: one change at a time.
     pub membership: Arc<tokio::sync::Mutex<()>>,
+    /// Held from reading the collections until their replacement is applied, so that no declaration is overwritten.
+    pub declaring: tokio::sync::Mutex<()>,
     pub peers: Peers,
     pub board: Arc<LinkBoard>,
     /// The topology of the configuration file.
@@ -209,6 +211,16 @@ impl LocalRegion {
     /// # Errors
     /// [`WriteError`]; the collections are as they were then.
     pub async fn configure(&self, collections: Vec<CollectionSpec>) -> Result<(), WriteError> {
+        let guard = self.declaring.lock().await;
+        self.configure_locked(guard, collections).await
+    }
+
+    /// The same, for a caller that has locked `declaring` to derive the collections from the catalog.
+    pub(crate) async fn configure_locked(
+        &self,
+        guard: tokio::sync::MutexGuard<'_, ()>,
+        collections: Vec<CollectionSpec>,
+    ) -> Result<(), WriteError> {
         if self.awaits_restore() {
             return Err(Rejection::Joining.into());
         }
@@ -216,7 +228,8 @@ impl LocalRegion {
             .iter()
             .try_for_each(|spec| self.check_knows(spec))?;
         let command = Proposal::new(Command::Configure { collections });
-        let outcome = self.group.propose_as_leader(&command).await?;
+        let outcome = Box::pin(self.group.propose_as_leader(&command)).await?;
+        drop(guard);
         if self.catalog().level >= atoll_core::Level::AGREED_RULES && self.is_sure_of_its_past() {
             // Writes that follow then find the new rules declared. After a failure, the background task declares them.
             let _ = Box::pin(crate::rules::declare(self)).await;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::{MemberList, MemberStatus};
-use atoll_core::{CollectionSpec, Level};
+use atoll_core::{CollectionName, CollectionSpec, Level};
 use atoll_store::{Catalog, Command};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
@@ -98,6 +98,12 @@ impl LocalRegion {
             };
             specs = typed;
         }
+        let guard = self.declaring.lock().await;
+        let catalog = self.catalog();
+        let Some(specs) = collections_to_declare(&catalog, found, specs) else {
+            tracing::info!("keeping the collection declarations made since this node started");
+            return Ok(true);
+        };
         // Until then a collection with rules stays as it was, or absent: without them it would take writes that break them.
         let waiting = specs.iter().filter(|spec| self.check_knows(spec).is_err());
         let waiting: Vec<_> = waiting.map(|spec| spec.name.clone()).collect();
@@ -109,16 +115,10 @@ impl LocalRegion {
         };
         let mut so_far: Vec<_> = specs.iter().filter_map(for_now).collect();
         so_far.sort_by(|a, b| a.name.cmp(&b.name));
-        let catalog = self.catalog();
         let is_so_far = catalog.collections.values().eq(&so_far);
-        let is_own = is_on_the_way(&catalog, found, &specs);
-        if catalog.collections != found.collections && !is_own {
-            tracing::info!("keeping the collection declarations made since this node started");
-            return Ok(true);
-        }
         let waits = !waiting.is_empty();
         if !waits || !is_so_far {
-            self.configure(if waits { so_far } else { specs })
+            self.configure_locked(guard, if waits { so_far } else { specs })
                 .await
                 .map_err(|error| error.to_string())?;
         }
@@ -138,6 +138,31 @@ impl LocalRegion {
             tokio::time::sleep(ASK_AGAIN_AFTER).await;
         }
     }
+}
+
+/// What the configuration file still has to declare. `None` if a newer declaration has replaced the file.
+///
+/// A drop is no such declaration, because a joining region also receives the drops of the past. It overrides the file only for
+/// the dropped name, which stays as it is in the catalog.
+fn collections_to_declare(
+    catalog: &Catalog,
+    found: &Catalog,
+    mut configured: Vec<CollectionSpec>,
+) -> Option<Vec<CollectionSpec>> {
+    if catalog.collections == found.collections || is_on_the_way(catalog, found, &configured) {
+        return Some(configured);
+    }
+    let was_dropped = |name: &CollectionName| {
+        let known = found.dropped.drops.0.get(name);
+        let known = known.map(|drops| drops.dots.clone()).unwrap_or_default();
+        catalog.dropped.drops.is_removal_missed(name, &known)
+    };
+    configured.retain(|spec| !was_dropped(&spec.name));
+    let current = catalog.collections.values();
+    configured.extend(current.filter(|spec| was_dropped(&spec.name)).cloned());
+    let is_missing = |spec: &CollectionSpec| catalog.collections.get(&spec.name) != Some(spec);
+    (configured.iter().any(is_missing) && is_on_the_way(catalog, found, &configured))
+        .then_some(configured)
 }
 
 /// Whether the catalog is what this node has made of the one that it `found`, while some of the `configured` had to wait.
@@ -203,5 +228,76 @@ impl LocalRegion {
         };
         let mut members = list.members.iter();
         members.rfind(is_it).filter(|_| list.store == store)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::collection::Rules;
+    use atoll_core::drops::Dropped;
+    use atoll_core::{DataType, Dot, Policy, ReplicaId, Timestamp, UpdateDelete, VersionVector};
+
+    use super::*;
+
+    fn plain(name: &str) -> CollectionSpec {
+        CollectionSpec {
+            name: name.parse().unwrap(),
+            data_type: DataType::Document,
+            policy: Policy::LastWriterWins,
+            update_delete: UpdateDelete::UpdateWins,
+            rules: Rules::default(),
+        }
+    }
+
+    /// Has to wait for the feature level.
+    fn orders() -> CollectionSpec {
+        let mut spec = plain("orders");
+        spec.rules.by_majority = true;
+        spec
+    }
+
+    fn after_drop_of_carts(declared: &[CollectionSpec]) -> Catalog {
+        let mut catalog = Catalog::default();
+        for spec in declared {
+            catalog.collections.insert(spec.name.clone(), spec.clone());
+        }
+        let dropped = Dropped {
+            dot: Dot::new(ReplicaId(1), 5),
+            time: Timestamp(1),
+            discarded: 0,
+            stays_declared: false,
+            request: None,
+        };
+        let drops = Arc::make_mut(&mut catalog.dropped.drops);
+        drops.note(&plain("carts").name, dropped, &VersionVector::new());
+        catalog
+    }
+
+    fn decide(found: &Catalog, declared: &[CollectionSpec]) -> Option<Vec<CollectionSpec>> {
+        let file = vec![plain("carts"), orders(), plain("pages")];
+        collections_to_declare(&after_drop_of_carts(declared), found, file)
+    }
+
+    #[test]
+    fn a_drop_overrides_the_file_only_for_the_dropped_name() {
+        let (empty, mut carts) = (Catalog::default(), plain("carts"));
+        assert_eq!(
+            decide(&empty, &[plain("pages")]),
+            Some(vec![orders(), plain("pages")])
+        );
+        assert_eq!(decide(&empty, &[orders(), plain("pages")]), None);
+        carts.policy = Policy::KeepSiblings;
+        assert_eq!(
+            decide(&empty, &[carts.clone(), plain("pages")]),
+            Some(vec![orders(), plain("pages"), carts])
+        );
+    }
+
+    #[test]
+    fn a_newer_declaration_replaces_the_file_despite_a_drop() {
+        let added = [plain("notes"), plain("pages")];
+        assert_eq!(decide(&Catalog::default(), &added), None);
+        let at_start = after_drop_of_carts(&[plain("carts"), plain("pages")]);
+        assert_eq!(decide(&at_start, &[plain("pages")]), None);
     }
 }

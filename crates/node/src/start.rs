@@ -359,6 +359,7 @@ impl Node {
             majority: atoll_node_region::majority::Requests::default(),
             ephemeral: Ephemeral::default(),
             joining: Mutex::default(),
+            declaring: tokio::sync::Mutex::default(),
             closing: CancellationToken::new(),
             config,
         });
