@@ -235,6 +235,13 @@ impl Group {
         is_recent || (self.disk_stalled().is_some() && self.followed().is_some())
     }
 
+    /// The term in which this node believes that it leads. Only [`Group::current`] confirms that.
+    pub fn leading_term(&self) -> Option<u64> {
+        let metrics = self.raft.metrics();
+        let metrics = metrics.borrow_watched();
+        (metrics.state == ServerState::Leader).then_some(metrics.current_term)
+    }
+
     /// Whether the region has no other node with a vote, and this one leads.
     pub fn leads_alone(&self) -> bool {
         alone(&self.raft, self.me) && self.leads()

@@ -11,6 +11,8 @@
 //! Before its first write a node that comes to lead waits a moment for one peer, so that it knows before it is too
 //! late; a region whose peers are all gone goes on after that moment.
 
+mod suspicion;
+
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -23,6 +25,7 @@ use atoll_core::{Dot, ReplicaId, Timestamp, VersionVector};
 use atoll_replication::stamp::{self, Past, Stamp};
 use atoll_store::Command;
 
+use self::suspicion::{Evidence, Suspicion};
 use crate::node::LocalRegion;
 use atoll_node_host::chores;
 use atoll_node_raft::Proposal;
@@ -44,6 +47,7 @@ pub struct RollbackCheck {
     found: Mutex<Option<(ReplicaId, RolledBack)>>,
     /// Whether the region lacked entries of others that it had confirmed, when this node last looked.
     is_behind: AtomicBool,
+    suspicion: Suspicion,
 }
 
 impl RollbackCheck {
@@ -80,10 +84,18 @@ impl LocalRegion {
         found.or_else(|| self.published.rolled_back())
     }
 
+    fn suspected_rollback(&self) -> Option<Evidence> {
+        let suspicion = &self.rollback.suspicion;
+        suspicion.pending(self.replica(), || self.group.leading_term())
+    }
+
     /// Whether this region may originate entries, after all that is known of its past.
     pub(crate) fn check_rollback(&self) -> Result<(), WriteError> {
         if let Some(found) = self.rolled_back() {
             return Err(Rejection::RolledBack(found).into());
+        }
+        if self.suspected_rollback().is_some() {
+            return Err(WriteError::NoLeader);
         }
         if self.rollback.is_behind.load(Ordering::Relaxed) {
             let missing = self.forgotten();
@@ -104,6 +116,7 @@ impl LocalRegion {
             && self.missing_of_its_own().is_none()
             && self.forgotten() == 0
             && self.rolled_back().is_none()
+            && self.suspected_rollback().is_none()
     }
 
     /// Before the first write: waits a moment for a peer, if there ever were any, and for what it holds.
@@ -132,7 +145,9 @@ impl LocalRegion {
 
     /// Whether what others have of this region's dots may be other entries. Nothing becomes stable then: it would not return.
     pub(crate) fn may_have_forked(&self) -> bool {
-        self.rolled_back().is_some() || self.missing_of_its_own().is_some()
+        self.rolled_back().is_some()
+            || self.suspected_rollback().is_some()
+            || self.missing_of_its_own().is_some()
     }
 
     /// The stamps of all members, for a region that has `theirs`.
@@ -153,6 +168,7 @@ impl LocalRegion {
 
     /// Refuses a link whose ends mean different entries by the dots of either, and notes it if this region is the one.
     pub(crate) fn check_stamps(&self, peer: ReplicaId, stamps: &[Stamp]) -> Result<(), String> {
+        let term = self.group.leading_term();
         // A leader that is new has not applied all of its log yet.
         let (me, has_all) = (
             self.replica(),
@@ -165,7 +181,15 @@ impl LocalRegion {
                 Some(me)
             }
             Past::Longer(found) if has_all => {
-                self.note_rolled_back(me, found);
+                if self.group.leads_alone() {
+                    self.note_rolled_back(me, found);
+                } else if let Some(term) = term {
+                    self.rollback.suspicion.record(Evidence {
+                        term,
+                        replica: me,
+                        found,
+                    });
+                }
                 None
             }
             Past::Longer(_) | Past::Shared => None,
@@ -227,15 +251,19 @@ impl LocalRegion {
     /// the peer sends it back a moment later.
     pub(crate) fn compare_with_the_past(&self) {
         if self.group.leads_alone() {
-            self.note_what_is_missing();
+            self.note_what_is_missing(self.missing_of_its_own());
         }
     }
 
-    /// Where all that was acknowledged is applied.
-    fn note_what_is_missing(&self) {
+    /// Where all that was acknowledged is applied. `own` must have been read before that was confirmed: entries that peers
+    /// report later may be those of a newer leader.
+    fn note_what_is_missing(&self, own: Option<(ReplicaId, RolledBack)>) {
         let region = &self.identity.region;
-        if let Some((of, found)) = self.missing_of_its_own() {
-            self.note_rolled_back(of, found);
+        if let Some((of, RolledBack { held, .. })) = own {
+            let has = self.published.vector().get(of);
+            if held > has && of == self.replica() {
+                self.note_rolled_back(of, RolledBack { has, held });
+            }
         }
         let missing = self.forgotten();
         let was_behind = self.rollback.is_behind.swap(missing > 0, Ordering::Relaxed);
@@ -246,12 +274,19 @@ impl LocalRegion {
 
     /// Notes what this region has lost, and has the log remember it when it is its own.
     async fn look_back(&self) {
-        let lacks = self.missing_of_its_own().is_some() || self.forgotten() > 0;
+        if let Some(evidence) = self.suspected_rollback()
+            && self.group.current().await.is_ok()
+            && self.group.leading_term() == Some(evidence.term)
+        {
+            self.note_rolled_back(evidence.replica, evidence.found);
+        }
+        let own = self.missing_of_its_own();
+        let lacks = own.is_some() || self.forgotten() > 0;
         if !lacks {
             self.rollback.is_behind.store(false, Ordering::Relaxed);
         } else if self.group.current().await.is_ok() {
             // Only now: a leader that is new had not applied all of its log yet.
-            self.note_what_is_missing();
+            self.note_what_is_missing(own);
         }
         if let Some(found) = self.rolled_back()
             && self.published.rolled_back().is_none()
