@@ -28,10 +28,10 @@ impl Data {
 
     /// Returns a retryable error unless this node can tell that something does not exist.
     pub fn check_complete(&self) -> Result<(), DataError> {
+        // Read first, because the entry that announces the region can also start its join.
+        let has_state = status::has_its_state(self.node());
         self.check_whole()?;
-        status::has_its_state(self.node())
-            .then_some(())
-            .ok_or(DataError::Lagging)
+        has_state.then_some(()).ok_or(DataError::Lagging)
     }
 
     /// Returns a retryable error if this node may have yet to learn the collection, whose type decides which requests are valid.
@@ -60,9 +60,16 @@ impl Data {
         self.check_access_replayed()
     }
 
-    /// Whether this node may ignore credentials only because it has yet to replay the entry that requires them.
+    /// Whether this node may ignore credentials only because it has yet to replay or receive the entry that requires them.
     pub fn may_ignore_credentials(&self) -> bool {
-        self.is_replaying() && !self.access().is_closed()
+        (!status::has_its_state(self.node()) || self.region_lacks_data())
+            && !self.access().is_closed()
+    }
+
+    /// Whether the region has yet to learn the store's feature level.
+    pub fn may_lack_level(&self) -> bool {
+        let node = self.node();
+        node.catalog().regions.state(node.replica()).is_none() || self.region_lacks_data()
     }
 
     /// Replaces an error that incomplete state may have caused. A caller without credentials is still asked to authenticate.
@@ -78,7 +85,7 @@ impl Data {
     ) -> DataError {
         let depends_on_state = match error.reason() {
             Reason::UnknownCollection | Reason::NotFound => true,
-            Reason::RegionTooOld => self.region_lacks_data(),
+            Reason::RegionTooOld => self.may_lack_level(),
             Reason::Unauthorized | Reason::Forbidden => {
                 !matches!(self.actor().proof(), Proof::Anonymous | Proof::Nobody)
             }

@@ -109,6 +109,19 @@ impl Visit {
         self.matter
     }
 
+    /// Whether this node may treat the caller as anonymous only because it lacks the store's users.
+    pub(super) fn may_ignore_credentials(&self, http: &Http, request: &Request) -> bool {
+        let arrival = self.arrival.as_ref();
+        let is_certified = arrival.is_some_and(|arrival| arrival.certified.is_some());
+        let has_credentials = match self.matter {
+            Some(Matter::Data | Matter::State | Matter::Administration) => {
+                is_certified || self.shown(http, request).is_some()
+            }
+            Some(Matter::Probe | Matter::Link | Matter::Region) | None => false,
+        };
+        has_credentials && self.data.may_ignore_credentials()
+    }
+
     /// Lets the caller in, unless that takes a hash, or a word of the leader's.
     pub(super) fn admit(
         &mut self,

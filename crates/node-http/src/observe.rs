@@ -99,14 +99,14 @@ where
         let page = Page::of(&protocol, &request);
         let preflight = page.as_ref().and_then(|page| page.preflight(&request));
         let known = preflight.or_else(|| refused.map(IntoResponse::into_response));
-        let ignored_credentials =
-            visit.matter() == Some(Matter::Data) && http.data().may_ignore_credentials();
+        let ignored_credentials = visit.may_ignore_credentials(http, &request);
         let admitted = match known {
             Some(known) => Err(known),
             None => visit
                 .admit(http, &mut request)
                 .map_err(IntoResponse::into_response),
         };
+        let ignored_credentials = ignored_credentials && admitted.is_ok();
         // Checked before and after the handler, because a join can start or end in between.
         let is_data = admitted.is_ok() && visit.matter() == Some(Matter::Data);
         let lacked_data = is_data && http.data().region_is_incomplete();
@@ -127,13 +127,24 @@ where
                 Either::Left(answer) => answer.await?,
                 Either::Right(waiting) => Box::pin(signed_in(http, &mut visit, *waiting)).await?,
             };
-            if is_data
-                && is_negative(&response)
-                && (lacked_data || http.data().region_is_incomplete())
-            {
+            let is_premature = || {
+                lacked_data
+                    || (needs_higher_level(&response) && http.data().may_lack_level())
+                    || http.data().region_is_incomplete()
+            };
+            let is_denied = matches!(
+                response.status(),
+                StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN
+            );
+            if is_data && is_negative(&response) && is_premature() {
                 response = Refused::from(DataError::Recovering).into_response();
-            } else if ignored_credentials && response.status() == StatusCode::UNAUTHORIZED {
-                response = Refused::from(DataError::Lagging).into_response();
+            } else if ignored_credentials && is_denied {
+                let error = http
+                    .data()
+                    .check_complete()
+                    .err()
+                    .unwrap_or(DataError::Lagging);
+                response = Refused::from(error).into_response();
             }
             let share = sending::share(http, &response).unwrap_or_else(|refused| {
                 response = refused.into_response();
@@ -212,11 +223,15 @@ async fn among_nodes(
 
 /// Whether the response says that a collection, key, permission or feature level is missing.
 fn is_negative(response: &Response) -> bool {
-    let refused = response.extensions().get::<Refused>();
     matches!(
         response.status(),
         StatusCode::NOT_FOUND | StatusCode::FORBIDDEN
-    ) || refused.is_some_and(|refused| refused.0.reason() == Some(Reason::RegionTooOld))
+    ) || needs_higher_level(response)
+}
+
+fn needs_higher_level(response: &Response) -> bool {
+    let refused = response.extensions().get::<Refused>();
+    refused.is_some_and(|refused| refused.0.reason() == Some(Reason::RegionTooOld))
 }
 
 fn too_many() -> Refused {

@@ -111,7 +111,7 @@ impl Conversation {
         if let Some(key) = key {
             let data = conversation.credentials.sign_in("").await?;
             let joined = conversation.join(None, key, data).await;
-            joined.map_err(|close| conversation.credentials.count_failure("anonymous", close))?;
+            joined.map_err(|close| conversation.credentials.open_failure(close))?;
         }
         Ok(conversation)
     }
@@ -241,7 +241,7 @@ impl Conversation {
         };
         let data = self.credentials.sign_in(token).await?;
         let joined = self.join(Some(name.into()), key, data).await;
-        let id = joined.map_err(|close| self.credentials.count_failure("anonymous", close))?;
+        let id = joined.map_err(|close| self.credentials.open_failure(close))?;
         self.answer(id, message, heard).await
     }
 

@@ -7,7 +7,7 @@ use http::header::SEC_WEBSOCKET_PROTOCOL;
 use http::request::Parts;
 
 use atoll_node_access::{Shown, is_jwt};
-use atoll_node_data::Data;
+use atoll_node_data::{Data, DataError};
 use atoll_node_http::{Http, Refused, cookie, path};
 
 use super::close::{Close, Code};
@@ -20,6 +20,8 @@ pub(super) struct Credentials {
     refused: Option<Refused>,
     token: Option<String>,
     from: Option<IpAddr>,
+    /// Whether the node may have lacked the store's users during the handshake.
+    may_be_ignored: bool,
 }
 
 impl Credentials {
@@ -48,6 +50,7 @@ impl Credentials {
                 .chain(protocols)
                 .find(is_token)
                 .map(|(_, value)| value),
+            may_be_ignored: http.data().may_ignore_credentials(),
             refused: request.extensions.remove(),
             from: cookie::arrival(request).from,
             data: http.for_caller(request).data().clone(),
@@ -70,8 +73,16 @@ impl Credentials {
         }
     }
 
+    /// Why a text cannot be opened. A client whose credentials may have been ignored is told to reconnect.
+    pub(super) fn open_failure(&self, close: Close) -> Close {
+        if self.may_be_ignored && matches!(close.code, Code::Unauthorized | Code::Forbidden) {
+            return DataError::Lagging.into();
+        }
+        self.count_failure("anonymous", close)
+    }
+
     /// Counts `close` if it is an authentication failure. The HTTP layer sees only the successful handshake.
-    pub(super) fn count_failure(&self, by: &'static str, close: Close) -> Close {
+    fn count_failure(&self, by: &'static str, close: Close) -> Close {
         if close.code == Code::Unauthorized {
             self.data.metrics().access(by, "unauthorized");
         }

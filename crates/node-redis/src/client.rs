@@ -48,7 +48,9 @@ impl Client {
 
     fn arrived(redis: Arc<Redis>, id: usize, arrival: Arrival, lacks_certificate: bool) -> Client {
         let certified = arrival.certified.as_ref().filter(|_| {
-            redis.data.check_access_replayed().is_err() || redis.data.access().is_used()
+            redis.data.check_access_replayed().is_err()
+                || redis.data.may_ignore_credentials()
+                || redis.data.access().is_used()
         });
         Client {
             data: certified.map_or_else(

@@ -255,6 +255,21 @@ mod features {
         assert_eq!(played.violation, None);
     }
 
+    #[test]
+    fn regions_declare_their_collections_after_recovering_a_store_with_a_drop() {
+        assert_eq!(play(974, &["--scenario", "features"]).violation, None);
+    }
+
+    #[test]
+    fn a_deposed_leader_does_not_report_a_rollback() {
+        assert_eq!(play(709, &["--scenario", "features"]).violation, None);
+    }
+
+    #[test]
+    fn an_empty_region_does_not_report_its_feature_level_as_final() {
+        assert_eq!(play(1183, &["--scenario", "features"]).violation, None);
+    }
+
     /// These seeds restore from the archive, which uses real files and threads.
     #[test]
     fn a_seed_gives_the_same_trace_twice() {

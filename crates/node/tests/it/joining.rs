@@ -1,9 +1,11 @@
 //! What a region does before it knows the rest of its store.
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
+use std::path::Path;
+
 use atoll_api::http::{Problem, Reason};
 use atoll_core::MemberState;
-use atoll_node::{Node, NodeConfig};
+use atoll_node::{Node, NodeConfig, Running};
 use atoll_testkit::Port;
 use axum::http::StatusCode;
 use axum::{Json, Router, routing};
@@ -30,6 +32,22 @@ async fn starting_peer() -> String {
     format!(
         "peers: [{{region: us, endpoint: \"http://{address}\"}}]\nlinks: [{{from: us, carries: OwnEntries}}]\n"
     )
+}
+
+/// Starts `eu` (0), which creates the store, or `us` (1), which joins it.
+async fn start_region(data: &Path, ports: &[Port; 2], own: usize) -> Running {
+    let names = ["eu", "us"];
+    let config = json!({
+        "store": {"name": "shop", "id": "00000000000000aa"},
+        "region": names[own],
+        "join": own == 1,
+        "listen": ports[own].address,
+        "data": data.join(names[own]),
+        "peers": [{"region": names[1 - own], "endpoint": format!("http://{}", ports[1 - own].address)}],
+        "topology": {"type": "AllToAll", "regions": names},
+    });
+    let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
+    Box::pin(Node::start(config)).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -93,21 +111,8 @@ async fn a_joining_region_requires_credentials_but_calls_no_user_unknown() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_joined_region_without_collections_denies_none_until_another_region_responds() {
-    let (data, names) = (tempfile::tempdir().unwrap(), ["eu", "us"]);
-    let ports = names.map(|_| Port::take());
-    let start = async |own: usize| {
-        let config = json!({
-            "store": {"name": "shop", "id": "00000000000000aa"},
-            "region": names[own],
-            "join": own == 1,
-            "listen": ports[own].address,
-            "data": data.path().join(names[own]),
-            "peers": [{"region": names[1 - own], "endpoint": format!("http://{}", ports[1 - own].address)}],
-            "topology": {"type": "AllToAll", "regions": names},
-        });
-        let config = NodeConfig::from_yaml("node.yaml", &config.to_string()).unwrap();
-        Box::pin(Node::start(config)).await.unwrap()
-    };
+    let (data, ports) = (tempfile::tempdir().unwrap(), [Port::take(), Port::take()]);
+    let start = async |own: usize| Box::pin(start_region(data.path(), &ports, own)).await;
     let url = format!("http://{}/v1/collections/pages/keys/a", ports[1].address);
     let read = async || reqwest::get(&url).await.unwrap().status();
     let (eu, us) = (start(0).await, start(1).await);
@@ -122,6 +127,56 @@ async fn a_joined_region_without_collections_denies_none_until_another_region_re
     assert_eq!(read().await, 503);
     let eu = start(0).await;
     until("eu confirms the absence", async || read().await == 404).await;
+    us.stop().await;
+    eu.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_request_is_retryable_if_the_users_arrive_after_its_token_was_ignored() {
+    let (data, ports) = (tempfile::tempdir().unwrap(), [Port::take(), Port::take()]);
+    let us = Box::pin(start_region(data.path(), &ports, 1)).await;
+    let body = r#"{"operations":[{"collection":"pages","key":"a","put":1}]}"#;
+    let head = format!(
+        "POST /v1/batch HTTP/1.1\r\nhost: 127.0.0.1\r\nauthorization: Bearer atoll_ann_secret\r\n\
+         content-type: application/json\r\nexpect: 100-continue\r\ncontent-length: {}\r\n\r\n",
+        body.len()
+    );
+    let (reader, mut writer) = TcpStream::connect(us.address()).await.unwrap().into_split();
+    let mut lines = BufReader::new(reader).lines();
+    writer.write_all(head.as_bytes()).await.unwrap();
+    // The node asks for the body after it has admitted the caller.
+    for expected in ["HTTP/1.1 100 Continue", ""] {
+        assert_eq!(lines.next_line().await.unwrap().unwrap(), expected);
+    }
+
+    let eu = Box::pin(start_region(data.path(), &ports, 0)).await;
+    let client = reqwest::Client::new();
+    let url = |path: &str| format!("http://{}/v1/access{path}", eu.address());
+    for request in [
+        client
+            .put(url("/users/ann"))
+            .json(&json!({"administration": "Grant"})),
+        client
+            .post(url("/users/ann/tokens"))
+            .json(&json!({"expiresIn": "1h"})),
+        client.put(url("")).json(&json!({"closed": true})),
+    ] {
+        let send = async || request.try_clone().unwrap().send().await.unwrap();
+        until("eu accepts the change", async || {
+            send().await.status() == 200
+        })
+        .await;
+    }
+    let status = format!("http://{}/v1/status", us.address());
+    until("us requires authentication", async || {
+        reqwest::get(&status).await.unwrap().status() == 401
+    })
+    .await;
+
+    writer.write_all(body.as_bytes()).await.unwrap();
+    let response = lines.next_line().await.unwrap().unwrap();
+    assert_eq!(response, "HTTP/1.1 503 Service Unavailable");
+    drop((lines, writer));
     us.stop().await;
     eu.stop().await;
 }
