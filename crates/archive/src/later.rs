@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use atoll_api::manifest::Moment;
-use atoll_core::{CollectionName, Key, wire};
+use atoll_core::{CollectionName, Key, rights, wire};
 
 use crate::archive::{Archive, vector};
 use crate::cut::{Rest, unreadable};
@@ -61,7 +61,13 @@ impl Archive {
                 let entry = wire::decode_entry(&entry.frame).map_err(|e| unreadable(number, &e))?;
                 let is_of_client = entry.changes_data();
                 for operation in entry.operations {
-                    if is_of_client && collections.contains(&operation.collection) {
+                    let first = operation.writes.first();
+                    let is_escrow_transfer =
+                        first.is_some_and(|write| rights::is_gift(write.path()));
+                    if is_of_client
+                        && !is_escrow_transfer
+                        && collections.contains(&operation.collection)
+                    {
                         let keys = written.keys.entry(operation.collection).or_default();
                         keys.insert(operation.key);
                     }

@@ -160,6 +160,17 @@ impl Text {
         !self.deletes.is_empty() && typed(&self.deletes).covers_all(&typed(&self.parts))
     }
 
+    /// Whether the text is present, and all its updates and deletes are in `vector` and no later than `time_ms`.
+    /// A compaction is not an edit.
+    #[must_use]
+    pub fn is_unedited_since(&self, vector: &VersionVector, time_ms: u64) -> bool {
+        let mut all = self.parts.iter().chain(&self.deletes);
+        self.is_present()
+            && vector.covers_all(&typed(&self.parts))
+            && self.deletes.iter().all(|delete| vector.covers(delete.dot))
+            && all.all(|part| part.time.millis() <= time_ms)
+    }
+
     /// Of its parts, without the history.
     #[must_use]
     pub fn bytes(&self) -> u64 {
@@ -187,4 +198,31 @@ fn typed<'a>(parts: impl IntoIterator<Item = &'a Part>) -> VersionVector {
     let mut all = VersionVector::new();
     parts.into_iter().for_each(|part| all.merge(&part.typed));
     all
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_compaction_counts_as_the_updates_that_it_contains() {
+        let origin = ReplicaId(1);
+        let up_to = |seq: u64| VersionVector::from_iter([(origin, seq)]);
+        let bundle = Part {
+            kind: Kind::Bundle,
+            time: Timestamp::from_millis(50),
+            update: Bytes::new(),
+            path: Kind::Bundle.path_of(origin),
+            dot: Dot::new(origin, 9),
+            typed: up_to(5),
+            versions: Vec::new(),
+        };
+        let text = Text {
+            parts: vec![bundle],
+            deletes: Vec::new(),
+        };
+        assert!(text.is_unedited_since(&up_to(5), 50));
+        assert!(!text.is_unedited_since(&up_to(4), 50));
+        assert!(!text.is_unedited_since(&up_to(5), 49));
+    }
 }

@@ -347,7 +347,8 @@ impl Restore {
         let mut writes = Vec::new();
         for (key, (mut old, mut live)) in keys {
             let seen = view::fingerprint(&live);
-            let is_newer = self.newer.is_in(&live) || past.later.contains(collection, &key);
+            let is_newer = (self.newer.is_in(&live) || past.later.contains(collection, &key))
+                && !self.newer.is_unedited_text(now.spec.data_type, &live);
             if now.spec.data_type == DataType::Text {
                 Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;
                 continue;

@@ -6,9 +6,10 @@ use serde_json::value::RawValue;
 
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent, PARTS_MAX, Parsed, Precondition};
+use atoll_core::text::Text;
 use atoll_core::types::{self, FieldKind};
 use atoll_core::view::{self, Answer, Lens};
-use atoll_core::{Content, DataType, Dot, Key, Timestamp, Value, VersionVector};
+use atoll_core::{Content, DataType, Dot, Key, Timestamp, Value, VersionVector, rights};
 use atoll_store::query::Slots;
 
 /// A key as a reader gets it.
@@ -71,9 +72,15 @@ impl Newer {
         !self.than.covers(dot) || Timestamp(time).millis() > self.after_ms
     }
 
-    /// Sums have no time, and removed elements leave nothing.
+    /// Whether the key is a text whose only newer writes, if any, are compactions.
+    pub(super) fn is_unedited_text(&self, data_type: DataType, slots: &Slots) -> bool {
+        data_type == DataType::Text && Text::of(slots).is_unedited_since(&self.than, self.after_ms)
+    }
+
+    /// Sums have no time, and removed elements leave nothing. Escrow transfers change no value, and do not count.
     pub(super) fn is_in(&self, slots: &Slots) -> bool {
-        slots.iter().any(|(_, slot)| {
+        let mut values = slots.iter().filter(|(path, _)| !rights::is_gift(path));
+        values.any(|(_, slot)| {
             slot.siblings.iter().any(|version| {
                 !self.than.covers(version.dot) || version.written().millis() > self.after_ms
             }) || slot
@@ -192,4 +199,34 @@ fn writes(data_type: DataType, then: &Shown) -> serde_json::Result<Vec<Action>> 
             vec![Action::Put(then.value.clone())]
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::counter::Position;
+    use atoll_core::{Path, ReplicaId, Slot};
+
+    use super::*;
+
+    #[test]
+    fn a_sale_is_a_newer_write_but_an_escrow_transfer_is_not() {
+        let origin = ReplicaId(1);
+        let newer = Newer {
+            than: VersionVector::from_iter([(origin, 1)]),
+            after_ms: u64::MAX,
+        };
+        let added_by = |seq| {
+            let mut slot = Slot::default();
+            slot.counter.add(origin, Position { seq, index: 1 }, 6);
+            slot
+        };
+        let transfer = rights::pooled(&"eu".parse().unwrap(), 6).remove(0);
+        for (last_change, is_newer) in [(1, false), (2, true)] {
+            let slots = vec![
+                (Path::root(), added_by(last_change)),
+                (transfer.path().clone(), added_by(3)),
+            ];
+            assert_eq!(newer.is_in(&slots), is_newer);
+        }
+    }
 }
