@@ -151,6 +151,21 @@ impl Writer {
         time: Moment,
         round: &Round,
     ) -> Result<BackedUp, ArchiveError> {
+        self.try_back_up(name, time, round, true).await
+    }
+
+    /// Like [`Writer::back_up`]. Unless `may_be_partial` is set, a partial backup is returned but not recorded, so its
+    /// name stays available.
+    ///
+    /// # Errors
+    /// [`ArchiveError`].
+    pub async fn try_back_up(
+        &mut self,
+        name: &BackupName,
+        time: Moment,
+        round: &Round,
+        may_be_partial: bool,
+    ) -> Result<BackedUp, ArchiveError> {
         let name = layout::point_name(name);
         self.audit(round.now).await?;
         self.catch_up(round).await?;
@@ -167,10 +182,12 @@ impl Writer {
                     last_segment: self.number,
                     lacks: round.lacks(time),
                 };
-                let content = point.encode_to_vec().into();
-                self.archive
-                    .write(&name, Level::FIRST, content, mode)
-                    .await?;
+                if may_be_partial || self.latest.lacks(&point).is_empty() {
+                    let content = point.encode_to_vec().into();
+                    self.archive
+                        .write(&name, Level::FIRST, content, mode)
+                        .await?;
+                }
                 point
             }
         };

@@ -246,3 +246,26 @@ async fn a_former_store_writes_nothing_behind_the_one_that_was_restored_from_it(
     assert!(refused.unwrap_err().to_string().contains("does not know"));
     assert_eq!(former.restored(&Wanted::All).await, Ok(digest));
 }
+
+#[tokio::test]
+async fn a_backup_in_the_gap_of_a_removal_leaves_its_name_for_a_complete_one() {
+    let mut shop = Shop::new(None);
+    let mut writer = shop.writer().await;
+    writer.catch_up(&shop.round()).await.unwrap();
+    let (us, name) = (ReplicaId(9), "after-removal".parse().unwrap());
+    for lacks in [&["us"][..], &[]] {
+        shop.put("a");
+        let mut round = shop.round();
+        round.members.admit(us, "us".parse().unwrap(), Timestamp(1));
+        round
+            .members
+            .removed(us, atoll_core::Dot::new(ReplicaId(1), 1));
+        let made = writer.try_back_up(&name, shop.now(), &round, false);
+        assert_eq!(made.await.unwrap().lacks, lacks);
+        let recorded = writer.last_backup().await.unwrap();
+        assert_eq!(recorded.is_some(), lacks.is_empty());
+    }
+    let wanted = Wanted::Backup(name);
+    let replay = writer.archive.replay(&wanted).await.unwrap();
+    assert!(replay.lacks().is_empty());
+}

@@ -16,6 +16,10 @@ use crate::node::LocalRegion;
 const BEGUN_WITHIN: Duration = Duration::from_secs(5);
 /// For a backup that must not be partial.
 const ALL_HEARD_WITHIN: Duration = Duration::from_secs(20);
+/// The gap that a region's removal leaves in the archive lasts until the writer notices the removal, which may be
+/// during the backup. A backup that must be complete is then repeated with a later time.
+const ATTEMPTS_MAX: usize = 20;
+const ATTEMPT_PAUSE: Duration = Duration::from_secs(1);
 
 /// Makes a named backup: in the store's archive, or in another one.
 pub fn create(
@@ -73,40 +77,75 @@ impl LocalRegion {
             tokio::time::sleep(BEGUN_WITHIN / 10).await;
         }
         self.check_has_all()?;
-        let (began, patience) = match may_be_partial {
-            true => (self.archive_time(), HEARD_WITHIN),
-            false => (self.archive_time(), ALL_HEARD_WITHIN),
+        let mut named = Named {
+            name,
+            time: self.archive_time(),
+            may_be_partial,
         };
-        let unheard = self.hear_all(began, patience).await;
-        if !may_be_partial && !unheard.is_empty() {
-            let detail = format!(
-                "no backup was made: the latest writes from {} have not reached region {}. Try again when those regions \
-                 are reachable, or accept an incomplete backup with `atoll backup create --partial`",
-                unheard.join(", "),
-                self.identity.region
-            );
-            return Err(Failure::new(Reason::WrongState, detail));
+        let mut made = Box::pin(attempt(self, url, &named, &traffic)).await?;
+        for _ in 1..ATTEMPTS_MAX {
+            // A different time is that of an existing backup with this name.
+            if named.accepts(&made) || made.time != named.time {
+                break;
+            }
+            tokio::time::sleep(ATTEMPT_PAUSE).await;
+            named.time = self.archive_time();
+            made = Box::pin(attempt(self, url, &named, &traffic)).await?;
         }
-        let named = Named { name, time: began };
-        let made = if self.backup_settings().is_some_and(|own| own.to == *url) {
-            self.archive_own(url, traffic, Some(&named)).await?
-        } else {
-            let mut writer = self.resume(url).await?;
-            writer.archive.count_in(traffic);
-            self.archive_with(&mut writer, Some(&named)).await?
-        };
-        let BackedUp { time, lacks } = made;
-        if since.is_some_and(|since| time < since.min(began)) {
-            let name = named.name;
+        let (name, time, regions) = (&named.name, made.time, made.lacks.join(", "));
+        if since.is_some_and(|since| time < since.min(named.time)) {
             let detail =
                 format!("{url} already has a backup {name}, as of {time}; choose another name");
             return Err(Failure::new(Reason::InvalidValue, detail));
         }
-        Ok(match lacks.join(", ") {
-            regions if regions.is_empty() => format!("{url} contains the store as of {time}"),
-            regions => format!(
+        if regions.is_empty() {
+            Ok(format!("{url} contains the store as of {time}"))
+        } else if may_be_partial {
+            Ok(format!(
                 "partial: {url} contains the store as of {time}, but may be missing writes from {regions}"
-            ),
-        })
+            ))
+        } else if time == named.time {
+            let detail = format!(
+                "no backup was made: {url} may still be missing writes from {regions}. Try again later, or accept an \
+                 incomplete backup with `atoll backup create --partial`"
+            );
+            Err(Failure::new(Reason::WrongState, detail))
+        } else {
+            let detail = format!(
+                "{url} already has a backup {name}, which may be missing writes from {regions}; choose another name"
+            );
+            Err(Failure::new(Reason::InvalidValue, detail))
+        }
     }
+}
+
+/// Waits for the other regions' writes up to the backup's time, and archives them.
+async fn attempt(
+    node: &LocalRegion,
+    url: &ArchiveUrl,
+    named: &Named,
+    traffic: &Arc<Traffic>,
+) -> Result<BackedUp, Failure> {
+    let patience = match named.may_be_partial {
+        true => HEARD_WITHIN,
+        false => ALL_HEARD_WITHIN,
+    };
+    let unheard = node.hear_all(named.time, patience).await;
+    if !named.may_be_partial && !unheard.is_empty() {
+        let detail = format!(
+            "no backup was made: the latest writes from {} have not reached region {}. Try again when those regions \
+             are reachable, or accept an incomplete backup with `atoll backup create --partial`",
+            unheard.join(", "),
+            node.identity.region
+        );
+        return Err(Failure::new(Reason::WrongState, detail));
+    }
+    if node.backup_settings().is_some_and(|own| own.to == *url) {
+        return node
+            .archive_own(url, Arc::clone(traffic), Some(named))
+            .await;
+    }
+    let mut writer = node.resume(url).await?;
+    writer.archive.count_in(Arc::clone(traffic));
+    node.archive_with(&mut writer, Some(named)).await
 }

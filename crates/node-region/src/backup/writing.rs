@@ -31,6 +31,13 @@ const SCHEDULED: &str = "scheduled-";
 pub(super) struct Named {
     pub(super) name: BackupName,
     pub(super) time: Moment,
+    pub(super) may_be_partial: bool,
+}
+
+impl Named {
+    pub(super) fn accepts(&self, made: &BackedUp) -> bool {
+        self.may_be_partial || made.lacks.is_empty()
+    }
 }
 
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
@@ -123,7 +130,11 @@ impl LocalRegion {
         }
         let digits = String::from_iter(time.to_string().chars().filter(char::is_ascii_digit));
         let name = format!("{SCHEDULED}{}-{}", &digits[..8], &digits[8..14]).parse();
-        let named = name.ok().map(|name| Named { name, time });
+        let named = name.ok().map(|name| Named {
+            name,
+            time,
+            may_be_partial: true,
+        });
         self.hear_all(time, HEARD_WITHIN).await;
         self.archive_own(url, Arc::default(), named.as_ref())
             .await
@@ -167,7 +178,7 @@ impl LocalRegion {
             written.progress = writer.progress();
             written.warning = writer.warning(self.archive_time());
             written.archived.clone_from(writer.archived());
-            if let Some(named) = named.filter(|named| named.time == made.time) {
+            if let Some(named) = named.filter(|named| named.time == made.time && named.accepts(&made)) {
                 written.last = Some((named.name.clone(), made.time));
             }
             *held = Some(writer);
@@ -191,8 +202,15 @@ impl LocalRegion {
             );
             return Err(Failure::new(Reason::WrongState, detail));
         }
-        if let Some(Named { name, time }) = named {
-            return Ok(writer.back_up(name, *time, &round).await?);
+        if let Some(Named {
+            name,
+            time,
+            may_be_partial,
+        }) = named
+        {
+            return Ok(writer
+                .try_back_up(name, *time, &round, *may_be_partial)
+                .await?);
         }
         writer.catch_up(&round).await?;
         Ok(BackedUp {
