@@ -8,7 +8,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use atoll_api::http::Restored;
 use atoll_core::idempotency::{Derived, IdempotencyKey, request_hash};
 use atoll_core::intent::{Action, Intent, PARTS_MAX, Refusal, Rejection};
-use atoll_core::{CollectionName, DataType, Key, Level};
+use atoll_core::{CollectionName, Key, Level};
 
 use super::reverting::Change;
 use crate::{Data, DataError, Write};
@@ -235,16 +235,8 @@ fn idempotency_keys(data: &Data, write: &KeyWrite) -> Vec<String> {
         let hash = request_hash([place.as_bytes()].into_iter().chain(write.texts()));
         return vec![format!("restore-{hash:x}")];
     }
-    // Restores of a Counter to different times must not add up either. Those of a Map may write different fields.
-    let is_map = catalog
-        .collections
-        .get(&write.collection)
-        .is_some_and(|spec| spec.data_type == DataType::Map);
-    let hash = request_hash(
-        [place.as_bytes()]
-            .into_iter()
-            .chain(write.texts().filter(|_| is_map)),
-    );
+    // Restores to different points in time must not add up either, so the key does not depend on the values.
+    let hash = request_hash([place.as_bytes()]);
     (0..GENERATIONS_MAX)
         .map(|generation| format!("restore-{hash:x}-{generation}"))
         .collect()

@@ -371,3 +371,46 @@ async fn a_backup_right_after_a_forced_removal_can_be_restored() {
         .await;
     assert_eq!(store.ok("eu GET pages/keys/a").await, 1);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn partitioned_restores_of_different_backups_do_not_add_up() {
+    let bucket = Bucket::start("file").unwrap();
+    let collections = [("c", "type: Counter"), ("m", "type: Map")];
+    let store = Store::start(&archived(&bucket, "", &collections)).await;
+    store
+        .play(
+            r#"
+        eu POST c/keys/same/ops {"increment":7}
+        eu POST c/keys/k/ops {"increment":10}
+        eu POST m/keys/k/ops {"increment":{"a":10,"b":3},"put":{"name":"Ann"}}
+        atoll backup create early
+        eu POST c/keys/k/ops {"increment":5}
+        eu POST m/keys/k/ops {"increment":{"a":5,"c":1},"add":{"tags":["x"]}}
+        atoll backup create late
+        settle
+        cut ap"#,
+        )
+        .await;
+    for (region, backup) in [("eu", "early"), ("ap", "late")] {
+        let script = format!(
+            r#"
+        {region} POST c/keys/same/ops {{"increment":100}}
+        {region} POST c/keys/k/ops {{"increment":100}}
+        {region} POST m/keys/k/ops {{"increment":{{"a":100}}}}
+        atoll restore --backup {backup} --collection c,m --mode AsOf --region {region}"#
+        );
+        store.play(&script).await;
+    }
+    store.play("heal").await;
+    assert_eq!(store.ok("us GET c/keys/same").await, 7);
+    assert_eq!(store.ok("us GET c/keys/k").await, 15);
+    assert_eq!(
+        store.ok("us GET m/keys/k").await,
+        json!({"a": 15, "b": 3, "c": 1, "name": "Ann", "tags": ["x"]})
+    );
+    store.atoll("restore --backup early --collection m --mode AsOf --region eu");
+    assert_eq!(
+        store.ok("eu GET m/keys/k").await,
+        json!({"a": 10, "b": 3, "name": "Ann"})
+    );
+}
