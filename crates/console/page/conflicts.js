@@ -4,7 +4,7 @@ import { ask } from "./api.js";
 import { element, fill } from "./element.js";
 import { at, card, choice, labelled, later, muted, name, pages, select } from "./parts.js";
 import { question } from "./question.js";
-import { collections } from "./session.js";
+import { collections, session } from "./session.js";
 
 const PAGE = 50;
 const TABS = { open: "Open", resolved: "Resolved", advice: "Advice" };
@@ -37,6 +37,8 @@ export function conflicts(main, query) {
     fill(list, pages(load, tab === "open" ? "No open conflicts." : "No resolved conflicts."));
   };
   fill(detail, muted(tab === "open" ? "Conflicts that a policy resolved are listed under “Resolved”, with the losing versions." : "A conflict is resolved by the collection’s policy or by a later write."));
-  fill(main, bar, element("div.split", {}, card("Oldest first", list), detail));
+  const repairs = session.overview?.findings.filter((one) => one.name === "DifferenceRepaired") ?? [];
+  const notes = repairs.map((one) => muted(`Note: ${one.summary}. Run “atoll differences” to see them.`));
+  fill(main, bar, ...notes, element("div.split", {}, card("Oldest first", list), detail));
   showList(true);
 }

@@ -124,6 +124,7 @@ impl Found {
             | Kind::ConsensusStalled
             | Kind::StockNegative
             | Kind::StockStranded
+            | Kind::DifferenceRepaired
             | Kind::NoMajority
             | Kind::UsersDiffer => false,
         }

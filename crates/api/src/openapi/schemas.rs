@@ -379,6 +379,7 @@ fn status() -> Shape {
                 )),
             ),
             ("slowSyncSeconds", number()),
+            ("removedByRepair", integer()),
             (
                 "escrow",
                 object(

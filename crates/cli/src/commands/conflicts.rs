@@ -1,6 +1,10 @@
 //! `atoll conflicts`: the ledger, and its resolution by a person.
 
+use std::time::Duration;
+
+use atoll_api::diagnosis::Kind;
 use atoll_api::http::{Conflict, ConflictList, ConflictQuery, ConflictVersion, RawJson};
+use atoll_client::Client;
 use clap::{ArgGroup, Args, Subcommand};
 
 use crate::failure::Failure;
@@ -9,6 +13,9 @@ use crate::ledger::{self, Choice, branches};
 use crate::output;
 use crate::target::TargetArguments;
 use crate::wording;
+
+/// An overview waits for unreachable regions, which must not hold up the command.
+const OVERVIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Args, Debug)]
 pub(crate) struct ConflictsCommand {
@@ -103,7 +110,27 @@ impl List {
             query.since = list.next;
             list = client.conflicts(&query).await?;
         }
-        output::show(target.format(), &list, listed)
+        output::show(target.format(), &list, listed)?;
+        if target.format() == output::Format::Table {
+            Box::pin(note_repairs(&client)).await;
+        }
+        Ok(())
+    }
+}
+
+/// Points to the removed values that have no ledger row.
+async fn note_repairs(client: &Client) {
+    let client = client.without_waiting();
+    let Ok(Ok(overview)) = tokio::time::timeout(OVERVIEW_TIMEOUT, client.overview()).await else {
+        return;
+    };
+    for finding in overview.findings {
+        if finding.name == Kind::DifferenceRepaired.as_str() {
+            output::note(&format!(
+                "Note: {}. Run `atoll differences` to see them.",
+                finding.summary
+            ));
+        }
     }
 }
 

@@ -124,6 +124,18 @@ async fn a_changed_value_and_a_changed_sum_are_found_named_and_repaired() {
             .then_some(())
     })
     .await;
+    for command in ["doctor", "conflicts list"] {
+        until("another region reports the removed values", async || {
+            let output = atoll(store.directory())
+                .args(command.split(' '))
+                .args(["--server", &store.region("eu").url()])
+                .output()
+                .unwrap();
+            let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+            text.contains("repair in ap").then_some(())
+        })
+        .await;
+    }
     counting.more(50).await;
     counting.end().await;
     store.settle().await;
