@@ -20,7 +20,7 @@ pub(crate) fn until(timeout: Option<TimeSpan>, client: Client) -> Client {
 }
 
 /// Concurrent requests that wait for the same reason share one line.
-fn note(error: &ClientError, remaining: Duration) {
+pub(crate) fn note(error: &ClientError, remaining: Duration) {
     static RECENT: Mutex<Vec<(Option<Reason>, Instant)>> = Mutex::new(Vec::new());
     let mut recent = RECENT.lock().unwrap_or_else(PoisonError::into_inner);
     recent.retain(|(_, shown_at)| shown_at.elapsed() < REPEAT_NOTE_AFTER);

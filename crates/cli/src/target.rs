@@ -141,6 +141,11 @@ impl TargetArguments {
         self.found.is_none() && self.binding.is_none() && self.servers.is_empty()
     }
 
+    /// Whether [`Self::whole_store`] asks the servers for further regions.
+    pub(crate) fn discovers_regions(&self) -> bool {
+        !self.servers.is_empty()
+    }
+
     /// How results are written.
     pub(crate) fn format(&self) -> Format {
         self.shown.output

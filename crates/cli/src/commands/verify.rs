@@ -1,14 +1,18 @@
 //! `atoll verify`: proves that regions are equal, or names what differs.
 
+use std::time::{Duration, Instant};
+
 use atoll_api::diagnosis::is_unidentified;
 use atoll_api::http::{MemberState, Overview, RegionOverview, fault};
 use atoll_api::manifest::TimeSpan;
 use clap::Args;
 
 use crate::failure::Failure;
-use crate::target::TargetArguments;
+use crate::target::{Place, TargetArguments};
 use crate::verify::{Verdict, verify};
 use crate::{output, overview};
+
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 #[derive(Args, Debug)]
 pub(crate) struct VerifyCommand {
@@ -21,17 +25,8 @@ pub(crate) struct VerifyCommand {
 
 impl VerifyCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
-        let mut places = target.whole_store().await?;
-        let known = places.len();
-        let discovered = places.split_off(target.places()?.len().min(known));
-        places.extend(overview::reachable(discovered).await);
-        if places.len() < 2 {
-            return Err(
-                Failure::usage("cannot compare regions: at least two must be reachable")
-                    .help("run `atoll doctor` to find out why no other region is reachable"),
-            );
-        }
         let patience = self.timeout.as_duration();
+        let (places, known) = Box::pin(find_regions(target, patience)).await?;
         let mut verdict = verify(&places, self.collection.as_deref(), patience).await?;
         let overview = overview::ask(&places, &[]).await;
         let omitted = omitted_members(&overview, &verdict.regions);
@@ -52,6 +47,40 @@ impl VerifyCommand {
                     .help("keep the nodes' data directories for investigation"),
             ),
         }
+    }
+}
+
+/// Waits until at least two regions are reachable. Also returns the number of regions that were found, reachable or not.
+async fn find_regions(
+    target: &TargetArguments,
+    patience: Duration,
+) -> Result<(Vec<Place>, usize), Failure> {
+    let (began, mut is_first_attempt) = (Instant::now(), true);
+    loop {
+        let mut places = target.whole_store().await?;
+        let known = places.len();
+        let discovered = places.split_off(target.places()?.len().min(known));
+        places.extend(overview::reachable(discovered).await);
+        if places.len() >= 2 {
+            return Ok((places, known));
+        }
+        let remaining = patience.saturating_sub(began.elapsed());
+        if !target.discovers_regions()
+            || remaining <= RETRY_PAUSE
+            || omitted_members(&overview::ask(&places, &[]).await, &[]).len() < 2
+        {
+            return Err(
+                Failure::usage("cannot compare regions: at least two must be reachable")
+                    .help("run `atoll doctor` to find out why no other region is reachable"),
+            );
+        }
+        if std::mem::take(&mut is_first_attempt) {
+            output::note(&format!(
+                "Waiting up to {:.0} s: no other region is reachable",
+                remaining.as_secs_f64()
+            ));
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
     }
 }
 

@@ -129,7 +129,8 @@ pub(crate) async fn verify(
     verdict.ledger_rows = rows;
     verdict.take(differences);
     if let Some(place) = places.first()
-        && let Some((stored, differences)) = nodes::compare(&place.client, collection).await?
+        && let Some((stored, differences)) =
+            nodes::compare(&place.client, collection, patience).await?
     {
         verdict.stored = Some(stored);
         // What reads show differently is told already.
