@@ -94,9 +94,11 @@ impl Deletion<'_> {
             }
             let targets = self.targets(progress);
             if !targets.is_empty() {
+                // Only a receipt proves that a veto comes too late: a rebuilt region also lacks the collection.
+                let is_confirmed = progress.committed().next().is_some();
                 return self
                     .obstacle(&targets)
-                    .or_else(|| self.veto().filter(|_| !self.has_taken_effect(progress)))
+                    .or_else(|| self.veto().filter(|_| !is_confirmed))
                     .unwrap_or(DeletionStep::Drop(targets));
             }
         }
@@ -251,20 +253,6 @@ impl Deletion<'_> {
         Some(DeletionStep::Blocked(format!(
             "region {region} retains the collection: apply the Collection with deletionPolicy Delete in that region's cluster, or run `atoll drop`"
         )))
-    }
-
-    /// Whether a region is known to have dropped the collection, so that a veto comes too late. A failed request proves nothing.
-    fn has_taken_effect(&self, progress: &DropProgress) -> bool {
-        progress
-            .requests
-            .iter()
-            .any(|(region, request)| match request {
-                DropRequest::Unknown => false,
-                DropRequest::Bounded(_) => self
-                    .report(region)
-                    .is_some_and(|report| self.definition(report).is_none()),
-                DropRequest::Committed(_) => true,
-            })
     }
 
     /// All requests share one key, so that a delayed copy spares a recreated collection. The exception is a region of this cluster

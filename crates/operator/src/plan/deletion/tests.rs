@@ -166,7 +166,7 @@ fn the_first_cluster_drops_unless_another_cluster_retains() {
 }
 
 #[test]
-fn another_cluster_can_retain_until_a_drop_has_taken_effect() {
+fn another_cluster_can_retain_until_a_drop_is_confirmed() {
     const BLOCKED: &str = "blocked: region us retains";
     fn record(case: &mut Case, region: &str, request: DropRequest) {
         case.progress
@@ -191,8 +191,16 @@ fn another_cluster_can_retain_until_a_drop_has_taken_effect() {
                 |case| case.objects[0].deletes_data = false,
                 "skip: deletionPolicy is Retain",
             ),
-            // Only the response was lost.
-            (|case| case.apply_drop("eu"), "drop in us"),
+            // The region was rebuilt after the failed request.
+            (|case| case.report("eu").collections.clear(), BLOCKED),
+            // Only the response was lost, and the drop has replicated.
+            (
+                |case| {
+                    case.apply_drop("eu");
+                    case.apply_drop("us");
+                },
+                "done",
+            ),
             (
                 |case| {
                     record(case, "eu", DropRequest::Committed(drop_vector()));
