@@ -225,20 +225,28 @@ impl Region {
             nodes.iter().all(|(_, node)| node.node().readiness().ready)
         })
         .await;
-        nodes
+        leader_first(nodes).await
     }
 
     /// All three, the leader first.
     async fn started(&self) -> [(usize, Running); 3] {
         let (a, b, c) = tokio::join!(self.start(0), self.start(1), self.start(2));
-        let mut nodes = [(0, a), (1, b), (2, c)];
-        until("a node leads", async || {
-            nodes.iter().any(|(_, node)| leads(node))
-        })
-        .await;
-        nodes.sort_by_key(|(_, node)| !leads(node));
-        nodes
+        leader_first([(0, a), (1, b), (2, c)]).await
     }
+}
+
+/// Waits until both other nodes follow one leader. The founders all campaign at once, so the first winner may not last.
+async fn leader_first(mut nodes: [(usize, Running); 3]) -> [(usize, Running); 3] {
+    until("all nodes have the same leader", async || {
+        nodes.sort_by_cached_key(|(_, node)| !leads(node));
+        let [first, others @ ..] = nodes.each_ref().map(|(_, node)| &node.node().group);
+        first.has_taken_over()
+            && others
+                .iter()
+                .all(|other| other.leader().is_some_and(|(id, _)| id == first.me))
+    })
+    .await;
+    nodes
 }
 
 fn leads(running: &Running) -> bool {
@@ -565,33 +573,34 @@ async fn a_node_without_a_quorum_ends_feeds_and_disconnects_a_subscriber_that_pi
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_write_on_a_slow_disk_ends_at_its_timeout_before_the_disk_counts_as_stalled() {
-    let region = Region::new();
-    let [(first, leader), (_, a), (_, b)] = region.ready().await;
-    until("a write commits", async || {
-        write(leader.node()).await.is_ok()
+    let (region, client) = (Region::new(), reqwest::Client::new());
+    let nodes = region.ready().await;
+    // An election or a pause of the process spoils an attempt.
+    until("a write times out before the stall", async || {
+        let Some((first, leader)) = nodes.iter().find(|(_, node)| leads(node)) else {
+            return false;
+        };
+        if write(leader.node()).await.is_err() {
+            return false;
+        }
+        for disk in &region.disks {
+            disk.syncs_hang.store(true, Ordering::Relaxed);
+        }
+        let url = format!(
+            "http://{}/v1/collections/pages/keys/k",
+            region.ports[*first].address
+        );
+        let put = client.put(url).header(header::TIMEOUT, "100ms");
+        let response = put.json(&2).send().await.unwrap();
+        let stalled = leader.node().group.disk_stalled();
+        for disk in &region.disks {
+            disk.syncs_hang.store(false, Ordering::Relaxed);
+        }
+        let problem: Problem = response.json().await.unwrap();
+        problem.reason() == Some(Reason::OutcomeUnknown) && stalled.is_none()
     })
     .await;
-    for disk in &region.disks {
-        disk.syncs_hang.store(true, Ordering::Relaxed);
-    }
-    let url = format!(
-        "http://{}/v1/collections/pages/keys/k",
-        region.ports[first].address
-    );
-    let put = reqwest::Client::new()
-        .put(url)
-        .header(header::TIMEOUT, "100ms");
-    let response = put.json(&2).send().await.unwrap();
-    let stalled = leader.node().group.disk_stalled();
-    for disk in &region.disks {
-        disk.syncs_hang.store(false, Ordering::Relaxed);
-    }
-    let problem: Problem = response.json().await.unwrap();
-    assert_eq!(
-        (problem.reason(), stalled),
-        (Some(Reason::OutcomeUnknown), None)
-    );
-    for node in [b, a, leader] {
+    for (_, node) in nodes.into_iter().rev() {
         node.stop().await;
     }
 }

@@ -2,13 +2,16 @@
 
 use std::cell::RefCell;
 use std::process::{Command, Output};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use atoll_api::http::Finding;
 
 use crate::support::dev::program;
 use crate::support::process::Process;
 use crate::support::until;
+
+/// Each poll starts a process. Without a pause, a waiting test would occupy a core.
+const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// `atoll doctor`, over these servers.
 pub(crate) struct Doctor {
@@ -50,6 +53,7 @@ impl Doctor {
         let (made, last) = (Instant::now(), RefCell::new(Vec::new()));
         let shown = Shown(&last);
         let found = until(expected, async || {
+            tokio::time::sleep(POLL_PAUSE).await;
             let mut findings = self.findings().await;
             *last.borrow_mut() = names(&findings);
             (names(&findings) == [expected]).then(|| findings.remove(0))
@@ -68,6 +72,7 @@ impl Doctor {
         let (mended, last) = (Instant::now(), RefCell::new(Vec::new()));
         let shown = Shown(&last);
         until("nothing is wrong", async || {
+            tokio::time::sleep(POLL_PAUSE).await;
             *last.borrow_mut() = names(&self.findings().await);
             last.borrow().is_empty().then_some(())
         })

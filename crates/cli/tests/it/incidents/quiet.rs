@@ -14,15 +14,15 @@ async fn a_store_that_starts_or_rolls_has_no_finding() {
     let mut regions = Nodes::start_regions(&["eu", "us"], 3, pages()).await;
     let nodes = regions.iter().flat_map(|region| &region.nodes);
     let doctor = Doctor::at(nodes.map(crate::support::process::Process::url));
-    for _ in 0..LOOKS {
-        assert_eq!(doctor.findings().await, []);
-    }
     // A region's response can be incomplete while its leader changes.
     let faults = async || {
         let mut findings = doctor.findings().await;
         findings.retain(|one| !one.summary.ends_with("missing or incomplete"));
         findings
     };
+    for _ in 0..LOOKS {
+        assert_eq!(faults().await, []);
+    }
     for node in regions.iter_mut().flat_map(|region| &mut region.nodes) {
         node.stop().await;
         assert_eq!(faults().await, [], "{} is down", node.name);
