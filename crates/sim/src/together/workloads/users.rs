@@ -3,7 +3,7 @@
 //! What a change has seen is told by the records that stood when it was decided, and not by vectors: a returning region's changes
 //! come back under other dots.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use atoll_api::access::{Permission, TokenRequest, UserSpec, Verb};
 use atoll_core::{Dot, Level, VersionVector, permission};
@@ -127,6 +127,9 @@ impl Users {
 
     /// Nothing is allowed against a change that the region knows, unless what allows it has seen that change.
     fn check_against(&self, book: &Book, is_known: impl Fn(Dot) -> bool) -> Result<(), Violation> {
+        let rights = BTreeMap::from(
+            USERS.map(|user| (user, book.of_users([user], Some(user), "token").rights)),
+        );
         for (number, known) in self
             .changes
             .iter()
@@ -144,11 +147,8 @@ impl Users {
             };
             let is_back = |collection: &&str| {
                 let gives = |one: &&Change| matches!(&one.deed, Deed::Put(given) if given.contains(collection));
-                book.of_users([user], Some(user), "token").rights.allows(
-                    permission::Verb::Write,
-                    collection,
-                    "",
-                ) && !gives(&known)
+                rights[&user].allows(permission::Verb::Write, collection, "")
+                    && !gives(&known)
                     && !of_user()
                         .filter(gives)
                         .any(|one| one.seen.contains(&number))
@@ -237,9 +237,11 @@ impl Workload for Users {
     }
 
     fn check(&self, store: &Trio, place: usize) -> Result<(), Violation> {
-        self.check_against(&Read::at(store, place)?.book, |dot| {
-            store.applied(place).covers(dot)
-        })
+        let mut book = Book::default();
+        access::all(&**store.region(place).engine(), &mut |record| {
+            book.set(record.key.as_str(), &record.versions);
+        })?;
+        self.check_against(&book, |dot| store.applied(place).covers(dot))
     }
 
     /// And a change that has seen all others ends every dispute.
