@@ -123,6 +123,7 @@ impl LocalRegion {
         self.check_level(Level::DROPS, "collection drops")?;
         self.ask_for_the_past().await;
         self.may_originate_if(|| self.has_reserve())?;
+        self.check_announced()?;
         let now = self.clock.timestamp();
         let proposal = Proposal::new(match request.as_drop() {
             Some(dropping) if self.catalog().level < Level::DROP_REQUESTS => {

@@ -195,6 +195,7 @@ impl LocalRegion {
     pub(crate) async fn propose_change(&self, command: Command) -> Result<Dot, MembersRefused> {
         self.ask_for_the_past().await;
         self.check_rollback()?;
+        self.check_announced()?;
         match self.group.propose(Proposal::new(command)).await? {
             Outcome::Changed(result) => Ok(result?),
             Outcome::Written(_)

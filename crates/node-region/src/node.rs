@@ -330,7 +330,8 @@ impl LocalRegion {
             let batch = atoll_core::types::mixed::Batch::of(&request.intents).unwrap_or_default();
             (request.intents.iter().all(deletes) || batch.is_some_and(|it| it.makes_room()))
                 && self.has_reserve()
-        })
+        })?;
+        self.check_announced()
     }
 
     /// Half of the reserve stays for flushing, compacting and truncating.

@@ -14,6 +14,7 @@ use futures_util::{StreamExt, future};
 use crate::members::removal::{ANSWER_WITHIN, ask_any};
 use crate::node::LocalRegion;
 use atoll_node_raft::Proposal;
+use atoll_node_raft::write_error::WriteError;
 
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
@@ -42,6 +43,14 @@ pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
             }
             if let Err(why) = node.tell_the_log(joins, &found).await {
                 tracing::warn!(%why, "cannot commit the configured collections");
+                // A leader can regain its quorum or its disk without a new election.
+                if node.check_announced().is_err() || !node.group.can_commit() {
+                    tokio::time::sleep(ASK_AGAIN_AFTER).await;
+                    while node.group.leads() && !node.group.can_commit() {
+                        tokio::time::sleep(ASK_AGAIN_AFTER).await;
+                    }
+                    continue;
+                }
             }
         }
         led = leads;
@@ -52,6 +61,14 @@ pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
 }
 
 impl LocalRegion {
+    /// Rejects an entry that would precede the announcement. Only a region's first entry can announce it, or start its join.
+    pub(crate) fn check_announced(&self) -> Result<(), WriteError> {
+        if self.vector().get(self.replica()) > 0 {
+            return Ok(());
+        }
+        Err(WriteError::NoLeader)
+    }
+
     /// Announces the replica id, once in its life, and the collections as configured. Those of the file count while
     /// the catalog is as this node had `found` it: whatever was declared since is newer.
     pub async fn tell_the_log(
@@ -269,7 +286,7 @@ mod tests {
             request: None,
         };
         let drops = Arc::make_mut(&mut catalog.dropped.drops);
-        drops.note(&plain("carts").name, dropped, &VersionVector::new());
+        drops.note(&plain("carts").name, dropped, None, &VersionVector::new());
         catalog
     }
 

@@ -632,3 +632,34 @@ async fn a_leader_that_leaves_hands_over_at_once_and_hands_on_what_still_comes()
         node.stop().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_early_write_does_not_replace_the_announcement_of_the_region() {
+    // The leader waits for this peer before it announces the region.
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = silent.local_addr().unwrap();
+    let mut region = Region::new();
+    region.extra_config = format!(
+        "peers: [{{region: us, endpoint: \"http://{address}\"}}]\nlinks: [{{from: us, carries: OwnEntries}}]\n"
+    )
+    .leak();
+    let nodes = Box::pin(region.started()).await;
+    let mut state = None;
+    until("a write is accepted", async || {
+        let Some((_, leader)) = nodes.iter().find(|(_, node)| leads(node)) else {
+            return false;
+        };
+        let node = leader.node();
+        let declared = node.config().declared_collections().unwrap().unwrap();
+        let specs = declared.into_iter().map(Into::into).collect();
+        let is_written =
+            Box::pin(node.configure(specs)).await.is_ok() && Box::pin(write(node)).await.is_ok();
+        state = node.catalog().regions.state(node.replica());
+        is_written
+    })
+    .await;
+    assert_eq!(state, Some(atoll_core::MemberState::Active));
+    for (_, node) in nodes {
+        node.stop().await;
+    }
+}
