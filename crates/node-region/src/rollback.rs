@@ -85,8 +85,18 @@ impl LocalRegion {
     }
 
     fn suspected_rollback(&self) -> Option<Evidence> {
-        let suspicion = &self.rollback.suspicion;
-        suspicion.pending(self.replica(), || self.group.leading_term())
+        let evidence = self.rollback.suspicion.latest()?;
+        self.is_valid_evidence(evidence).then_some(evidence)
+    }
+
+    fn is_valid_evidence(&self, evidence: Evidence) -> bool {
+        let me = self.replica();
+        evidence.is_valid(me, self.group.leading_term(), self.vector().get(me))
+    }
+
+    /// Whether incoming entries must wait. They would erase the evidence that the next leader needs if this one fails.
+    pub(crate) fn has_unrecorded_rollback(&self) -> bool {
+        self.suspected_rollback().is_some() && self.published.rolled_back().is_none()
     }
 
     /// Whether this region may originate entries, after all that is known of its past.
@@ -180,19 +190,20 @@ impl LocalRegion {
                 self.note_rolled_back(me, found);
                 Some(me)
             }
-            Past::Longer(found) if has_all => {
-                if self.group.leads_alone() {
+            Past::Longer(found) => {
+                if has_all && self.group.leads_alone() {
                     self.note_rolled_back(me, found);
                 } else if let Some(term) = term {
                     self.rollback.suspicion.record(Evidence {
                         term,
                         replica: me,
                         found,
+                        had_applied_log: has_all,
                     });
                 }
                 None
             }
-            Past::Longer(_) | Past::Shared => None,
+            Past::Shared => None,
         };
         // Entries of a retired region may have returned, in carriers with other times.
         let catalog = self.published.catalog();
@@ -276,7 +287,8 @@ impl LocalRegion {
     async fn look_back(&self) {
         if let Some(evidence) = self.suspected_rollback()
             && self.group.current().await.is_ok()
-            && self.group.leading_term() == Some(evidence.term)
+            && self.group.has_taken_over()
+            && self.is_valid_evidence(evidence)
         {
             self.note_rolled_back(evidence.replica, evidence.found);
         }

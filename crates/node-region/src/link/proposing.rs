@@ -43,7 +43,7 @@ impl Inbound {
         }
         self.retry_at = None;
         let bytes_max = self.proposal_bytes();
-        if bytes_max == 0 {
+        if bytes_max == 0 || self.node.has_unrecorded_rollback() {
             self.retry_at = Some(self.now() + super::measuring::TICK);
             return;
         }
