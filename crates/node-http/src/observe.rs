@@ -110,6 +110,7 @@ where
         // Checked before and after the handler, because a join can start or end in between.
         let is_data = admitted.is_ok() && visit.matter() == Some(Matter::Data);
         let lacked_data = is_data && http.data().region_is_incomplete();
+        let lacked_level = http.data().may_lack_level();
         let answer = match admitted {
             Ok(Admitted::Yes) => Either::Left(self.answer(request, None)),
             Err(known) => Either::Left(self.answer(request, Some(known))),
@@ -127,16 +128,16 @@ where
                 Either::Left(answer) => answer.await?,
                 Either::Right(waiting) => Box::pin(signed_in(http, &mut visit, *waiting)).await?,
             };
-            let is_premature = || {
-                lacked_data
-                    || (needs_higher_level(&response) && http.data().may_lack_level())
-                    || http.data().region_is_incomplete()
-            };
+            let is_data_unknown = is_data
+                && is_negative(&response)
+                && (lacked_data || http.data().region_is_incomplete());
+            let is_level_unknown =
+                needs_higher_level(&response) && (lacked_level || http.data().may_lack_level());
             let is_denied = matches!(
                 response.status(),
                 StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN
             );
-            if is_data && is_negative(&response) && is_premature() {
+            if is_data_unknown || is_level_unknown {
                 response = Refused::from(DataError::Recovering).into_response();
             } else if ignored_credentials && is_denied {
                 let error = http

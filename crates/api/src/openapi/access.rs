@@ -13,6 +13,7 @@ const REASONS: &[Reason] = &[
     Reason::NotFound,
     Reason::WrongState,
     Reason::RegionTooOld,
+    Reason::Joining,
     Reason::NoLeader,
     Reason::OutcomeUnknown,
     Reason::WriteConcernTimeout,

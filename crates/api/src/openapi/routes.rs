@@ -87,6 +87,7 @@ const BACKUP_REASONS: &[Reason] = &[
     Reason::BackupUnreachable,
 ];
 const COMPARISON_REASONS: &[Reason] = &[
+    Reason::Joining,
     Reason::InvalidValue,
     Reason::UnsupportedMediaType,
     Reason::UnknownCollection,
@@ -152,6 +153,7 @@ const DELETE_REASONS: &[Reason] = &{
     reasons
 };
 const ADMIN_REASONS: &[Reason] = &[
+    Reason::Joining,
     Reason::RegionTooOld,
     Reason::WrongState,
     Reason::InvalidValue,

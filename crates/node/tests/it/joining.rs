@@ -75,6 +75,8 @@ async fn a_joining_region_reports_nothing_as_absent() {
             .body(vec![0_u8, 0]),
         client.get(url("/v1/changes?collection=pages")),
         client.get(url("/couch/notes/ann/a")),
+        client.delete(url("/v1/admin/collections/pages")),
+        client.put(url("/v1/access/users/ann")).json(&json!({})),
     ] {
         let response = request.send().await.unwrap();
         assert_eq!(response.status(), 503, "{}", response.url());
