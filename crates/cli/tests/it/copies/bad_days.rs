@@ -358,7 +358,9 @@ async fn a_backup_right_after_a_forced_removal_can_be_restored() {
         .play("eu PUT pages/keys/a 1\n atoll backup create first\n cut ap")
         .await;
     until("ap is removed", async || {
-        let response = store.ask("eu DELETE /v1/regions/ap?force=true").await;
+        let request = "eu DELETE /v1/regions/ap?force=true";
+        let lost = store.ask(request).await.body["lost"].as_u64()?;
+        let response = store.ask(&format!("{request}&lost={lost}")).await;
         (response.status < 300).then_some(())
     })
     .await;
