@@ -4,7 +4,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
 .PHONY: verify fix crds bench image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies telemetry-test
-.PHONY: test-tools stress coverage docs nightly nightly-sim nightly-e2e
+.PHONY: test-tools stress coverage docs nightly nightly-clients nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
 # if those are the versions of Cargo.lock. That needs linker flags, so such builds have their own directory. The libraries are
@@ -250,11 +250,15 @@ telemetry-test: build ## test every dashboard panel, alert and trace with Promet
 	@python3 e2e/telemetry/run.py "$(CARGO_TARGET_DIR)/debug/atoll" --tools "$$(scripts/telemetry.sh)" $(TELEMETRY_ARGS)
 
 # One target at a time, because each needs the whole machine. A failure does not stop the others.
-NIGHTLY := mixed torture telemetry-test nightly-sim e2e-chart nightly-e2e
-nightly: ## run the slow tests: upgrades, torture, telemetry, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
+NIGHTLY := mixed torture telemetry-test nightly-clients nightly-sim e2e-chart nightly-e2e
+nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
 	@failed=; \
 	for target in $(NIGHTLY); do $(MAKE) --no-print-directory $$target MINUTES=$(or $(MINUTES),15) || failed="$$failed $$target"; done; \
 	[ -z "$$failed" ] || { echo "nightly: failed:$$failed" >&2; exit 1; }
+
+# `make test` runs only the first part of these generated workloads.
+nightly-clients:
+	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 $(MAKE) --no-print-directory clients ONLY="couchdb yjs redis access"
 
 # Seeds come from the clock, so each run tries new schedules. A failure prints the command that replays it.
 nightly-sim:

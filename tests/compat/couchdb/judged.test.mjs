@@ -8,7 +8,7 @@ import { ask, call, dice, processes } from "../../support/store.mjs";
 import { AS_ADMIN, COUCHDB, couchdb } from "./judge.mjs";
 import { DESIGN, requests } from "./requests.mjs";
 
-const [REQUESTS, SEED, FOR_A_DATABASE] = [Number(process.env.REQUESTS ?? 1500), Number(process.env.SEED ?? 1), 250];
+const [REQUESTS, SEED, FOR_A_DATABASE] = [Number(process.env.REQUESTS ?? 500), Number(process.env.SEED ?? 1), 250];
 const store = await processes({ nodes: ["eu"] });
 
 /** One server's database, and what a client remembers of it. */

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { PouchDB, contents, device, dice, fresh } from "./devices.mjs";
 import { REGIONS, ask, call, processes, until } from "../../support/store.mjs";
 
-const HISTORIES = Number(process.env.HISTORIES ?? 30);
+const HISTORIES = Number(process.env.HISTORIES ?? 10);
 const AT_ONCE = 10;
 const store = await processes();
 

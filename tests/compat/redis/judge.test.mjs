@@ -8,7 +8,7 @@ import { dice } from "../../support/store.mjs";
 import { generator } from "./commands.mjs";
 import { besideRedis, nodes, program } from "./servers.mjs";
 
-const COMMANDS = Number(process.env.COMMANDS ?? 20_000);
+const COMMANDS = Number(process.env.COMMANDS ?? 5000);
 const UNORDERED = /^(keys|hgetall|hkeys|hvals|smembers|sinter|sunion|sdiff|spop|.rand.*)$/;
 const isError = (reply) => typeof reply === "string" && /^-[A-Z]/.test(reply);
 

@@ -9,7 +9,7 @@ import * as Y from "yjs";
 import { ask, call, dev, dice, until } from "../../support/store.mjs";
 import { bare, keyAt, live, updateMessage } from "./editors.mjs";
 
-const HISTORIES = Number(process.env.HISTORIES ?? 200);
+const HISTORIES = Number(process.env.HISTORIES ?? 50);
 const STRINGS = ["a", "tea ", "é", "😀", "x😀y", "\u0000", "\n", "中文", "\ufeff", "__proto__"];
 const NUMBERS = [0, -0, -1, 0.1, 2 ** 31, 2 ** 53, 1e19, -1e19, 1e300, 5e-324];
 const store = await dev();

@@ -9,7 +9,7 @@ import { KINDS, leaveAll, open } from "../../compat/yjs/editors.mjs";
 import { processes, until } from "../../support/store.mjs";
 import { COLLECTIONS, OWN, admit, as, bearer, closed, key, leaderOf, may } from "./people.mjs";
 
-const REMOVALS = Number(process.env.REMOVALS ?? 100);
+const REMOVALS = Number(process.env.REMOVALS ?? 30);
 const KILLED_ONE_IN = Number(process.env.KILLED_ONE_IN ?? 10);
 const PAGE = key("pages", "ann/a");
 
