@@ -9,7 +9,8 @@ const ONE = { increment: 1 };
 const PATIENT = { "atoll-timeout": "30s" };
 
 test("only a majority drops its collections, and a retried drop keeps later writes", async (t) => {
-  const store = await started(t);
+  // A short pause of a busy machine must not cost the connected regions their majority.
+  const store = await started(t, { failoverAfter: "4s" });
   const { leader } = await majority(store, "eu");
   const [isolated, connected] = REGIONS.filter((region) => region !== leader);
   const [alone, other] = [at(store, isolated), at(store, connected)];

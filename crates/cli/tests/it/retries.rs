@@ -67,7 +67,7 @@ async fn a_drop_with_an_unknown_outcome_is_not_repeated() {
 
 #[tokio::test]
 async fn a_write_that_times_out_still_reports_its_unknown_outcome() {
-    let rejections = [vec![Reason::OutcomeUnknown], vec![Reason::HomeAway; 5]].concat();
+    let rejections = [vec![Reason::OutcomeUnknown], vec![Reason::HomeAway; 100]].concat();
     let (code, _, stderr) = atoll("put pages a 1 --timeout 1s", rejections).await;
     assert_eq!(code, 1, "{stderr}");
     let mut failure = stderr.lines().filter(|line| !line.starts_with("Waiting"));

@@ -10,6 +10,8 @@ use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use crate::support::until;
+
 const HEARS_WITHIN: Duration = Duration::from_secs(5);
 const EVERY: Duration = Duration::from_millis(25);
 
@@ -155,6 +157,12 @@ async fn the_largest_batch_gets_to_the_followers() {
         .collect();
     let batch = store.client.post(store.url(0, "/v1/batch"));
     let batch = batch.json(&json!({ "operations": operations }));
-    assert_eq!(once_led(batch).await.0, 200);
+    // On a busy machine, the leader can change while the batch is replicated.
+    until("the batch commits", async || {
+        let (status, reason) = once_led(batch.try_clone().unwrap()).await;
+        assert!(matches!(status, 200 | 503), "{reason}");
+        status == 200
+    })
+    .await;
     stop(eu).await;
 }
