@@ -351,30 +351,6 @@ async fn a_later_delete_stays_when_the_store_has_forgotten_it() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_backup_right_after_a_forced_removal_can_be_restored() {
-    let bucket = Bucket::start("file").unwrap();
-    let store = Store::start(&archived(&bucket, "", &[("pages", "type: Register")])).await;
-    store
-        .play("eu PUT pages/keys/a 1\n atoll backup create first\n cut ap")
-        .await;
-    until("ap is removed", async || {
-        let request = "eu DELETE /v1/regions/ap?force=true";
-        let lost = store.ask(request).await.body["lost"].as_u64()?;
-        let response = store.ask(&format!("{request}&lost={lost}")).await;
-        (response.status < 300).then_some(())
-    })
-    .await;
-    store
-        .play(
-            "atoll backup create second --region eu
-        eu DELETE pages/keys/a
-        atoll restore --backup second --collection pages --region eu",
-        )
-        .await;
-    assert_eq!(store.ok("eu GET pages/keys/a").await, 1);
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn partitioned_restores_of_different_backups_do_not_add_up() {
     let bucket = Bucket::start("file").unwrap();
     let collections = [("c", "type: Counter"), ("m", "type: Map")];

@@ -92,3 +92,30 @@ async fn the_loss_of_the_archiving_region_is_reported_with_a_remedy_that_works()
     store.region_mut("eu").kill();
     assert_eq!(doctor.findings().await[0].name, "HealthUnknown");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_backup_right_after_a_forced_removal_is_complete() {
+    let (mut store, _) = three().await;
+    let doctor = Doctor::at([store.region("eu").url()]);
+    let eu = store.region("eu").client();
+    let archive = tempfile::tempdir().unwrap();
+    // No background task writes this archive, so the second backup is the first to notice the removal.
+    let create = |name: &str| {
+        format!(
+            "backup create {name} --to file://{}",
+            archive.path().display()
+        )
+    };
+    store.settle().await;
+    let (succeeded, text) = atoll(&doctor, &create("first")).await;
+    assert!(succeeded, "{text}");
+    store.region_mut("ap").kill();
+    until("ap is removed", async || {
+        let lost = eu.remove_region("ap", None).await.err()?.problem()?.lost?;
+        let command = format!("region remove ap --force --lost {lost}");
+        atoll(&doctor, &command).await.0.then_some(())
+    })
+    .await;
+    let (succeeded, text) = atoll(&doctor, &create("second")).await;
+    assert!(succeeded && !text.contains("partial"), "{text}");
+}
