@@ -26,6 +26,8 @@ pub struct Dropping {
     pub discarded: u64,
     /// Set if the request had an idempotency key; from level 10 on.
     pub request: Option<DropId>,
+    /// Of a drop that returns: what it had seen originally; from level 10 on.
+    pub seen: Option<VersionVector>,
 }
 
 /// Equal for the copies of one request, among the drops of one collection.

@@ -205,6 +205,7 @@ impl Entry {
         let carried = self.returns.and(self.operations.first());
         carried
             .and_then(|first| first.context.as_ref())
+            .or_else(|| self.drops.as_ref()?.seen.as_ref())
             .unwrap_or(&self.dependencies)
     }
 

@@ -66,6 +66,12 @@ pub fn carry<S: ReadState>(
     entry.idempotency = old.idempotency;
     entry.generated = old.generated;
     entry.drops = old.drops;
+    if entry.level >= Level::RETRIES
+        && let Some(dropping) = entry.drops.as_deref_mut()
+    {
+        let seen = dropping.seen.as_ref().unwrap_or(&old.dependencies);
+        dropping.seen = Some(without_forks(seen, forks, entry.dot).meet(&entry.dependencies));
+    }
     entry.operations = old.operations;
     for operation in &mut entry.operations {
         // An earlier carrier added these. They are decided again, for the twins that this store has.

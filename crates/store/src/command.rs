@@ -161,6 +161,7 @@ impl Request {
             stays_declared,
             discarded: 0,
             request: None,
+            seen: None,
         })
     }
 

@@ -74,6 +74,8 @@ pub(super) mod pb {
         pub(super) discarded: u64,
         #[prost(fixed64, optional, tag = "4")]
         pub(super) request: Option<u64>,
+        #[prost(message, optional, tag = "5")]
+        pub(super) seen: Option<crate::wire::pb::Vector>,
     }
 
     /// A key that the store chose; empty for a UUID.
@@ -228,6 +230,7 @@ impl From<&Dropping> for pb::Dropping {
             stays_declared: dropping.stays_declared,
             discarded: dropping.discarded,
             request: dropping.request.map(|id| id.0),
+            seen: dropping.seen.as_ref().map(Into::into),
         }
     }
 }
@@ -240,6 +243,7 @@ impl TryFrom<pb::Dropping> for Dropping {
             stays_declared: dropping.stays_declared,
             discarded: dropping.discarded,
             request: dropping.request.map(DropId),
+            seen: dropping.seen.map(TryInto::try_into).transpose()?,
         })
     }
 }

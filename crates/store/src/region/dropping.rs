@@ -133,7 +133,7 @@ impl Work<'_> {
         // A region that brings its own drop back has declared what came after it.
         let is_own_return = entry.returns.is_some() && entry.dot.replica == self.me();
         let catalog = Arc::make_mut(&mut self.catalog);
-        let context = (catalog.level >= Level::RETRIES).then_some(&entry.dependencies);
+        let context = (catalog.level >= Level::RETRIES).then_some(entry.seen());
         Arc::make_mut(&mut catalog.dropped.drops).note(name, dropped, context, &self.next.vector);
         self.tx.drops = Arc::clone(&catalog.dropped.drops);
         if is_copy {

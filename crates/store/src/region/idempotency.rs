@@ -195,7 +195,7 @@ impl Work<'_> {
             for dropped in drops.all.iter().filter(|one| one.time > copy.time) {
                 if self
                     .tx
-                    .with_entry(dropped.dot, |entry| entry.dependencies.covers(copy.dot))?
+                    .with_entry(dropped.dot, |entry| entry.seen().covers(copy.dot))?
                     == Some(true)
                 {
                     return Ok(false);

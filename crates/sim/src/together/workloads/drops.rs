@@ -134,6 +134,7 @@ impl Workload for Drafts {
                     stays_declared: false,
                     discarded: 0,
                     request: None,
+                    seen: None,
                 };
                 let drop = Upkeep::Drop {
                     now: store.now(),

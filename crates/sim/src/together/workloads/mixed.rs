@@ -110,6 +110,7 @@ impl Cache {
             stays_declared: self.dice.one_in(2),
             discarded: 0,
             request: None,
+            seen: None,
         };
         if let Outcome::Written(written) = store.apply(
             place,

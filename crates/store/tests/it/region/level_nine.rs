@@ -40,6 +40,7 @@ fn a_drop_keeps_its_bytes() {
             stays_declared,
             discarded: 0,
             request: None,
+            seen: None,
         };
         regions.apply(
             0,

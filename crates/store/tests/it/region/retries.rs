@@ -16,7 +16,7 @@ use super::commands::{
     spec,
 };
 use super::engines::{Kind, everything, identity};
-use super::recovery::ALL;
+use super::recovery::{ALL, come_back};
 use super::regions::Regions;
 use super::shown::shown;
 
@@ -416,13 +416,13 @@ fn only_a_drop_that_has_seen_a_batch_suppresses_its_retry() {
     ] {
         for truncates in [false, true] {
             let mut regions = store(2);
-            drop_collection(&mut regions, 5, "m");
+            drop_collection(&mut regions, 0, 5, "m");
             regions.settle();
             send(&mut regions, 1, 10, "a", &batch);
             if arrival == "before the drop" {
                 regions.settle();
             }
-            drop_collection(&mut regions, 20, "c");
+            drop_collection(&mut regions, 0, 20, "c");
             if arrival == "before the retry" {
                 regions.settle();
             }
@@ -471,7 +471,7 @@ fn a_retry_after_a_drop_returns_the_key_that_the_first_copy_generated() {
         };
         let mut regions = store(2);
         let (dot, _) = attempt(&mut regions, 1, 10, "first").entry.unwrap();
-        drop_collection(&mut regions, 20, "c");
+        drop_collection(&mut regions, 0, 20, "c");
         regions.settle();
         if truncates {
             regions.rest(&[0, 1]);
@@ -528,10 +528,10 @@ fn a_truncated_copy_that_missed_one_drop_still_counts_in_other_collections() {
     ]
     .concat();
     let mut regions = store(3);
-    drop_collection(&mut regions, 5, "m");
+    drop_collection(&mut regions, 0, 5, "m");
     regions.settle();
     (1..3).for_each(|place| assert!(send(&mut regions, place, 10, "a", &batch)));
-    drop_collection(&mut regions, 20, "c");
+    drop_collection(&mut regions, 0, 20, "c");
     regions.set_state(0, 2, MemberState::Retired);
     regions.rest(&[0, 1]);
     regions.anew(2);
@@ -543,15 +543,39 @@ fn a_truncated_copy_that_missed_one_drop_still_counts_in_other_collections() {
     );
 }
 
-fn drop_collection(regions: &mut Regions, ms: u64, collection: &str) {
+#[test]
+fn a_drop_from_an_evicted_region_suppresses_only_the_retries_that_it_had_seen() {
+    let seen = on("c", ops(r#"{"increment":1}"#));
+    let unseen = on("c", ops(r#"{"increment":20}"#));
+    for (place, truncates) in [(0, false), (0, true), (1, false), (1, true)] {
+        let mut regions = store(2);
+        assert!(send(&mut regions, 0, 10, "a", &seen));
+        regions.settle();
+        drop_collection(&mut regions, 1, 20, "c");
+        assert!(send(&mut regions, 0, 30, "b", &unseen));
+        come_back(&mut regions);
+        if truncates {
+            regions.rest(&[0, 1]);
+        }
+        assert_eq!(read(&regions, place, "c"), ABSENT);
+        for (id, intents) in [("a", &seen), ("b", &unseen), ("b", &unseen)] {
+            assert!(send(&mut regions, place, 40, id, intents));
+        }
+        converge(&mut regions);
+        assert_eq!(read(&regions, 0, "c"), "20", "{place} {truncates}");
+    }
+}
+
+fn drop_collection(regions: &mut Regions, place: usize, ms: u64, collection: &str) {
     let dropping = Dropping {
         collection: name(collection),
         stays_declared: true,
         discarded: 0,
         request: None,
+        seen: None,
     };
     regions.apply(
-        0,
+        place,
         Command::Upkeep(Upkeep::Drop {
             now: at(ms),
             dropping,
