@@ -48,7 +48,7 @@ struct ChangePb {
 pub enum Notice {
     /// This update was added; none for a restore.
     Update(Bytes),
-    /// A delete was added. The text may live on.
+    /// A delete was added, or was extended to another copy of a retried update. The text may live on.
     Delete,
 }
 
@@ -122,6 +122,9 @@ impl Notice {
     /// Of an operation on a collection of type Text.
     #[must_use]
     pub fn of(operation: &Operation) -> Option<Notice> {
+        if operation.is_retraction() {
+            return Some(Notice::Delete);
+        }
         let SlotWrite::Assign { path, content, .. } = operation.writes.last()? else {
             return None;
         };

@@ -35,12 +35,11 @@ impl Kind for Texts {
     }
 
     fn is_change(&self, operation: &Operation) -> bool {
-        Notice::of(operation).is_some() || operation.is_retraction()
+        Notice::of(operation).is_some()
     }
 
     fn deletes_key(&self, read: &dyn Read, _: Option<Lens<'_>>, of: &Operation) -> Found<bool> {
-        let may_delete = Notice::of(of) == Some(Notice::Delete) || of.is_retraction();
-        Ok(may_delete
+        Ok(Notice::of(of) == Some(Notice::Delete)
             && Reader::open(read, &of.collection, &of.key)?
                 .text
                 .is_deleted())

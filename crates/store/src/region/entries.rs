@@ -344,7 +344,7 @@ impl Work<'_> {
                 }
                 let decided = self.agree(&entry);
                 self.conclude(entry, Some(sender), Some(frame.bytes().clone()))?;
-                if let Some(now) = now.filter(|now| self.may_write(*now).is_ok()) {
+                if let Some(now) = now.filter(|now| self.may_retract(*now)) {
                     self.retract_twins(now)?;
                 }
                 self.apply_decided(&decided, now)?;

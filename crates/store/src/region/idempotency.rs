@@ -108,6 +108,11 @@ impl Work<'_> {
         }
     }
 
+    /// A draining region still serves reads, and the stable vector waits for its entries.
+    pub(super) fn may_retract(&self, now: Timestamp) -> bool {
+        matches!(self.may_write(now), Ok(()) | Err(Rejection::Leaving))
+    }
+
     /// Retracts the twins that the last entry has left behind. This happens in the same command, so no reader sees them.
     pub(super) fn retract_twins(&mut self, now: Timestamp) -> Result<(), StoreError> {
         let (slots, only) = self.tx.take_unchecked();

@@ -40,7 +40,8 @@ impl Transaction<'_> {
             if has_seen_all || self.is_void(entry, operation) {
                 continue;
             }
-            let deletes_text = matches!(Notice::of(operation), Some(Notice::Delete));
+            let deletes_text =
+                !operation.is_retraction() && matches!(Notice::of(operation), Some(Notice::Delete));
             for write in &operation.writes {
                 let at = operation.slot(write.path());
                 if deletes_text

@@ -566,6 +566,34 @@ fn a_drop_from_an_evicted_region_suppresses_only_the_retries_that_it_had_seen() 
     }
 }
 
+#[test]
+fn editors_are_notified_when_a_retraction_leaves_their_text_deleted() {
+    let mut regions = store(2);
+    let update = on("t", text::Change::Update("a".into()).action());
+    (0..2).for_each(|place| assert!(send(&mut regions, place, 10, "a", &update)));
+    regions.write(0, 20, &on("t", Action::Delete));
+    let lacking = regions.lacking(1, 0);
+    let command = Command::Remote {
+        now: at(30),
+        sender: regions.seats[1].region().replica(),
+        frames: lacking.into_iter().map(|one| one.frame.into()).collect(),
+    };
+    let notices = regions.apply(0, command).texts;
+    assert_eq!(notices.last().unwrap().1, text::Notice::Delete);
+    assert_eq!(read(&regions, 0, "t"), ABSENT);
+}
+
+#[test]
+fn a_draining_region_shows_no_replaced_copy() {
+    let mut regions = store(2);
+    (0..2).for_each(|place| assert!(send(&mut regions, place, 10, "a", &on("r", put("1")))));
+    regions.write(1, 20, &on("r", Action::Delete));
+    regions.set_state(1, 1, MemberState::Draining);
+    regions.deliver(0, 1, ALL);
+    assert_eq!(read(&regions, 1, "r"), ABSENT);
+    converge(&mut regions);
+}
+
 fn drop_collection(regions: &mut Regions, place: usize, ms: u64, collection: &str) {
     let dropping = Dropping {
         collection: name(collection),
