@@ -1,7 +1,7 @@
 //! Which remote entries a region with a full disk applies from its reserve.
 //!
 //! Deletes free space, but entries apply in causal order. A bounded amount of other entries may therefore precede them.
-//! Deletes by consensus also need elections and empty rounds, which count towards that amount.
+//! Deletes by consensus also need votes and empty rounds. Only the rounds count towards that amount, because clients can cause any number.
 
 use std::collections::BTreeSet;
 
@@ -29,8 +29,9 @@ pub struct Reserve {
 enum Purpose {
     #[default]
     Other,
-    /// A vote, or a round without writes: the first of a term, or the barrier before a bulk delete.
-    Consensus,
+    /// The first round of a term, or the barrier before a bulk delete.
+    EmptyRound,
+    Vote,
     Delete,
 }
 
@@ -67,7 +68,7 @@ impl Reserve {
         if purpose != Purpose::Other {
             self.wanted.insert(dot);
         }
-        if purpose != Purpose::Delete {
+        if matches!(purpose, Purpose::Other | Purpose::EmptyRound) {
             self.other_bytes += frame.size();
         }
         let fits = self.other_bytes <= OTHER_BYTES_MAX;
@@ -81,7 +82,7 @@ impl Reserve {
         match entry.agrees.as_deref() {
             Some(Statement::Proposed { frames, .. }) => {
                 let purpose = if frames.is_empty() {
-                    Purpose::Consensus
+                    Purpose::EmptyRound
                 } else if frames
                     .iter()
                     .all(|frame| wire::decode_entry(frame).is_ok_and(|write| only_deletes(&write)))
@@ -94,7 +95,7 @@ impl Reserve {
                 purpose
             }
             Some(Statement::Decided { .. }) => std::mem::take(&mut self.undecided),
-            Some(Statement::Vote(_)) => Purpose::Consensus,
+            Some(Statement::Vote(_)) => Purpose::Vote,
             None if only_deletes(entry) => Purpose::Delete,
             None => Purpose::Other,
         }
@@ -197,7 +198,8 @@ mod tests {
         assert_eq!(admitted("wvw", 0), 2);
         assert_eq!(admitted("vpw", 0), 2);
         assert_eq!(admitted("pcwc", 0), 2);
-        assert_eq!(admitted("vpc", OTHER_BYTES_MAX), 0);
+        assert_eq!(admitted("vpc", OTHER_BYTES_MAX), 1);
+        assert_eq!(admitted("vvd", OTHER_BYTES_MAX), 3);
     }
 
     #[test]
