@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use prost::Message;
 
+use atoll_core::Level;
 use atoll_node_host::clock::Clock;
 use atoll_replication::Now;
 use atoll_store::engine::Engine;
@@ -45,7 +46,9 @@ impl NodeClocks {
         let log = RaftLog::open(Arc::clone(engine))?;
         // The log's time serves only right after an upgrade, because writes with an unconfirmed clock advance it.
         let has_peers = published.catalog().regions.present().count() > 1;
-        let logged_ms = has_peers.then(|| published.time().millis().min(clock.wall_ms()));
+        let is_upgraded = (Level::EXPIRY..Level::TENTH).contains(&published.catalog().level);
+        let logged_ms =
+            (has_peers || is_upgraded).then(|| published.time().millis().min(clock.wall_ms()));
         if let Some(passed_ms) = log.clock_floor()?.or(logged_ms) {
             clock.with_floor(|floor, now| floor.raise(passed_ms, now));
         }

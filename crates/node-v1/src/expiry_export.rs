@@ -5,9 +5,10 @@
 
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::error::Error;
-use std::fs::{self, File};
+use std::fs::{self, DirBuilder, File};
 use std::io::{self, BufWriter, Write};
 use std::ops::ControlFlow;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,6 +64,8 @@ pub async fn run(region: Arc<LocalRegion>) {
 fn export(region: &LocalRegion, floor_ms: u64) -> Result<(), Failure> {
     region.engine.writable()?;
     let (parent, catalog) = (region.config.data.join(DIRECTORY), region.catalog());
+    // An earlier export may have failed before it removed the oldest.
+    keep_newest(&parent, EXPORTS_MAX)?;
     let number = numbers(&parent)?
         .last()
         .map_or(1, |last| last.saturating_add(1));
@@ -73,7 +76,9 @@ fn export(region: &LocalRegion, floor_ms: u64) -> Result<(), Failure> {
     let stopped = region.engine.snapshot(|read| {
         expiry::visit_between(read, floor_ms, u64::MAX, |root| {
             match export.add(read, &catalog, &root) {
-                Ok(()) if export.bytes < EXPORT_BYTES_MAX => ControlFlow::Continue(()),
+                Ok(()) if export.bytes < EXPORT_BYTES_MAX && !region.closing.is_cancelled() => {
+                    ControlFlow::Continue(())
+                }
                 result => ControlFlow::Break(result),
             }
         })
@@ -123,7 +128,11 @@ impl Export {
         let file = match self.files.entry(name.clone()) {
             Entry::Occupied(open) => open.into_mut(),
             Entry::Vacant(new) => {
-                fs::create_dir_all(&self.directory)?;
+                // A data directory that the node did not create can be readable by others.
+                DirBuilder::new()
+                    .recursive(true)
+                    .mode(0o700)
+                    .create(&self.directory)?;
                 let path = self.directory.join(format!("{name}.ndjson"));
                 new.insert(BufWriter::new(File::create(path)?))
             }
