@@ -152,6 +152,7 @@ impl Data {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
         }
         let catalog = self.node().catalog();
+        let early = atoll_node_region::early_expiry::EarlyExpiry::of(self.node(), &request);
         let written = if let Some(dot) = confirms {
             Written {
                 entry: Some((dot, Timestamp::default())),
@@ -166,6 +167,9 @@ impl Data {
         } else {
             self.node().write(request).await?
         };
+        if let Some(early) = early {
+            Box::pin(early.finalize(self.node(), &written)).await?;
+        }
         let seen_by = self.confirm(&written, concern, within).await?;
         Ok(Receipt {
             written,

@@ -3,7 +3,7 @@
 use atoll_core::idempotency::{Derived, request_hash};
 use atoll_core::intent::{Action, Intent, Parsed, Refusal};
 use atoll_core::permission::Verb;
-use atoll_core::{CollectionName, Key, Level, VersionVector};
+use atoll_core::{CollectionName, Key, Level, VersionVector, expiry};
 use atoll_store::Written;
 use atoll_store::query::PageBounds;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -75,16 +75,29 @@ impl Data {
                 ..Intent::for_collection(collection.clone(), Action::Check)
             });
         let now_ms = self.bulk_delete_time_ms();
+        // A single node also lists keys that it considers expired. They do not count as deleted.
+        let trusted_ms = self.node().clock.estimate().discardable_ms();
+        let counted_ms = trusted_ms.min(self.node().expiry_time());
         let listed = self.list_as_of(
             now_ms,
             collection.clone(),
             bounds,
             false,
-            |_, keys, next| (Vec::from_iter(keys.into_iter().map(|(key, _)| key)), next),
+            move |_, keys, next| {
+                let count = keys
+                    .iter()
+                    .filter(|(_, slots)| expiry::of_key(slots).is_none_or(|at| at > counted_ms))
+                    .count();
+                (
+                    Vec::from_iter(keys.into_iter().map(|(key, _)| key)),
+                    count,
+                    next,
+                )
+            },
         );
-        let ((keys, next), mut session) = listed.await?;
+        let ((keys, count, next), mut session) = listed.await?;
         if let Some(derived) = &mut like.request.derived {
-            (derived.count, derived.next) = (keys.len().try_into().ok(), next.clone());
+            (derived.count, derived.next) = (count.try_into().ok(), next.clone());
         }
         let delete = |keys: Vec<Key>, completes_page: bool| {
             let intent = |key| Intent {
@@ -131,9 +144,8 @@ impl Data {
                 });
             }
         }
-        let keys = keys.len();
         Ok(Deleted {
-            keys,
+            keys: count,
             next,
             session,
             is_replayed: false,

@@ -38,7 +38,7 @@ impl Data {
     pub fn bulk_delete_time_ms(&self) -> u64 {
         self.node()
             .expiry_time()
-            .min(self.node().clock.estimate().discardable_ms())
+            .min(self.node().clock.estimate().earliest_ms)
     }
 
     /// Like [`Data::list`], without the keys that have expired by `now_ms`.

@@ -24,7 +24,7 @@ pub struct Trial<'a> {
     scope: &'a Arc<Scope>,
     draft: Draft<'a>,
     writes: Vec<Call>,
-    /// Set while the clock is unconfirmed: a time that has certainly passed.
+    /// Set while the clock is unconfirmed or ahead of its floor: a time that has certainly passed.
     floor_ms: Option<u64>,
 }
 
@@ -173,7 +173,8 @@ impl Data {
                         scope,
                         draft,
                         writes: Vec::new(),
-                        floor_ms: (!time.is_confirmed).then_some(time.earliest_ms),
+                        floor_ms: (!time.is_confirmed || time.earliest_ms < time.now_ms)
+                            .then_some(time.earliest_ms),
                     })
                 };
                 Ok(Space::stored(read, &catalog).draft(scope, now_ms(data), work))

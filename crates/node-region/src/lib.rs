@@ -24,6 +24,7 @@ mod collections;
 pub mod comparing;
 mod concern;
 mod dropping;
+pub mod early_expiry;
 pub mod ephemeral;
 pub mod escrow;
 mod expiry;

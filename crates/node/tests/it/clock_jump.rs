@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use std::net::SocketAddr;
+use std::os::unix::fs::MetadataExt as _;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
@@ -9,6 +10,7 @@ use atoll_api::http::{ClockState, RegionSettings};
 use atoll_api::manifest::TimeSpan;
 use atoll_core::MemberState;
 use atoll_node::{Node, NodeConfig, Running, Surroundings};
+use atoll_store::query;
 use atoll_testkit::Port;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -16,7 +18,7 @@ use tempfile::TempDir;
 const HOUR_MS: i64 = 3_600_000;
 
 /// How far each node's clock is shifted; no two nodes share one.
-static SHIFTS_MS: [AtomicI64; 11] = [const { AtomicI64::new(0) }; 11];
+static SHIFTS_MS: [AtomicI64; 12] = [const { AtomicI64::new(0) }; 12];
 
 struct Region<const CLOCK: usize> {
     running: Running,
@@ -93,6 +95,20 @@ impl<const CLOCK: usize> Region<CLOCK> {
             .header("if-none-match", "*")
             .header("atoll-expires-after", "30m");
         request.json(&1).send().await.unwrap().status().as_u16()
+    }
+
+    /// Sends a request for a path below `keys`, and returns the HTTP status. With a TTL it is a PUT, and otherwise a DELETE.
+    async fn send(&self, path: &str, ttl: Option<&str>) -> u16 {
+        let url = format!(
+            "http://{}/v1/collections/pages/keys{path}",
+            self.running.address()
+        );
+        let client = reqwest::Client::new();
+        let request = match ttl {
+            Some(ttl) => client.put(url).header("atoll-expires-after", ttl).json(&1),
+            None => client.delete(url),
+        };
+        request.send().await.unwrap().status().as_u16()
     }
 
     fn wall_ms() -> u64 {
@@ -240,6 +256,12 @@ async fn a_partitioned_region_that_restarts_with_its_clock_ahead_keeps_leases() 
         assert_eq!(eu.acquire("held").await, 503);
         assert_eq!(eu.acquire(free).await, 200);
     }
+    assert_eq!(eu.send("/brief", Some("1s")).await, 200);
+    let clock = eu.running.node().clock.clone();
+    let expired_ms = clock.wall_ms() + 1100;
+    wait_until(|| clock.wall_ms() > expired_ms).await;
+    assert_eq!(eu.send("/brief", None).await, 503);
+    assert_eq!(eu.send("/second", None).await, 200);
     let eu = Box::pin(eu.restart_at(0)).await;
     assert_eq!(eu.acquire("held").await, 412);
     eu.running.stop().await;
@@ -261,17 +283,57 @@ async fn a_single_node_that_restarts_with_its_clock_ahead_exports_its_leases() {
     }
 
     let eu = Box::pin(eu.restart_at(HOUR_MS)).await;
-    let oldest_is_removed = async {
-        while exports.join("5").exists() {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), oldest_is_removed)
-        .await
-        .unwrap();
+    wait_until(|| !exports.join("5").exists()).await;
+    assert_eq!(exports.join("10").metadata().unwrap().mode() & 0o077, 0);
     let file = std::fs::read(exports.join("10/pages.ndjson")).unwrap();
     let only: Value = serde_json::from_slice(&file).unwrap();
     assert_eq!((&only["key"], &only["value"]), (&json!("held"), &json!(1)));
     assert!(only["expiresAt"].is_string() && exports.join("6").exists());
     eu.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_single_node_removes_a_deleted_key_that_its_clock_considers_expired() {
+    let here = Port::take();
+    let eu = Region::<11>::start("eu", here.address, None).await;
+    for path in ["/a", "/b1", "/c"] {
+        assert_eq!(eu.send(path, Some("50s")).await, 200);
+    }
+    let node = eu.running.node();
+    node.clock
+        .with_floor(|floor, now| floor.raise(now.wall_ms, now));
+    node.group.levels().clocks.save_floor().unwrap();
+    let written = node.vector();
+
+    let eu = Box::pin(eu.restart_at(51_000)).await;
+    let node = eu.running.node();
+    let is_stable = || {
+        query::applied(&*node.engine)
+            .unwrap()
+            .stable
+            .covers_all(&written)
+    };
+    wait_until(|| node.clock.estimate().is_confirmed && is_stable()).await;
+    assert_eq!(eu.send("/a", None).await, 404);
+    assert_eq!(eu.send("?prefix=b", None).await, 200);
+    let is_stored = |key: &str| {
+        let root = query::root(
+            &*node.engine,
+            &"pages".parse().unwrap(),
+            &key.parse().unwrap(),
+        );
+        atoll_core::expiry::of_key(&root.unwrap()).is_some()
+    };
+    assert_eq!(["a", "b1", "c"].map(is_stored), [false, false, true]);
+    eu.running.stop().await;
+}
+
+async fn wait_until(holds: impl Fn() -> bool) {
+    for _ in 0..1200 {
+        if holds() {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    panic!("the condition did not hold within a minute");
 }
