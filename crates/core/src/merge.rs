@@ -2,6 +2,7 @@
 
 mod ancestors;
 pub mod changes;
+pub mod copies;
 
 use std::fmt::Write as _;
 
@@ -103,7 +104,7 @@ pub fn add_ancestors<S: ReadState>(
         } else if let Some(earlier) = of_entry {
             earlier.provenance.keeps.clone()
         } else {
-            let history = History::of(&Vec::from_iter(slot.current()));
+            let history = History::of(&with_retracted(&slot));
             let seen = history.point(&context);
             let mut merged = origin.merged.iter();
             let merged = merged.find(|one| one.path == at.path && one.point == seen);
@@ -119,6 +120,20 @@ pub fn add_ancestors<S: ReadState>(
         extent.add(keeps.bytes())?;
     }
     Ok(())
+}
+
+/// The versions that a write continues. They include retracted copies: the writer, or another region, may have read one.
+fn with_retracted(slot: &Slot) -> Vec<&Version> {
+    let has_changes = |version: &Version| matches!(version.provenance.keeps, Keeps::Changes(_));
+    let mut versions = Vec::from_iter(slot.current());
+    if versions
+        .iter()
+        .any(|one| has_changes(one) && one.provenance.retracted.is_none())
+    {
+        let all = slot.siblings.iter();
+        versions.extend(all.filter(|one| has_changes(one) && one.provenance.retracted.is_some()));
+    }
+    versions
 }
 
 #[allow(clippy::cast_possible_truncation, reason = "half of a hash")]
@@ -247,15 +262,18 @@ pub fn seen(slot: &Slot, context: &VersionVector) -> Option<Seen> {
     if slot.siblings.len() < 2 && is_unchanged {
         return None;
     }
-    let live = Vec::from_iter(slot.current());
-    let history = History::of(&live);
+    let all = with_retracted(slot);
+    let history = History::of(&all);
     let point = history.point(context);
     if history.value_at(&point).is_some() {
         return None;
     }
+    let live = Vec::from_iter(slot.current().filter(|one| context.covers(one.dot)));
     let (mut heads, counted) = (history.heads(&point)?, without_repeats(&live));
     let is_among = |all: &[&Version], dot| all.iter().any(|version| version.dot == dot);
-    heads.retain(|head| is_among(&counted, head.dot) || !is_among(&live, head.dot));
+    // An earlier read may have shown a copy that is retracted now.
+    let judged = if is_unchanged { &all } else { &live };
+    heads.retain(|head| is_among(&counted, head.dot) || !is_among(judged, head.dot));
     let side = |head: &&Change| Side {
         dot: head.dot,
         time: head.time,

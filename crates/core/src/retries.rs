@@ -8,23 +8,30 @@
 //! commutes with every concurrent write, and regions converge whatever each of them decides to retract.
 
 mod additions;
+mod merges;
 mod versions;
+
+use std::sync::Arc;
 
 pub use self::additions::{Addition, additions, uncounted};
 use crate::counter::Discount;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{CollectionName, Dot};
+use crate::merge::copies::Copies;
+use crate::provenance::Keeps;
 use crate::slot::{Slot, Version};
 use crate::state::{ReadState, SlotName};
 
 /// Cancels what one twin wrote to a slot.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Retraction {
     /// Hides the version with this dot.
     Version(Dot, Retracted),
     /// Subtracts an addition from its counter.
     Addition(Discount),
+    /// Records twins in the version with this dot, so that a merge function counts only one of them.
+    Changes(Dot, Arc<Copies>),
 }
 
 /// Why a version is hidden. It remains a sibling, so that the ledger does not depend on when a retraction arrives.
@@ -77,6 +84,7 @@ pub fn retractions<'a, S: TwinState>(
     only: Option<Dot>,
 ) -> Result<Vec<Operation>, S::Error> {
     let mut operations: Vec<Operation> = Vec::new();
+    let mut room_bytes = merges::ENTRY_BYTES_MAX;
     for at in slots {
         let slot = state.slot(at)?;
         // Missing versions in a corrupt record are no evidence of a later write.
@@ -85,6 +93,7 @@ pub fn retractions<'a, S: TwinState>(
         }
         let mut writes = versions::retractions(state, at, &slot)?;
         writes.extend(additions::retractions(state, at, &slot.counter, only)?);
+        writes.extend(merges::retractions(state, at, &slot, &mut room_bytes)?);
         match operations.last_mut() {
             Some(last) if is_on(last, at) => last.writes.extend(writes),
             _ if writes.is_empty() => {}
@@ -104,8 +113,15 @@ impl Retraction {
         }
     }
 
-    pub(crate) fn apply(self, slot: &mut Slot) {
-        match self {
+    pub(crate) fn apply(&self, slot: &mut Slot) {
+        match *self {
+            Retraction::Changes(dot, ref copies) => {
+                if let Some(version) = slot.siblings.iter_mut().find(|one| one.dot == dot)
+                    && let Keeps::Changes(changes) = &mut version.provenance.keeps
+                {
+                    Arc::make_mut(changes).copies.merge(copies);
+                }
+            }
             Retraction::Addition(discount) => slot.counter.discount(discount),
             Retraction::Version(dot, how) => slot.siblings.retain_mut(|version| {
                 if version.dot != dot {

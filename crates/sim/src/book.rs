@@ -166,7 +166,7 @@ impl SlotBook {
             .iter()
             .filter_map(|(by, retraction)| match *retraction {
                 Retraction::Version(of, how) if of == dot && applied.covers(*by) => Some(how),
-                Retraction::Version(..) | Retraction::Addition(_) => None,
+                Retraction::Version(..) | Retraction::Addition(_) | Retraction::Changes(..) => None,
             });
         all.max()
     }
@@ -401,7 +401,7 @@ impl KeyBook {
                 place: source.place,
             }),
             SlotWrite::Retract { retraction, .. } => {
-                slot.retractions.push((dot, *retraction));
+                slot.retractions.push((dot, retraction.clone()));
                 if let Retraction::Version(of, Retracted::Removed) = *retraction
                     && slot.versions.iter().any(|v| v.dot == of && v.is_mark)
                 {

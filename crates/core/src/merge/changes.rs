@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::copies::Copies;
 use crate::content::{Content, Value};
 use crate::hlc::Timestamp;
 use crate::ids::Dot;
@@ -65,6 +66,8 @@ pub struct Changes {
     pub request: Option<u64>,
     /// Newest first.
     pub earlier: Vec<Change>,
+    /// The retried requests in its slot; from level 10 on.
+    pub copies: Copies,
 }
 
 /// The value at a point.
@@ -97,6 +100,7 @@ pub struct History {
     standing: usize,
     /// Places in `all`; of a dot's runs the shortest.
     places: BTreeMap<Dot, usize>,
+    pub(crate) copies: Copies,
 }
 
 impl Change {
@@ -166,7 +170,9 @@ impl Changes {
     #[must_use]
     pub fn bytes(&self) -> usize {
         let values = self.values().into_iter().map(|value| value.data.len());
-        (1 + self.earlier.len()) * (40 + 12 * self.seen.len()) + values.sum::<usize>()
+        (1 + self.earlier.len()) * (40 + 12 * self.seen.len())
+            + values.sum::<usize>()
+            + self.copies.bytes()
     }
 }
 
@@ -176,9 +182,11 @@ impl History {
     pub fn of(versions: &[&Version]) -> History {
         let mut all = Vec::from_iter(versions.iter().copied().filter_map(Change::of));
         let standing = all.len();
+        let mut copies = Copies::default();
         for version in versions {
             if let Keeps::Changes(kept) = &version.provenance.keeps {
                 all.extend_from_slice(&kept.earlier);
+                copies.merge(&kept.copies);
             }
             let ancestors = version.provenance.keeps.ancestors();
             for (place, ancestor) in ancestors.iter().enumerate() {
@@ -206,6 +214,7 @@ impl History {
             all,
             standing,
             places,
+            copies,
         }
     }
 
@@ -246,12 +255,24 @@ impl History {
     pub fn bases(&self, changes: &[&Change]) -> Option<Vec<Base>> {
         let (first, later) = changes.split_first()?;
         let mut merged = first.seen.clone();
-        let base = |change: &&Change| {
-            let common = merged.meet(&change.seen);
+        let mut bases = Vec::new();
+        for (place, change) in later.iter().enumerate() {
+            bases.push(self.copies.advance(
+                self.base(&merged.meet(&change.seen), changes)?,
+                |dot| merged.covers(dot) || changes[..=place].iter().any(|one| one.dot == dot),
+                |dot| change.seen.covers(dot) || change.dot == dot,
+            )?);
             merged.merge(&change.seen);
-            self.base(&common, changes)
-        };
-        later.iter().map(base).collect()
+        }
+        Some(bases)
+    }
+
+    /// The known changes that some version has not seen.
+    pub(crate) fn unshared(&self) -> impl Iterator<Item = &Change> {
+        let versions = &self.all[..self.standing];
+        self.all
+            .iter()
+            .filter(move |change| versions.iter().any(|one| !one.seen.covers(change.dot)))
     }
 
     /// The value at a point, if a change knows it.
@@ -271,6 +292,9 @@ impl History {
     #[must_use]
     pub fn keeps(&self, own: Own<'_>, stable: &VersionVector) -> Keeps {
         let mut kept = Changes {
+            copies: self
+                .copies
+                .retained(|dot| !stable.covers(dot) || self.may_be_unseen(dot, &own)),
             previous: self.end().get(own.dot.replica),
             from: self.value_at(&own.seen).or(own.merged).cloned(),
             seen: own.seen,
@@ -319,6 +343,14 @@ impl History {
             }
         }
         Keeps::Changes(Arc::new(kept))
+    }
+
+    /// Whether the new version, or the context of a recent read, may lack a change.
+    fn may_be_unseen(&self, dot: Dot, own: &Own<'_>) -> bool {
+        let is_recent_without = |change: &Change| {
+            change.time.millis() + RECENT_MS > own.time.millis() && !change.seen.covers(dot)
+        };
+        self.end().covers(dot) && (!own.seen.covers(dot) || self.all.iter().any(is_recent_without))
     }
 
     fn get(&self, dot: Dot) -> Option<&Change> {
@@ -415,6 +447,7 @@ impl History {
             }
             follows
         });
+        reverts.extend(self.copies.compensation(start, point)?);
         Some(reverts)
     }
 }

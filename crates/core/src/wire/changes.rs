@@ -1,5 +1,6 @@
 //! The bytes of the changes that a version keeps. Field numbers are never reused.
 
+use bytes::Bytes;
 use prost::Message;
 
 use super::pb;
@@ -7,6 +8,7 @@ use crate::content::Value;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::merge::changes::{Change, Changes};
+use crate::merge::copies::{CopiedChange, Copies};
 use crate::version_vector::VersionVector;
 
 /// Values and replica ids stand once, and are named by their places.
@@ -25,6 +27,24 @@ pub(super) struct ChangesPb {
     request: Option<u64>,
     #[prost(message, repeated, tag = "6")]
     earlier: Vec<ChangePb>,
+    #[prost(message, repeated, tag = "7")]
+    copies: Vec<CopyPb>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct CopyPb {
+    #[prost(fixed64, tag = "1")]
+    request: u64,
+    #[prost(fixed64, tag = "2")]
+    replica: u64,
+    #[prost(uint64, tag = "3")]
+    seq: u64,
+    #[prost(fixed64, tag = "4")]
+    time: u64,
+    #[prost(bytes = "bytes", optional, tag = "5")]
+    from: Option<Bytes>,
+    #[prost(bytes = "bytes", tag = "6")]
+    to: Bytes,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -68,6 +88,7 @@ impl From<&Changes> for ChangesPb {
             previous: changes.previous,
             from: changes.from.as_ref().map(place),
             request: changes.request,
+            copies: encode_copies(&changes.copies),
             earlier: changes.earlier.iter().map(change).collect(),
             values: values.iter().copied().map(Into::into).collect(),
         }
@@ -98,7 +119,31 @@ impl From<ChangesPb> for Changes {
             previous: message.previous,
             from: message.from.and_then(value),
             request: message.request,
+            copies: decode_copies(message.copies),
             earlier: message.earlier.into_iter().filter_map(change).collect(),
         }
     }
+}
+
+pub(super) fn encode_copies(copies: &Copies) -> Vec<CopyPb> {
+    let encode = |one: &CopiedChange| CopyPb {
+        request: one.request,
+        replica: one.dot.replica.0,
+        seq: one.dot.seq,
+        time: one.time.0,
+        from: one.from.clone(),
+        to: one.to.clone(),
+    };
+    copies.0.iter().map(encode).collect()
+}
+
+pub(super) fn decode_copies(copies: Vec<CopyPb>) -> Copies {
+    let decode = |one: CopyPb| CopiedChange {
+        request: one.request,
+        to: one.to,
+        dot: Dot::new(ReplicaId(one.replica), one.seq),
+        time: Timestamp(one.time),
+        from: one.from,
+    };
+    Copies(copies.into_iter().map(decode).collect())
 }

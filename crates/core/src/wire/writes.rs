@@ -1,5 +1,8 @@
 //! The bytes of slot writes and what is in them, in entries and records. Field numbers are never reused.
 
+use std::sync::Arc;
+
+use super::changes::{decode_copies, encode_copies};
 use super::{BadFrame, malformed};
 use crate::content::{Content, Value};
 use crate::counter::{Discount, Floor, Position};
@@ -83,7 +86,7 @@ pub(super) mod pb {
     }
 
     /// What a retraction cancels.
-    #[derive(Clone, Copy, PartialEq, Message)]
+    #[derive(Clone, PartialEq, Message)]
     pub struct Retraction {
         /// Origin of the retracted entry.
         #[prost(fixed64, tag = "1")]
@@ -100,6 +103,9 @@ pub(super) mod pb {
         /// Addition: amount.
         #[prost(sint64, tag = "5")]
         pub delta: i64,
+        /// Changes: the copies to record in the version. Empty for the other kinds.
+        #[prost(message, repeated, tag = "6")]
+        pub(super) copies: Vec<crate::wire::changes::CopyPb>,
     }
 
     /// A counter's reset.
@@ -183,7 +189,9 @@ impl From<&SlotWrite> for pb::SlotWrite {
                 }
             }
             SlotWrite::Sweep { tombstones, .. } => plain(Kind::Sweep(tombstones.into())),
-            SlotWrite::Retract { retraction, .. } => plain(Kind::Retract((*retraction).into())),
+            SlotWrite::Retract { retraction, .. } => {
+                plain(Kind::Retract(retraction.clone().into()))
+            }
             SlotWrite::Mark { .. } => plain(Kind::Mark(true)),
             SlotWrite::Drop { .. } => plain(Kind::Drop(true)),
             SlotWrite::Add { path: _, delta } => plain(Kind::Add(*delta)),
@@ -253,6 +261,13 @@ impl From<Retraction> for pb::Retraction {
                 is_removed: how == Retracted::Removed,
                 index: 0,
                 delta: 0,
+                copies: Vec::new(),
+            },
+            Retraction::Changes(dot, copies) => pb::Retraction {
+                replica: dot.replica.0,
+                seq: dot.seq,
+                copies: encode_copies(&copies),
+                ..pb::Retraction::default()
             },
             Retraction::Addition(Discount {
                 replica,
@@ -264,6 +279,7 @@ impl From<Retraction> for pb::Retraction {
                 is_removed: false,
                 index: position.index,
                 delta,
+                copies: Vec::new(),
             },
         }
     }
@@ -277,8 +293,12 @@ impl From<pb::Retraction> for Retraction {
             is_removed,
             index,
             delta,
+            copies,
         } = retraction;
         let replica = ReplicaId(replica);
+        if !copies.is_empty() {
+            return Retraction::Changes(Dot::new(replica, seq), Arc::new(decode_copies(copies)));
+        }
         match (index, is_removed) {
             (0, false) => Retraction::Version(Dot::new(replica, seq), Retracted::Replaced),
             (0, true) => Retraction::Version(Dot::new(replica, seq), Retracted::Removed),

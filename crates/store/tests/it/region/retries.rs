@@ -1,5 +1,7 @@
 //! A request that several regions accept is one write.
 
+mod merges;
+
 use atoll_core::drops::Dropping;
 use atoll_core::expiry::Expiry;
 use atoll_core::intent::{Action, Intent, Precondition};
@@ -46,7 +48,10 @@ fn store(count: usize) -> Regions {
     let mut specs = all_types(&Policy::KeepSiblings, UpdateDelete::UpdateWins);
     let mut soft = plain("soft", DataType::Document);
     soft.rules.has_soft_deletes = true;
+    let mut sum = plain("sum", DataType::Register);
+    sum.rules.merge = Some("adds differences".into());
     specs.extend([
+        sum,
         soft,
         stock,
         plain("x", DataType::Mixed),

@@ -1,0 +1,140 @@
+//! Finds the twins among the changes that a merge function would add up.
+//!
+//! Versions summarise old changes, and readers cannot rely on the log. The twins are therefore recorded in the versions.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::{Retraction, Twin, TwinState, shares_key, writes_to};
+use crate::content::Content;
+use crate::entry::{Entry, SlotWrite};
+use crate::ids::Dot;
+use crate::merge::changes::History;
+use crate::merge::copies::{CopiedChange, Copies};
+use crate::provenance::Keeps;
+use crate::slot::Slot;
+use crate::state::SlotName;
+
+/// Limits the copies in one retraction entry.
+pub(super) const ENTRY_BYTES_MAX: usize = 4 << 20;
+/// Limits the copies in one slot, because later writes repeat them.
+const SLOT_BYTES_MAX: usize = 256 << 10;
+
+/// `room_bytes` is what remains of [`ENTRY_BYTES_MAX`].
+pub(super) fn retractions<S: TwinState>(
+    state: &S,
+    at: &SlotName,
+    slot: &Slot,
+    room_bytes: &mut usize,
+) -> Result<Vec<SlotWrite>, S::Error> {
+    let versions = Vec::from_iter(
+        slot.current()
+            .filter(|one| matches!(one.provenance.keeps, Keeps::Changes(_))),
+    );
+    if versions.len() < 2 {
+        return Ok(Vec::new());
+    }
+    let history = History::of(&versions);
+    let mut known = BTreeSet::from_iter(history.copies.0.iter().map(|one| one.dot));
+    let mut free_bytes = SLOT_BYTES_MAX
+        .saturating_sub(history.copies.bytes())
+        .min(*room_bytes / versions.len());
+    let mut found = Copies::default();
+    for (dot, twins) in candidates(state, &history)? {
+        if known.contains(&dot) && twins.iter().all(|twin| known.contains(&twin.dot)) {
+            continue;
+        }
+        let mut copies = copies_of(state, at, dot, &twins)?;
+        copies.0.retain(|one| !known.contains(&one.dot));
+        if let Some(rest) = free_bytes.checked_sub(copies.bytes()) {
+            free_bytes = rest;
+            known.extend(copies.0.iter().map(|one| one.dot));
+            found.merge(&copies);
+        }
+    }
+    if found.0.is_empty() {
+        return Ok(Vec::new());
+    }
+    *room_bytes -= found.bytes() * versions.len();
+    let found = Arc::new(found);
+    Ok(versions
+        .iter()
+        .map(|one| Retraction::Changes(one.dot, Arc::clone(&found)).write(at))
+        .collect())
+}
+
+/// The entries with twins that may be among the changes which only some versions include.
+fn candidates<S: TwinState>(
+    state: &S,
+    history: &History,
+) -> Result<Vec<(Dot, Vec<Twin>)>, S::Error> {
+    let mut all = Vec::new();
+    for change in history.unshared() {
+        if change.first == change.dot.seq {
+            all.push((change.dot, state.twins(change.dot)?));
+        } else {
+            let later = state.twins_from(Dot::new(change.dot.replica, change.first))?;
+            all.extend(
+                later
+                    .into_iter()
+                    .take_while(|(dot, _)| dot.seq <= change.dot.seq),
+            );
+        }
+    }
+    all.retain(|(_, twins)| !twins.is_empty());
+    Ok(all)
+}
+
+/// The changes of an entry and its twins. Empty unless several of them wrote the slot.
+fn copies_of<S: TwinState>(
+    state: &S,
+    at: &SlotName,
+    dot: Dot,
+    twins: &[Twin],
+) -> Result<Copies, S::Error> {
+    let read = |entry: &Entry| change_of(state, entry, at);
+    let mut copies = Copies::default();
+    let Some(own) = state.read_entry(dot, read)?.flatten() else {
+        return Ok(copies);
+    };
+    for twin in twins {
+        if let Some(logged) = state.read_entry(twin.dot, read)? {
+            copies.0.extend(logged);
+        } else if state.read_entry(dot, |entry| shares_key(state, entry, twin, at))? == Some(true) {
+            copies.0.insert(CopiedChange {
+                dot: twin.dot,
+                time: twin.time,
+                ..own.clone()
+            });
+        }
+    }
+    if !copies.0.is_empty() {
+        copies.0.insert(own);
+    }
+    Ok(copies)
+}
+
+fn change_of<S: TwinState>(state: &S, entry: &Entry, at: &SlotName) -> Option<CopiedChange> {
+    writes_to(state, entry, at).find_map(|write| {
+        let SlotWrite::Assign {
+            content: Content::Value(to),
+            keeps: Keeps::Changes(changes),
+            ..
+        } = write
+        else {
+            return None;
+        };
+        // A merge function gets only JSON.
+        if to.media.is_some() {
+            return None;
+        }
+        let from = changes.from.as_ref().filter(|value| value.media.is_none());
+        Some(CopiedChange {
+            request: changes.request?,
+            to: to.data.clone(),
+            dot: entry.version_dot(),
+            time: entry.time,
+            from: from.map(|value| value.data.clone()),
+        })
+    })
+}
