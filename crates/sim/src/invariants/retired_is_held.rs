@@ -21,7 +21,9 @@ pub(crate) fn check(
     let missing = applied.get(last.replica) + 1..last.seq;
     for seq in missing {
         let dot = Dot::new(last.replica, seq);
-        let is_write = |entry: &atoll_core::Entry| !entry.operations.is_empty();
+        // The remaining regions derive a retraction themselves.
+        let is_write =
+            |entry: &atoll_core::Entry| entry.operations.iter().any(|one| !one.is_retraction());
         if book
             .original(dot)
             .is_some_and(|original| is_write(&original.entry))
