@@ -33,6 +33,10 @@ impl VerifyCommand {
         verdict.not_compared = omitted.iter().map(|region| region.region.clone()).collect();
         output::show(target.format(), &verdict, Verdict::table)?;
         match verdict.different {
+            0 if verdict.stored_error.is_some() => Err(Failure::new(
+                "verification is incomplete: could not compare the data stored on individual nodes",
+            )
+            .help("run `atoll doctor`, or try again with a longer --timeout")),
             // `kubectl atoll` never compares the regions of other clusters, which is no failure while they are up.
             0 if places.len() == known && omitted.iter().all(|region| region.status.is_some()) => {
                 Ok(())

@@ -41,6 +41,9 @@ pub(crate) struct Verdict {
     /// The stored slots, where the nodes could compare them.
     #[serde(skip_serializing_if = "Option::is_none")]
     stored: Option<nodes::Stored>,
+    /// Why the nodes could not compare them before the timeout.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) stored_error: Option<String>,
     /// How many keys and rows differ.
     pub(crate) different: u64,
     /// The first of them.
@@ -100,6 +103,7 @@ pub(crate) async fn verify(
         collections: Vec::new(),
         ledger_rows: 0,
         stored: None,
+        stored_error: None,
         different: 0,
         differences: Vec::new(),
     };
@@ -128,14 +132,17 @@ pub(crate) async fn verify(
     let (rows, differences) = ledger::compare(places, collection, &statuses, patience).await?;
     verdict.ledger_rows = rows;
     verdict.take(differences);
-    if let Some(place) = places.first()
-        && let Some((stored, differences)) =
-            nodes::compare(&place.client, collection, patience).await?
-    {
-        verdict.stored = Some(stored);
-        // What reads show differently is told already.
-        if verdict.different == 0 {
-            verdict.take(differences);
+    if let Some(place) = places.first() {
+        match nodes::compare(&place.client, collection, patience).await? {
+            nodes::Outcome::Compared(stored, differences) => {
+                verdict.stored = Some(stored);
+                // What reads show differently is told already.
+                if verdict.different == 0 {
+                    verdict.take(differences);
+                }
+            }
+            nodes::Outcome::Skipped => {}
+            nodes::Outcome::Failed(error) => verdict.stored_error = Some(error),
         }
     }
     Ok(verdict)
@@ -173,12 +180,23 @@ impl Verdict {
             "\n\nLedger: {}.\n",
             wording::counted(self.ledger_rows, "row", "rows")
         ));
-        if let Some(nodes::Stored { nodes, slots }) = &self.stored {
+        if let Some(nodes::Stored {
+            nodes,
+            slots,
+            silent,
+        }) = &self.stored
+        {
             text.push_str(&format!(
                 "Stored: {} on {}.\n",
                 wording::counted(*slots, "record", "records"),
                 nodes.join(", ")
             ));
+            for region in silent {
+                text.push_str(&format!("? Stored records not compared: {region}\n"));
+            }
+        }
+        if let Some(error) = &self.stored_error {
+            text.push_str(&format!("? Stored records not compared: {error}\n"));
         }
         for Difference { place, name, seen } in &self.differences {
             text.push_str(&format!("✗ {place} {}\n", wording::visible(name)));

@@ -1,5 +1,6 @@
 //! Has one region compare the stored slots of all nodes, followers included.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use atoll_api::http::{Comparison, ComparisonRequest, Reason};
@@ -20,14 +21,25 @@ pub(crate) struct Stored {
     /// Those that answered every time.
     pub(crate) nodes: Vec<String>,
     pub(crate) slots: u64,
+    /// The regions of which no node took part in some of the comparison.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) silent: BTreeSet<String>,
 }
 
-/// `None` where the store is too old for it or cannot do it within `patience`, or the caller is no administrator.
+/// The result of comparing the nodes.
+pub(super) enum Outcome {
+    Compared(Stored, Vec<Difference>),
+    /// The store is too old for it, or the caller is no administrator.
+    Skipped,
+    /// A temporary error outlasted the timeout.
+    Failed(String),
+}
+
 pub(super) async fn compare(
     client: &Client,
     collection: Option<&str>,
     patience: Duration,
-) -> Result<Option<(Stored, Vec<Difference>)>, Failure> {
+) -> Result<Outcome, Failure> {
     let mut request = ComparisonRequest {
         collection: collection.map(str::to_owned),
         start: None,
@@ -41,13 +53,16 @@ pub(super) async fn compare(
                     Some(Reason::NotFound | Reason::Forbidden | Reason::RegionTooOld)
                 ) =>
             {
-                return Ok(None);
+                return Ok(Outcome::Skipped);
             }
             Err(error) if found.is_empty() && error.reason().is_some() => {
+                if error.reason() == Some(Reason::WrongState) || error.is_retryable_rejection() {
+                    return Ok(Outcome::Failed(error.to_string()));
+                }
                 output::note(&format!(
                     "Could not compare the data stored on individual nodes: {error}"
                 ));
-                return Ok(None);
+                return Ok(Outcome::Skipped);
             }
             part => part?,
         };
@@ -55,6 +70,7 @@ pub(super) async fn compare(
             |node: &String| request.start.is_none() || stored.nodes.contains(node);
         stored.nodes = part.nodes.into_iter().filter(has_always_answered).collect();
         stored.slots += part.slots;
+        stored.silent.extend(part.silent);
         found.extend(part.differences.iter().map(|difference| {
             Difference {
                 place: difference.collection.clone(),
@@ -68,7 +84,7 @@ pub(super) async fn compare(
         }));
         request.start = part.next;
         if request.start.is_none() {
-            return Ok(Some((stored, found)));
+            return Ok(Outcome::Compared(stored, found));
         }
     }
 }
@@ -118,17 +134,23 @@ mod tests {
             } else {
                 (
                     StatusCode::OK,
-                    json!({"nodes": [], "silent": [], "slots": 3, "differences": []}),
+                    json!({"nodes": [], "silent": ["ap"], "slots": 3, "differences": []}),
                 )
             };
             std::future::ready((status, body.to_string()))
         };
         let router = axum::Router::new().fallback(respond);
         let serving = tokio::spawn(axum::serve(listener, router).into_future());
-        for (seconds, slots) in [(0, None), (60, Some(3))] {
-            let compared = compare(&client, None, Duration::from_secs(seconds)).await;
-            assert_eq!(compared.unwrap().map(|(stored, _)| stored.slots), slots);
-        }
+        let outcome = compare(&client, None, Duration::ZERO).await.unwrap();
+        assert!(matches!(outcome, Outcome::Failed(_)));
+        let outcome = compare(&client, None, Duration::from_secs(50))
+            .await
+            .unwrap();
+        let Outcome::Compared(stored, _) = outcome else {
+            panic!("the comparison was not retried");
+        };
+        assert_eq!(stored.slots, 3);
+        assert!(stored.silent.contains("ap"));
         serving.abort();
     }
 }
