@@ -1,13 +1,27 @@
 //! How findings are written for people.
 
-use atoll_api::http::Finding;
+use atoll_api::http::{Finding, Overview};
 
-use crate::wording;
+use crate::{output, wording};
 
 /// All findings, worst first, a blank line between them.
 pub(crate) fn text(findings: &[Finding]) -> String {
     let parts: Vec<String> = findings.iter().map(one).collect();
     parts.join("\n\n")
+}
+
+/// Points to replaced values, which have no ledger row. This is not a finding, because a repaired store is healthy.
+pub(crate) fn note_repairs(overview: &Overview) {
+    for region in &overview.regions {
+        let compared = region.status.as_ref().and_then(|status| status.compared);
+        if compared.is_some_and(|compared| compared.repaired > 0) {
+            let name = &region.region;
+            output::note(&format!(
+                "Note: anti-entropy repair in {name} replaced data within the last day. The old values are not in the \
+                 conflict ledger. Run `atoll differences --region {name}` to see them."
+            ));
+        }
+    }
 }
 
 fn one(finding: &Finding) -> String {

@@ -37,8 +37,8 @@ export function conflicts(main, query) {
     fill(list, pages(load, tab === "open" ? "No open conflicts." : "No resolved conflicts."));
   };
   fill(detail, muted(tab === "open" ? "Conflicts that a policy resolved are listed under “Resolved”, with the losing versions." : "A conflict is resolved by the collection’s policy or by a later write."));
-  const repairs = session.overview?.findings.filter((one) => one.name === "DifferenceRepaired") ?? [];
-  const notes = repairs.map((one) => muted(`Note: ${one.summary}. Run “atoll differences” to see them.`));
+  const repaired = session.overview?.regions.filter((one) => one.status?.compared?.repaired) ?? [];
+  const notes = repaired.map(({ region }) => muted(`Anti-entropy repair in ${region} replaced data within the last day. Run “atoll differences --region ${region}” to see the old values.`));
   fill(main, bar, ...notes, element("div.split", {}, card("Oldest first", list), detail));
   showList(true);
 }

@@ -48,19 +48,9 @@ struct Found {
     open: BTreeMap<Bytes, Difference>,
     /// When the slots were found that the region has repaired, as read a moment ago.
     repaired_ms: Vec<u64>,
-    /// The same, for the repairs that removed the last copy of a value.
-    last_copies_ms: Vec<u64>,
 }
 
 impl Comparing {
-    /// How many repairs removed the last copy of a value within the last day, if any did.
-    pub(crate) fn removed_by_repair(&self, now_ms: u64) -> Option<u64> {
-        let found = self.found();
-        let times = found.last_copies_ms.iter();
-        let count = times.filter(|ms| **ms + DAY_MS > now_ms).count();
-        (count > 0).then_some(count as u64)
-    }
-
     fn found(&self) -> MutexGuard<'_, Found> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -143,17 +133,8 @@ impl LocalRegion {
     }
 
     async fn count_repaired(&self) {
-        let Ok(times) = self.read_aside(|engine| difference::times(engine)).await else {
-            return;
-        };
-        if self.comparing.found().repaired_ms == times {
-            return;
-        }
-        let last_copies = self.read_aside(|engine| difference::last_copy_times(engine));
-        if let Ok(last_copies) = last_copies.await {
-            let mut found = self.comparing.found();
-            found.repaired_ms = times;
-            found.last_copies_ms = last_copies;
+        if let Ok(times) = self.read_aside(|engine| difference::times(engine)).await {
+            self.comparing.found().repaired_ms = times;
         }
     }
 

@@ -87,7 +87,6 @@ impl LocalRegion {
                     diagnosis::stalled_consensus(one),
                     diagnosis::slow_disk(one),
                     diagnosis::unsellable_stock(one),
-                    diagnosis::removed_by_repair(one),
                     diagnosis::failing_chores(one),
                 ]
                 .concat()

@@ -33,7 +33,6 @@ impl LocalRegion {
     pub fn status_with_chores(&self) -> StatusWithChores {
         let mut status = StatusWithChores::new(self.status(), self.tasks.chores.status());
         status.access = Some(*self.published.users.status.borrow());
-        status.removed_by_repair = self.comparing.removed_by_repair(self.clock.wall_ms());
         status.escrow = crate::escrow::status(self);
         status.majority = self.majority_status();
         if status.status.leads != Some(true) {

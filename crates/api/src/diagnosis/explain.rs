@@ -124,7 +124,6 @@ impl Found {
             | Kind::ConsensusStalled
             | Kind::StockNegative
             | Kind::StockStranded
-            | Kind::DifferenceRepaired
             | Kind::NoMajority
             | Kind::UsersDiffer => false,
         }

@@ -104,8 +104,6 @@ kinds! {
     UsersDiffer,
     /// A node's work in the background keeps failing, and nothing else is found.
     ChoreFailing,
-    /// Within the last day, anti-entropy repair removed an intact value that the winning copy lacks.
-    DifferenceRepaired,
 }
 
 impl fmt::Display for Kind {

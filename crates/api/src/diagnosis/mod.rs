@@ -12,7 +12,6 @@ mod links;
 mod members;
 mod nodes;
 mod regions;
-mod repairs;
 mod roles;
 mod slow_disks;
 mod stock;
@@ -27,7 +26,6 @@ use crate::http::{Finding, Overview, StatusWithChores};
 pub use self::consensus::stalled_consensus;
 pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
-pub use self::repairs::removed_by_repair;
 pub use self::slow_disks::slow_disk;
 pub use self::stock::unsellable_stock;
 pub use self::unknown::{findings_or_unknown, is_unidentified, unreported};
@@ -111,8 +109,7 @@ pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     let is_reported = |finding: &&Finding| {
         let kind = Kind::ALL.iter().find(|kind| kind.as_str() == finding.name);
         kind.is_none_or(|kind| {
-            *kind == Kind::DifferenceRepaired
-                || (found.is_empty() && [Kind::UsersDiffer, Kind::ChoreFailing].contains(kind))
+            found.is_empty() && [Kind::UsersDiffer, Kind::ChoreFailing].contains(kind)
         })
     };
     let reported = Vec::from_iter(overview.findings.iter().filter(is_reported).cloned());

@@ -678,17 +678,3 @@ fn the_other_roles_of_a_failed_region_are_reported() {
         }
     }
 }
-
-#[test]
-fn the_leader_reports_a_value_that_repair_removed_alongside_other_findings() {
-    let mut overview = store();
-    let own = overview.regions[0].status.clone().unwrap();
-    let mut node = StatusWithChores::new(own, Vec::new());
-    assert!(removed_by_repair(&node).is_empty());
-    (node.removed_by_repair, node.slow_sync_seconds) = (Some(1), Some(2.5));
-    overview.findings = [removed_by_repair(&node), slow_disk(&node)].concat();
-    let names = diagnose(&overview).into_iter().map(|one| one.name);
-    assert_eq!(Vec::from_iter(names), ["DiskSlow", "DifferenceRepaired"]);
-    node.status.leads = Some(false);
-    assert!(removed_by_repair(&node).is_empty());
-}

@@ -33,13 +33,6 @@ pub struct StatusWithChores {
     /// Absent unless a collection has a minimum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escrow: Option<super::EscrowStatus>,
-    /// How many repairs in this region removed an intact value within the last day; absent if none did.
-    #[serde(
-        rename = "removedByRepair",
-        default,
-        skip_serializing_if = "Option::is_none"
-    )]
-    pub removed_by_repair: Option<u64>,
 }
 
 /// One task of a node.
@@ -72,7 +65,6 @@ impl StatusWithChores {
             restore: None,
             slow_sync_seconds: None,
             escrow: None,
-            removed_by_repair: None,
         }
     }
 }

@@ -379,7 +379,6 @@ fn status() -> Shape {
                 )),
             ),
             ("slowSyncSeconds", number()),
-            ("removedByRepair", integer()),
             (
                 "escrow",
                 object(

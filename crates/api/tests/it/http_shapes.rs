@@ -619,7 +619,6 @@ fn every_shape_is_on_the_wire_as_promised() {
     whole.restore = Some(read(
         &json!({"archive": "s3://b/shop", "pointInTime": TIME, "completedAt": TIME}),
     ));
-    whole.removed_by_repair = Some(1);
     whole.slow_sync_seconds = Some(1.5);
     whole.escrow = Some(read(&json!({
         "verifiedSequence": 7,

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use atoll_api::diagnosis::Kind;
 use atoll_api::http::{Conflict, ConflictList, ConflictQuery, ConflictVersion, RawJson};
 use atoll_client::Client;
 use clap::{ArgGroup, Args, Subcommand};
 
 use crate::failure::Failure;
+use crate::findings;
 use crate::input;
 use crate::ledger::{self, Choice, branches};
 use crate::output;
@@ -121,16 +121,8 @@ impl List {
 /// Points to the removed values that have no ledger row.
 async fn note_repairs(client: &Client) {
     let client = client.without_waiting();
-    let Ok(Ok(overview)) = tokio::time::timeout(OVERVIEW_TIMEOUT, client.overview()).await else {
-        return;
-    };
-    for finding in overview.findings {
-        if finding.name == Kind::DifferenceRepaired.as_str() {
-            output::note(&format!(
-                "Note: {}. Run `atoll differences` to see them.",
-                finding.summary
-            ));
-        }
+    if let Ok(Ok(overview)) = tokio::time::timeout(OVERVIEW_TIMEOUT, client.overview()).await {
+        findings::note_repairs(&overview);
     }
 }
 

@@ -50,6 +50,9 @@ impl DoctorCommand {
                 _ => findings::text(found),
             }
         })?;
+        if target.format() == output::Format::Table {
+            findings::note_repairs(&overview);
+        }
         overview::check(&overview)
     }
 }

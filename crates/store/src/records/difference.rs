@@ -97,19 +97,6 @@ pub fn times(read: &dyn Read) -> Result<Vec<u64>, StoreError> {
     Ok(times.into_iter().collect::<Result<_, _>>()?)
 }
 
-/// When each difference was found whose repair removed the last copy of a value. Decodes all records.
-///
-/// # Errors
-/// When the records cannot be read.
-pub fn last_copy_times(read: &dyn Read) -> Result<Vec<u64>, StoreError> {
-    let records = stored(read)?.pairs.into_iter();
-    Ok(records
-        .filter_map(|(_, value)| super::decode(KIND, value).ok())
-        .filter(Difference::has_last_copy)
-        .map(|one| one.found_ms)
-        .collect())
-}
-
 /// Keeps new ones in place of the oldest. The last one is kept whatever its size.
 pub(crate) fn keep(
     read: &dyn Read,

@@ -125,14 +125,14 @@ async fn a_changed_value_and_a_changed_sum_are_found_named_and_repaired() {
     })
     .await;
     for command in ["doctor", "conflicts list"] {
-        until("another region reports the removed values", async || {
+        until("the command succeeds with a note", async || {
             let output = atoll(store.directory())
                 .args(command.split(' '))
                 .args(["--server", &store.region("eu").url()])
                 .output()
                 .unwrap();
             let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-            text.contains("repair in ap").then_some(())
+            (output.status.success() && text.contains("repair in ap")).then_some(())
         })
         .await;
     }

@@ -48,7 +48,5 @@ fn routine_repairs_do_not_displace_the_last_copy_of_a_value() {
         let kept = difference::read(&*engine).unwrap();
         assert_eq!(kept.contains(&removal), is_kept);
         assert_eq!(kept.len(), KEPT_MAX + usize::from(is_kept));
-        let reported = difference::last_copy_times(&*engine).unwrap();
-        assert_eq!(reported.len(), usize::from(is_kept));
     }
 }
