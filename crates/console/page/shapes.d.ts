@@ -30,6 +30,7 @@ interface Collection {
   rules?: { definition: { fields?: { path: string }[]; expiresAfter?: string; writes?: { at?: string } }; homes?: string[] };
 }
 interface Status {
+  compared?: { repaired: number };
   /** Only a leader measures the lag. */
   leads?: boolean;
   store: string; region: string; state: string; role: string; version?: string; collections: Collection[];
