@@ -181,6 +181,7 @@ impl Shop {
             generates_key: false,
             is_away: false,
             keeps_stock: false,
+            deletes_expired: false,
             derived: None,
             merged: Vec::new(),
         };

@@ -49,6 +49,7 @@ impl Write {
             generates_key: false,
             is_away: false,
             keeps_stock: false,
+            deletes_expired: false,
             derived: None,
             merged: Vec::new(),
         };
@@ -152,7 +153,8 @@ impl Data {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
         }
         let catalog = self.node().catalog();
-        let early = atoll_node_region::early_expiry::EarlyExpiry::of(self.node(), &request);
+        request.deletes_expired = catalog.level >= atoll_core::Level::EXPIRED_DELETES
+            && self.expiry_in_doubt_since_ms().is_some();
         let written = if let Some(dot) = confirms {
             Written {
                 entry: Some((dot, Timestamp::default())),
@@ -167,9 +169,6 @@ impl Data {
         } else {
             self.node().write(request).await?
         };
-        if let Some(early) = early {
-            Box::pin(early.finalize(self.node(), &written)).await?;
-        }
         let seen_by = self.confirm(&written, concern, within).await?;
         Ok(Receipt {
             written,

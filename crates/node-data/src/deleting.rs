@@ -75,7 +75,7 @@ impl Data {
                 ..Intent::for_collection(collection.clone(), Action::Check)
             });
         let now_ms = self.bulk_delete_time_ms();
-        // A single node also lists keys that it considers expired. They do not count as deleted.
+        // A single region also lists keys that it considers expired. They do not count as deleted.
         let trusted_ms = self.node().clock.estimate().discardable_ms();
         let counted_ms = trusted_ms.min(self.node().expiry_time());
         let listed = self.list_as_of(

@@ -36,9 +36,22 @@ impl Data {
 
     /// The time at which a bulk delete lists keys. Keys that only an unconfirmed clock hides would otherwise survive the delete.
     pub fn bulk_delete_time_ms(&self) -> u64 {
-        self.node()
-            .expiry_time()
-            .min(self.node().clock.estimate().earliest_ms)
+        let now_ms = self.node().expiry_time();
+        self.expiry_in_doubt_since_ms()
+            .map_or(now_ms, |ms| ms.min(now_ms))
+    }
+
+    /// A clock correction could restore the keys that expired after this time. `None` if removals can ignore expired keys.
+    pub(crate) fn expiry_in_doubt_since_ms(&self) -> Option<u64> {
+        let catalog = self.node().catalog();
+        // The floor of a single region eventually follows a wrong clock.
+        if catalog.level >= atoll_core::Level::EXPIRED_DELETES
+            && catalog.regions.present().count() <= 1
+        {
+            return Some(0);
+        }
+        let time = self.node().clock.estimate();
+        (!time.is_confirmed).then_some(time.earliest_ms)
     }
 
     /// Like [`Data::list`], without the keys that have expired by `now_ms`.

@@ -24,7 +24,7 @@ pub struct Trial<'a> {
     scope: &'a Arc<Scope>,
     draft: Draft<'a>,
     writes: Vec<Call>,
-    /// Set while the clock is unconfirmed or ahead of its floor: a time that has certainly passed.
+    /// Set unless another region confirms the clock: a time that has certainly passed.
     floor_ms: Option<u64>,
 }
 
@@ -34,7 +34,7 @@ impl Trial<'_> {
             return Ok(Reply::Error(format!("NOPERM {refusal}").into()));
         }
         let reply = self.draft.run(&call)?;
-        // A wrong clock can make a write look like a no-op, so the leader's clock guard must decide.
+        // A wrong clock can make a write look like a no-op, so the leader must decide.
         let is_in_doubt = self.floor_ms.is_some_and(|ms| {
             call.writes() && (call.reaches_all_keys() || self.draft.found_expired_since(&call, ms))
         });
@@ -165,7 +165,7 @@ impl Data {
     ) -> Result<T, DataError> {
         let tried = self.run(move |data| {
             let (catalog, scope) = (data.catalog(), &scope);
-            let time = data.node().clock.estimate();
+            let floor_ms = data.expiry_in_doubt_since_ms();
             let (made, _) = data.snapshot(|read| {
                 let work = |draft: Draft<'_>| {
                     work(Trial {
@@ -173,8 +173,7 @@ impl Data {
                         scope,
                         draft,
                         writes: Vec::new(),
-                        floor_ms: (!time.is_confirmed || time.earliest_ms < time.now_ms)
-                            .then_some(time.earliest_ms),
+                        floor_ms,
                     })
                 };
                 Ok(Space::stored(read, &catalog).draft(scope, now_ms(data), work))

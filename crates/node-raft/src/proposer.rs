@@ -189,6 +189,7 @@ mod tests {
                 generates_key: false,
                 is_away: false,
                 keeps_stock: false,
+                deletes_expired: false,
                 derived: None,
                 merged: Vec::new(),
             },

@@ -8,8 +8,6 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use atoll_core::expiry::Expiry;
-use atoll_core::intent::Action;
-use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Batch, Call};
 use atoll_core::{CollectionName, Dot, Slot};
 use atoll_node_raft::write_error::WriteError;
@@ -102,9 +100,6 @@ impl ClockGuard {
         }
         let batch = Batch::of(&request.intents).unwrap_or_default();
         if batch.as_ref().is_some_and(uses_unnamed_keys) && is_any_key_in_doubt(region).await {
-            return Err(WriteError::ClockUnconfirmed);
-        }
-        if is_delete_in_doubt(region, deleted_by(request, batch.as_ref())).await {
             return Err(WriteError::ClockUnconfirmed);
         }
         let keys: Vec<_> = request
@@ -202,39 +197,6 @@ async fn is_any_key_in_doubt(region: &LocalRegion) -> bool {
         expiry::visit_between(engine, time.earliest_ms, before_ms, ControlFlow::Break)
     });
     !matches!(first.await, Ok(None))
-}
-
-/// The keys that a request deletes as a whole.
-fn deleted_by(request: &Request, batch: Option<&Batch>) -> Vec<SlotName> {
-    let Some(batch) = batch else {
-        let intents = request.intents.iter();
-        return intents
-            .filter(|intent| intent.action == Action::Delete)
-            .map(|intent| SlotName::root(&intent.collection, &intent.key))
-            .collect();
-    };
-    let calls = batch.calls.iter();
-    calls
-        .filter(|call| matches!(call.command.name, "del" | "unlink" | "getdel"))
-        .flat_map(Call::keys)
-        .flat_map(|name| batch.scope.locate(name))
-        .collect()
-}
-
-/// Deleting an expired key has no effect, so a corrected clock would bring the key back, even if this clock set its TTL.
-async fn is_delete_in_doubt(region: &LocalRegion, roots: Vec<SlotName>) -> bool {
-    if roots.is_empty() {
-        return false;
-    }
-    let time = region.clock.estimate();
-    let found = region.read_aside(move |engine| {
-        Ok(roots
-            .iter()
-            .flat_map(|root| query::root(engine, &root.collection, &root.key).unwrap_or_default())
-            .filter_map(|(_, slot)| slot.expires())
-            .any(|expires| time.earliest_ms < expires.at && expires.at <= time.now_ms))
-    });
-    found.await.unwrap_or(true)
 }
 
 /// The collections in which consensus may delete expired keys that the request does not name, to satisfy a constraint.

@@ -24,7 +24,6 @@ mod collections;
 pub mod comparing;
 mod concern;
 mod dropping;
-pub mod early_expiry;
 pub mod ephemeral;
 pub mod escrow;
 mod expiry;

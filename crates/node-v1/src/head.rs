@@ -148,6 +148,7 @@ impl Head {
                 generates_key: self.generates_key,
                 is_away: false,
                 keeps_stock: false,
+                deletes_expired: false,
                 derived: None,
                 merged: Vec::new(),
             },

@@ -379,6 +379,7 @@ impl World {
             generates_key: false,
             is_away: false,
             keeps_stock: false,
+            deletes_expired: false,
             derived: None,
             merged: Vec::new(),
         };

@@ -126,6 +126,8 @@ pub struct Request {
     pub is_away: bool,
     /// A region is unreachable, so new stock stays in this region; from level 10 on.
     pub keeps_stock: bool,
+    /// No other region confirms the clock, so a removal that finds its key expired deletes the key; from level 10 on.
+    pub deletes_expired: bool,
     /// What merge functions have shown its writer, in order of the intents; from level 9 on.
     pub merged: Vec<Merged>,
 }
@@ -378,6 +380,7 @@ impl From<&Request> for RequestPb {
             generates_key: request.generates_key,
             is_away: request.is_away,
             keeps_stock: request.keeps_stock,
+            deletes_expired: request.deletes_expired,
             derived: request.derived.as_deref().map(derived_to_pb),
             merged: request.merged.iter().map(Into::into).collect(),
             trace: request.trace.map(Into::into),
@@ -401,6 +404,7 @@ impl TryFrom<RequestPb> for Request {
             generates_key: request.generates_key,
             is_away: request.is_away,
             keeps_stock: request.keeps_stock,
+            deletes_expired: request.deletes_expired,
             merged: wire::read_all(request.merged, TryInto::try_into)?,
         })
     }
@@ -522,6 +526,8 @@ struct RequestPb {
     derived: Option<Box<pb::Idempotency>>,
     #[prost(bool, tag = "13")]
     keeps_stock: bool,
+    #[prost(bool, tag = "14")]
+    deletes_expired: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -30,6 +30,7 @@ fn write() -> Write {
             generates_key: false,
             is_away: false,
             keeps_stock: false,
+            deletes_expired: false,
             derived: None,
             merged: Vec::new(),
         },

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use atoll_api::http::{ClockState, RegionSettings};
 use atoll_api::manifest::TimeSpan;
-use atoll_core::MemberState;
+use atoll_core::{Level, MemberState};
 use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use atoll_store::query;
 use atoll_testkit::Port;
@@ -109,6 +109,16 @@ impl<const CLOCK: usize> Region<CLOCK> {
             None => client.delete(url),
         };
         request.send().await.unwrap().status().as_u16()
+    }
+
+    /// Whether the key is stored with a TTL, expired or not.
+    fn stores_ttl(&self, key: &str) -> bool {
+        let root = query::root(
+            &*self.running.node().engine,
+            &"pages".parse().unwrap(),
+            &key.parse().unwrap(),
+        );
+        atoll_core::expiry::of_key(&root.unwrap()).is_some()
     }
 
     fn wall_ms() -> u64 {
@@ -249,6 +259,7 @@ async fn a_partitioned_region_that_restarts_with_its_clock_ahead_keeps_leases() 
         .reach(&us.running.node().vector(), Duration::from_secs(30))
         .await
         .unwrap();
+    wait_until(|| eu.running.node().catalog().level >= Level::EXPIRED_DELETES).await;
     us.running.stop().await;
     // The second restart finds timestamps of the wrong clock in the log.
     for free in ["first", "second"] {
@@ -260,10 +271,11 @@ async fn a_partitioned_region_that_restarts_with_its_clock_ahead_keeps_leases() 
     let clock = eu.running.node().clock.clone();
     let expired_ms = clock.wall_ms() + 1100;
     wait_until(|| clock.wall_ms() > expired_ms).await;
-    assert_eq!(eu.send("/brief", None).await, 503);
+    assert_eq!(eu.send("/brief", None).await, 404);
     assert_eq!(eu.send("/second", None).await, 200);
     let eu = Box::pin(eu.restart_at(0)).await;
     assert_eq!(eu.acquire("held").await, 412);
+    assert!(!eu.stores_ttl("brief"));
     eu.running.stop().await;
 }
 
@@ -303,28 +315,19 @@ async fn a_single_node_removes_a_deleted_key_that_its_clock_considers_expired() 
     node.clock
         .with_floor(|floor, now| floor.raise(now.wall_ms, now));
     node.group.levels().clocks.save_floor().unwrap();
-    let written = node.vector();
 
     let eu = Box::pin(eu.restart_at(51_000)).await;
     let node = eu.running.node();
-    let is_stable = || {
-        query::applied(&*node.engine)
-            .unwrap()
-            .stable
-            .covers_all(&written)
-    };
-    wait_until(|| node.clock.estimate().is_confirmed && is_stable()).await;
+    wait_until(|| {
+        node.clock.estimate().is_confirmed && node.catalog().level >= Level::EXPIRED_DELETES
+    })
+    .await;
     assert_eq!(eu.send("/a", None).await, 404);
     assert_eq!(eu.send("?prefix=b", None).await, 200);
-    let is_stored = |key: &str| {
-        let root = query::root(
-            &*node.engine,
-            &"pages".parse().unwrap(),
-            &key.parse().unwrap(),
-        );
-        atoll_core::expiry::of_key(&root.unwrap()).is_some()
-    };
-    assert_eq!(["a", "b1", "c"].map(is_stored), [false, false, true]);
+    assert_eq!(
+        ["a", "b1", "c"].map(|key| eu.stores_ttl(key)),
+        [false, false, true]
+    );
     eu.running.stop().await;
 }
 

@@ -34,6 +34,7 @@ pub(crate) fn request(collection: &str, key: &str, action: Action) -> Request {
         generates_key: false,
         is_away: false,
         keeps_stock: false,
+        deletes_expired: false,
         derived: None,
         merged: Vec::new(),
     }

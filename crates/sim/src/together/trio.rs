@@ -420,6 +420,7 @@ pub(super) fn request(intents: Vec<Intent>) -> Request {
         generates_key: false,
         is_away: false,
         keeps_stock: false,
+        deletes_expired: false,
         derived: None,
         merged: Vec::new(),
     }

@@ -56,6 +56,7 @@ fn write(action: Action, precondition: Option<Precondition>) -> Command {
             generates_key: false,
             is_away: false,
             keeps_stock: false,
+            deletes_expired: false,
             derived: None,
             merged: Vec::new(),
         }],
@@ -342,6 +343,7 @@ fn commands() -> impl Strategy<Value = Command> {
             generates_key: false,
             is_away: false,
             keeps_stock: false,
+            deletes_expired: false,
             derived: None,
             merged: Vec::new(),
         });

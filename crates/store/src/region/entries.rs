@@ -138,14 +138,16 @@ impl Work<'_> {
         }
         let batch =
             Batch::of(intents).map_err(|error| Failure::State(damaged("command", error).into()))?;
+        let deletes_expired =
+            request.deletes_expired && self.catalog.level >= Level::EXPIRED_DELETES;
         let mut intents = match batch {
-            Some(batch) if self.catalog.level >= Level::MIXED => {
-                self.run_batch(now, &batch, replies)?.into()
-            }
+            Some(batch) if self.catalog.level >= Level::MIXED => self
+                .run_batch(now, &batch, deletes_expired, replies)?
+                .into(),
             _ => Cow::from(intents),
         };
         self.check_stock_has_not_expired(now, &intents)?;
-        self.clear_expired(now, &mut intents)?;
+        self.clear_expired(now, &mut intents, deletes_expired)?;
         let mut entry = self.next_entry(now);
         entry.idempotency = idempotency.cloned();
         if request.generates_key

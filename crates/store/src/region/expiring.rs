@@ -95,6 +95,7 @@ impl Work<'_> {
         &mut self,
         now: Timestamp,
         intents: &mut Cow<'_, [Intent]>,
+        deletes_expired: bool,
     ) -> Result<(), Failure<StoreError>> {
         let is_unknown =
             |intent: &Intent| !self.catalog.collections.contains_key(&intent.collection);
@@ -129,7 +130,11 @@ impl Work<'_> {
                 .map_err(|rejection| Failure::from(rejection).of(place, intents.len()))?;
             if matches!(intent.action, Action::Delete | Action::Check) {
                 idle.push(place);
-            } else {
+            }
+            let is_deleted = deletes_expired
+                && !(self.catalog.has_minimum(&intent.collection)
+                    && self.may_sell_elsewhere(intent));
+            if intent.action != Action::Check && (intent.action != Action::Delete || is_deleted) {
                 let is_document = self.catalog.is_of(&intent.collection, DataType::Document);
                 operations.push(
                     expiry::make_way(&self.tx, &root, expires.at, is_document)

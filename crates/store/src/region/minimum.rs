@@ -76,7 +76,7 @@ impl Work<'_> {
         Ok(())
     }
 
-    fn may_sell_elsewhere(&self, intent: &Intent) -> bool {
+    pub(super) fn may_sell_elsewhere(&self, intent: &Intent) -> bool {
         match self.drafts_as {
             Some(_) => self.admitted_while_another_sells(intent).is_some(),
             None => rights::holders(&self.catalog.regions, self.awaits_anybody()).len() > 1,

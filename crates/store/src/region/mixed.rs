@@ -20,6 +20,7 @@ impl Work<'_> {
         &self,
         now: Timestamp,
         batch: &Batch,
+        deletes_expired: bool,
         replies: &mut Vec<Bytes>,
     ) -> Result<Vec<Intent>, Failure<StoreError>> {
         Space::applying(&self.tx, &self.catalog).draft(&batch.scope, now.millis(), |mut draft| {
@@ -31,7 +32,10 @@ impl Work<'_> {
                 )
                 .into());
             }
-            draft.into_intents()
+            let deletes = deletes_expired.then(|| draft.expired_deletes());
+            let mut intents = draft.into_intents()?;
+            intents.extend(deletes.into_iter().flatten());
+            Ok(intents)
         })
     }
 

@@ -158,6 +158,22 @@ impl Call {
             && self.sort().is_none_or(|sort| sort.target.is_some())
     }
 
+    /// Whether it removes given elements, or its key. Omits commands such as `DEL`, which clear even an absent key.
+    pub(super) fn is_removal(&self, now_ms: u64) -> bool {
+        let is_not_positive = || {
+            let time = self.arguments.get(1);
+            time.and_then(|text| numbers::integer(text))
+                .is_some_and(|number| number <= 0)
+        };
+        let has_passed = || self.absolute_expiry_ms().is_some_and(|at| at <= now_ms);
+        match self.command.name {
+            "hdel" | "lrem" | "ltrim" | "srem" | "zrem" | "zremrangebylex" | "zremrangebyrank"
+            | "zremrangebyscore" => true,
+            "expire" | "pexpire" | "expireat" | "pexpireat" => is_not_positive() || has_passed(),
+            _ => has_passed(),
+        }
+    }
+
     /// Whether it may reach keys of the database that it does not name.
     #[must_use]
     pub fn reaches_all_keys(&self) -> bool {

@@ -13,7 +13,7 @@ use super::key::KeyDraft;
 use super::stored::{MixedKey, Stored};
 use super::typed::TypedKey;
 use super::{Call, Fault, Keyspace, Outcome, Reply, Scope, Span, Watched, index, position};
-use crate::intent::{Intent, Refusal, Rejection};
+use crate::intent::{Action, Intent, Refusal, Rejection};
 use crate::state::SlotName;
 use crate::{DataType, Key, Level};
 
@@ -104,8 +104,27 @@ impl<'a> Draft<'a> {
                 Err(Rejection::InvalidValue(why.to_owned()).into())
             }
             Err(Fault::Error(error)) => Ok(Reply::Error(error)),
+            Ok(reply) if call.is_removal(self.now_ms) => {
+                let scope = self.scope;
+                for root in call.keys().flat_map(|name| scope.locate(name)) {
+                    if let Some(key) = self.keys.get_mut(&root) {
+                        key.is_removal_target = true;
+                    }
+                }
+                Ok(reply)
+            }
             outcome => outcome,
         }
+    }
+
+    /// A delete for each expired key from which a command tried to remove something.
+    #[must_use]
+    pub fn expired_deletes(&self) -> Vec<Intent> {
+        self.keys
+            .iter()
+            .filter(|(_, key)| key.is_expired_target())
+            .map(|(root, _)| Intent::for_key(root, Action::Delete))
+            .collect()
     }
 
     /// Whether the command that ran last has changed something.

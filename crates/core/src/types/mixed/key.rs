@@ -29,6 +29,8 @@ pub(super) struct KeyDraft<'a> {
     was_present: bool,
     is_cleared: bool,
     is_written: bool,
+    /// A command tried to remove the key or some of its elements.
+    pub(super) is_removal_target: bool,
     expires: Option<u64>,
     says_expiry: bool,
 }
@@ -70,6 +72,7 @@ impl<'a> KeyDraft<'a> {
             was_present,
             is_cleared: has_expired,
             is_written: false,
+            is_removal_target: false,
             says_expiry: false,
         }
     }
@@ -122,6 +125,11 @@ impl<'a> KeyDraft<'a> {
             .is_some_and(|at| since_ms < at && at <= self.now_ms)
     }
 
+    /// Whether a removal found the key expired, and no write has replaced it.
+    pub(super) fn is_expired_target(&self) -> bool {
+        self.is_removal_target && !self.is_written && self.has_expired_since(0)
+    }
+
     /// A time that has passed deletes it.
     pub(super) fn expire(&mut self, at_ms: Option<u64>) {
         if at_ms.is_some_and(|at| at <= self.now_ms) {
@@ -134,6 +142,7 @@ impl<'a> KeyDraft<'a> {
 
     /// Answers whether it was there.
     pub(super) fn clear(&mut self) -> bool {
+        self.is_removal_target = true;
         let existed = self.exists();
         if existed {
             (self.lengths, self.changes, self.expires) = Default::default();

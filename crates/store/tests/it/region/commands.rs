@@ -70,6 +70,7 @@ pub(crate) fn request(intents: &[Intent]) -> Request {
         generates_key: false,
         is_away: false,
         keeps_stock: false,
+        deletes_expired: false,
         derived: None,
         merged: Vec::new(),
     }

@@ -17,6 +17,7 @@ mod convergence;
 mod drop_copies;
 mod engines;
 mod escrow;
+mod expired_deletes;
 mod expiry;
 mod grouping;
 mod history;
