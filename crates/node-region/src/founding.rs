@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 
 use atoll_api::http::{Reason, Status};
 use atoll_core::{Level, RegionName};
+use atoll_node_raft::group::NotCurrent;
 
 use crate::node::LocalRegion;
 
@@ -20,9 +21,10 @@ pub fn starting_path() -> String {
 
 impl LocalRegion {
     /// Before its announcement: whether all that answers of the store begins with this version, or is at its level.
-    pub(crate) async fn founds_at_the_newest_level(&self) -> bool {
+    /// An error leaves that unknown, so the region must not announce itself yet.
+    pub(crate) async fn founds_at_the_newest_level(&self) -> Result<bool, NotCurrent> {
         if !self.published.vector().is_empty() {
-            return false;
+            return Ok(false);
         }
         let asked = self.configured_peers().map(|region| {
             tokio::time::timeout(FOUNDERS_HEARD_WITHIN, self.allows_the_newest(region))
@@ -31,11 +33,13 @@ impl LocalRegion {
             .await
             .into_iter()
             .all(|allows| allows.unwrap_or(true));
+        if !all_allow {
+            return Ok(false);
+        }
         // With their confirmation, a majority of this region's nodes say which level they know.
-        all_allow
-            && self.group.current().await.is_ok()
-            && self.group.offer().is_new
-            && self.group.follower_below(Level::NEWEST).is_none()
+        let group = &self.group;
+        confirm_leadership(|| group.current(), || group.leads() && group.can_commit()).await?;
+        Ok(group.offer().is_new && group.follower_below(Level::NEWEST).is_none())
     }
 
     /// Asks until a node of the region answers.
@@ -61,6 +65,20 @@ impl LocalRegion {
     }
 }
 
+/// Retries for as long as the node leads, because one attempt can time out on a busy machine.
+async fn confirm_leadership<F: Future<Output = Result<(), NotCurrent>>>(
+    attempt: impl Fn() -> F,
+    leads: impl Fn() -> bool,
+) -> Result<(), NotCurrent> {
+    while attempt().await.is_err() {
+        if !leads() {
+            return Err(NotCurrent);
+        }
+        tokio::time::sleep(ASKED_AGAIN_AFTER).await;
+    }
+    Ok(())
+}
+
 /// A region that has more than its announcement below the newest level is of a store that is being upgraded.
 fn is_new_or_newest(status: &Status) -> bool {
     let is_new = status.vector.values().sum::<u64>() <= 1;
@@ -68,4 +86,20 @@ fn is_new_or_newest(status: &Status) -> bool {
     level.is_some_and(|level| {
         level.now >= Level::NEWEST.0 || (is_new && level.next >= Some(Level::NEWEST.0))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::{NotCurrent, confirm_leadership};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_failed_confirmation_is_retried_only_while_the_node_leads() {
+        for (leads, expected) in [(true, Ok(())), (false, Err(NotCurrent))] {
+            let next = Cell::new(Err(NotCurrent));
+            let attempt = || std::future::ready(next.replace(Ok(())));
+            assert_eq!(confirm_leadership(attempt, || leads).await, expected);
+        }
+    }
 }

@@ -76,7 +76,10 @@ impl LocalRegion {
         joins: bool,
         found: &Catalog,
     ) -> Result<(), String> {
-        let founds = !joins && Box::pin(self.founds_at_the_newest_level()).await;
+        let founds = !joins
+            && Box::pin(self.founds_at_the_newest_level())
+                .await
+                .map_err(|e| e.to_string())?;
         let now = self.clock.timestamp();
         let announce = Proposal::new(if joins {
             Command::Join { now }
