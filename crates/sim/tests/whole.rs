@@ -164,6 +164,11 @@ mod features {
     }
 
     #[test]
+    fn consensus_continues_when_its_leader_hangs_as_the_hub_of_a_star() {
+        check("hung-disk", 18);
+    }
+
+    #[test]
     fn raft_leadership_leaves_a_node_with_a_hung_disk() {
         check("hung-leader-disk", 5);
     }

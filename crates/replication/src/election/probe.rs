@@ -9,7 +9,7 @@ use atoll_core::{Dot, ReplicaId};
 use super::Observation;
 
 /// The grace of a leader that lacks the probe is not shortened below this.
-const SHORTENED_GRACE_MIN: Duration = Duration::from_secs(5);
+const SHORTENED_GRACE_MIN: Duration = Duration::from_secs(3);
 
 #[derive(Debug)]
 pub(super) struct Probe {

@@ -383,6 +383,18 @@ fn a_slow_quorum_adds_little_to_the_detection_of_a_stopped_leader() {
 }
 
 #[test]
+fn a_leader_that_held_up_the_probe_as_a_relay_gets_only_one_more_period() {
+    let (mut store, period) = (Store::new(0), Duration::from_secs(3));
+    store.regions[1].detector = Detector::new(period);
+    store.delays = [[NEVER; 3]; 3];
+    store.delay_requests(&[1]);
+    store.run_for(period * 3 / 2);
+    (store.delays[1][2], store.delays[2][1]) = (TICK, TICK);
+    store.run_for(period * 3 / 2);
+    assert_eq!(store.decided(1), (2, 2));
+}
+
+#[test]
 fn one_long_stall_of_an_overloaded_leader_causes_no_election() {
     let mut store = Store::new(0);
     store.slow_down(1, Duration::from_secs(3));

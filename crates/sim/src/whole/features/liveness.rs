@@ -126,8 +126,7 @@ impl Probes {
                         return;
                     }
                     sleep_ms(world.between(500, 1500)).await;
-                    let is_too_late =
-                        |end_ms: u64| now_ms() + bound_ms(&world) > end_ms + DOCTOR_MS;
+                    let is_too_late = |end_ms: u64| now_ms() + BOUND_MS > end_ms + DOCTOR_MS;
                     if has_succeeded && end_ms.get().is_some_and(is_too_late) {
                         return;
                     }
@@ -155,10 +154,6 @@ impl Probes {
     }
 }
 
-fn bound_ms(world: &World) -> u64 {
-    BOUND_MS + world.plan.topology.rerouting_ms()
-}
-
 /// Retries after any error, until the bound or the removal of the region. Attempts go to the region's nodes in turn.
 pub(super) async fn complete(
     world: &World,
@@ -166,9 +161,8 @@ pub(super) async fn complete(
     request: Request,
     invariant: &'static str,
 ) -> Checked {
-    let bound_ms = bound_ms(world);
     let (deadline_ms, hosts) = (
-        now_ms() + bound_ms,
+        now_ms() + BOUND_MS,
         Vec::from_iter(world.store.hosts_in(region)),
     );
     for host in hosts.iter().cycle().skip(world.pick(0..hosts.len())) {
@@ -178,7 +172,7 @@ pub(super) async fn complete(
         }
         ensure(now_ms() <= deadline_ms, invariant, || {
             format!(
-                "{}: {request} did not complete within {bound_ms} ms: {response}",
+                "{}: {request} did not complete within {BOUND_MS} ms: {response}",
                 REGIONS[region]
             )
         })?;

@@ -40,7 +40,7 @@ impl Topology {
         }
     }
 
-    /// The extra time that healthy regions get to link around a failed relay.
+    /// How much longer the fault is observed, because the diagnosis also depends on the links around a failed relay.
     pub(super) fn rerouting_ms(self) -> u64 {
         match self {
             Topology::AllToAll => 0,
