@@ -96,6 +96,11 @@ impl LocalRegion {
             .flatten();
         let proposed = future::try_join_all(proposals.map(|one| self.group.propose_as_leader(one)));
         proposed.await.map_err(|e| e.to_string())?;
+        // A retry can put the announcement after the level, which then has no effect.
+        if founds && self.catalog().level < Level::NEWEST {
+            let repeated = Box::pin(self.group.propose_as_leader(&level));
+            repeated.await.map_err(|e| e.to_string())?;
+        }
         if !self.declare_as_configured(joins, found).await? {
             tracing::info!(
                 "the configured collections will be declared once their types are known and the feature level supports their rules"
