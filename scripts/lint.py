@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Lints the project's Python, shell and JavaScript, and checks the types of the console and of Python that is no test.
+"""Lints the project's Python, shell, JavaScript and Go, and checks the types of the console and of Python that is no test.
 
 Every such file is checked, known by its name or its first line, unless scripts/lint/exempt.txt has it. The Python and JavaScript
 linters come from their package registries into ~/.cache/atoll/lint, in the versions that are named here.
@@ -18,9 +18,12 @@ OXLINT = "oxlint@1.99.0"
 TYPESCRIPT = "typescript@7.1.2"
 SETTINGS = Path("scripts/lint")
 CACHE = Path.home() / ".cache/atoll/lint"
+# The other Go modules have dependencies to download, so only their formatting is checked.
+VETTED_MODULES = ["clients/go", "tests/sdk/drivers/go"]
+GO_CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "atoll/go/build")
 NOT_OURS = {".git", "node_modules", "target", "dist", "__pycache__"}
 TESTS = ("e2e/", "tests/", "crates/")
-BY_SUFFIX = {".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".ts": "javascript"}
+BY_SUFFIX = {".go": "go", ".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript", ".cjs": "javascript", ".ts": "javascript"}
 BY_INTERPRETER = {"python3": "python", "sh": "shell", "bash": "shell", "node": "javascript"}
 
 
@@ -29,8 +32,8 @@ def main() -> None:
     if gone := sorted(name for name in exempt if not Path(name).exists()):
         sys.exit(f"lint: {SETTINGS}/exempt.txt lists files that no longer exist. Remove them: {', '.join(gone)}")
     languages = {str(path): language_of(path) for path in files() if str(path) not in exempt}
-    python, shell, javascript = (
-        sorted(name for name, its in languages.items() if its == language) for language in ("python", "shell", "javascript")
+    python, shell, javascript, go = (
+        sorted(name for name, its in languages.items() if its == language) for language in ("python", "shell", "javascript", "go")
     )
     typed = [name for name in python if not name.startswith(TESTS)]
     tools = python_tools()
@@ -40,6 +43,7 @@ def main() -> None:
         check(["shellcheck", "--external-sources", "--source-path=SCRIPTDIR"], shell),
         check(["npx", "--yes", "--cache", CACHE / "npm", OXLINT, "--deny-warnings", "--config", SETTINGS / "oxlint.json"], javascript),
         check(["npx", "--yes", "--cache", CACHE / "npm", "--package", TYPESCRIPT, "tsc", "--project"], ["crates/console"]),
+        check_go(go),
     ]
     if not all(passed):
         sys.exit(1)
@@ -69,6 +73,16 @@ def python_tools() -> Path:
         subprocess.run([environment / "bin/pip", "install", "--quiet", "--disable-pip-version-check", *PYTHON_TOOLS], check=True)
         (environment / ".complete").touch()
     return environment / "bin"
+
+
+def check_go(names: list[str]) -> bool:
+    if not (shutil.which("go") and shutil.which("gofmt")):
+        return check(["scripts/skip.sh"], ["gofmt and go vet", "Go is missing: see https://go.dev/doc/install"])
+    gofmt = subprocess.run(["gofmt", "-l", *names], stdout=subprocess.PIPE, text=True, check=False)
+    for name in gofmt.stdout.splitlines():
+        print(f"lint: {name} is not formatted: run `gofmt -w {name}`")
+    vetted = [check(["env", f"GOCACHE={GO_CACHE}", "go", "vet", "-C", module, "-buildvcs=false"], ["./..."]) for module in VETTED_MODULES]
+    return gofmt.returncode == 0 and not gofmt.stdout and all(vetted)
 
 
 def check(command: list[str | Path], names: list[str]) -> bool:

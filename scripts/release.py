@@ -2,7 +2,7 @@
 """Writes the files of a release to a folder, without network access. See docs/develop/releasing.md.
 
     release.py program FOLDER FILE              this platform's files: an archive of the binary, and on Linux a debug file and an image
-    release.py finish FOLDER --image --url      the shared files: charts, manifests, SBOM, and checksums of everything in the folder
+    release.py finish FOLDER --image --url      the shared files: charts, manifests, Go SDK, SBOM, and checksums of everything in the folder
 """
 
 import argparse
@@ -48,6 +48,7 @@ def main() -> None:
             pack_program(folder, program, given.image)
         return
     pack_charts(folder, given.image)
+    pack_go_sdk(folder)
     write(folder / "install.yaml", installation(given.image))
     write(folder / "krew.yaml", json.dumps(krew(folder, given.url or folder.resolve().as_uri()), indent=2))
     write(folder / f"atoll-{VERSION}.cdx.json", json.dumps(bill_of_materials(), indent=1))
@@ -108,6 +109,16 @@ def pack_charts(folder: Path, image: str) -> None:
             run(HELM, "package", str(copy), "--destination", str(folder))
             if not (folder / f"{chart}-{VERSION}.tgz").exists():
                 sys.exit(f"release: the version of charts/{chart} is not {VERSION}")
+
+
+def pack_go_sdk(folder: Path) -> None:
+    """The module's source, in the directory that docs/go.md installs from. The same source gives the same bytes."""
+    module = Path("clients/go")
+    with gzip.GzipFile(folder / f"atoll-go-{VERSION}.tar.gz", "wb", 6, mtime=0) as packed, tarfile.open(fileobj=packed, mode="w") as tar:
+        for file in [Path("LICENSE"), module / "README.md", module / "go.mod", *sorted(module.glob("*.go"))]:
+            info, data = tarfile.TarInfo(f"atoll-go/{file.name}"), file.read_bytes()
+            info.size = len(data)
+            tar.addfile(info, io.BytesIO(data))
 
 
 def installation(image: str) -> str:

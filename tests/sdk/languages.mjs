@@ -3,6 +3,8 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 
+import { needs } from "../support/needs.mjs";
+
 export const here = (path) => fileURLToPath(new URL(path, import.meta.url));
 export const PYTHON = here(".venv/bin/python");
 
@@ -10,7 +12,9 @@ export const DRIVERS = {
   python: [PYTHON, here("drivers/python.py")],
   "python-async": [PYTHON, here("drivers/python.py"), "async"],
   typescript: [process.execPath, here("drivers/typescript.mjs")],
+  go: [here("node_modules/.bin/go-driver")],
 };
+export const WITH_GO = needs(DRIVERS.go[0], { advice: "install Go, and run `make clients ONLY=sdk`" });
 
 /**
  * Starts a driver, and returns a function that opens clients. `await client(name, args, options, take)` returns plain data, or

@@ -29,7 +29,9 @@ export async function relay(story, target) {
     if (reason === "hold") return;
     if (reason) return answer.writeHead(503).end(JSON.stringify({ reason, detail: "injected by the relay" }));
     if (way.isDown) return answer.writeHead(502).end("no upstream");
-    const passed = request(target + asked.url, { method: asked.method, headers: asked.headers, agent: false }, (given) => {
+    // Without this header, Node.js sends `close`, and the node's response would close the client's connection too.
+    const headers = { connection: "keep-alive", ...asked.headers };
+    const passed = request(target + asked.url, { method: asked.method, headers, agent: false }, (given) => {
       entry.status = given.statusCode;
       if (way.losing > 0) {
         way.losing--;

@@ -64,10 +64,12 @@ export default {
     assert.equal((await atoll("changes", [], { prefix: key, values: "true", follow: "" })).at(-1).item.value, "<p>");
   },
 
-  async "an argument that cannot be obeyed is rejected"({ atoll, key }) {
+  async "an argument that cannot be obeyed is rejected"({ atoll, key, language }) {
+    // In Go, a null string is empty, nested bytes round-trip as base64, and a misspelled batch member does not compile.
+    const isGo = language === "go";
     await atoll("put", ["pages", key, "kept"]);
     const calls = [
-      ["put", ["pages", null, 1]],
+      ["put", ["pages", null, 1], {}, isGo ? "InvalidKey" : "InvalidArgument"],
       ["create", ["pages", "<p>"], { mediaType: "text/html" }],
       ["put", ["pages", key, 1], { context: null }, "InvalidToken"],
       ["put", ["pages", key, 1], { idempotencyKey: {} }],
@@ -76,8 +78,8 @@ export default {
       ["put", ["pages", key, 1], { ifMatch: "" }, "InvalidHeader"],
       ["put", ["pages", key, 1], { timeoutMs: -1 }, "Timeout"],
       ["put", ["pages", key, 1], { timeoutMs: 0 }, "Timeout"],
-      ["put", ["pages", key, { nested: { bytes: [1] } }]],
-      ["batch", [[{ collection: "pages", key, put: 1, if_match: "*" }]], {}, "InvalidValue"],
+      ...(isGo ? [] : [["put", ["pages", key, { nested: { bytes: [1] } }]]]),
+      ["batch", [[{ collection: "pages", key, put: 1, if_match: "*" }]], {}, isGo ? "InvalidArgument" : "InvalidValue"],
       ["deletePrefix", ["pages", key], { ifMatch: "*" }],
       ["deletePrefix", ["pages", null], {}, "InvalidValue"],
       ["update", ["pages", key, { callback: "nothing" }]],

@@ -5,6 +5,9 @@ import { call, until } from "../../support/store.mjs";
 import { relay } from "../relay.mjs";
 import { eu, keys, partitioned, rejects, three, us } from "./fixture.mjs";
 
+/** For a call that must succeed on a slow machine, although its client has a short timeout. */
+const PATIENT = { timeoutMs: 60_000 };
+
 export default {
   async "an increment whose answers are lost counts once, also in two regions"({ open, key, t }) {
     const way = await relay(t, eu);
@@ -20,7 +23,7 @@ export default {
     const atoll = open([way.address, us], { timeoutMs: 1000 });
     way.losing = Infinity;
     await partitioned(() => rejects(atoll("create", ["users", { zip: key }]), "OutcomeUnknown"));
-    assert.equal((await atoll("find", ["users", "/zip", key])).length, 1);
+    assert.equal((await atoll("find", ["users", "/zip", key], PATIENT)).length, 1);
   },
 
   async "a refusal elsewhere does not hide a write that may have happened"({ open, key, t }) {
@@ -36,18 +39,18 @@ export default {
     const way = await relay(t, eu);
     const [waits, goesOn] = ["wait", "continue"].map((onMove) => open([way.address, us], { onMove, timeoutMs: 2000, returnAfterMs: 300 }));
     await partitioned(async () => {
-      await waits("put", ["pages", key, "waits"]);
-      await goesOn("put", ["pages", `${key}!`, "goes on"]);
+      await waits("put", ["pages", key, "waits"], PATIENT);
+      await goesOn("put", ["pages", `${key}!`, "goes on"], PATIENT);
       way.isDown = true;
       await assert.rejects(waits("get", ["pages", key]), ({ reason }) => ["SessionNotReached", "Unreachable"].includes(reason));
-      assert.equal(await goesOn("get", ["pages", `${key}!`]), null);
-      await goesOn("put", ["pages", `${key}?`, "away"]);
+      assert.equal(await goesOn("get", ["pages", `${key}!`], PATIENT), null);
+      await goesOn("put", ["pages", `${key}?`, "away"], PATIENT);
       way.isDown = false;
-      assert.equal(await waits("value", ["pages", key]), "waits");
+      assert.equal(await until("the first region responds", () => waits("value", ["pages", key])), "waits");
       await until("it is back", async () => (await goesOn("get", ["pages", `${key}!`])) !== null);
     });
     way.isDown = true;
-    assert.equal(await waits("value", ["pages", key]), "waits");
+    assert.equal(await waits("value", ["pages", key], PATIENT), "waits");
     // This one is made of the sessions of both regions.
     const next = open([us], { session: await goesOn("session") });
     assert.deepEqual(keys(await next("items", ["pages"], { prefix: key })), [key, `${key}!`, `${key}?`]);

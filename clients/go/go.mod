@@ -1,0 +1,3 @@
+module atoll.dev/atoll
+
+go 1.24

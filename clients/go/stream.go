@@ -1,0 +1,81 @@
+// Responses that consist of one JSON object per line.
+
+package atoll
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"io"
+	"time"
+)
+
+const (
+	reconnectPause = 200 * time.Millisecond
+	// An idle stream sends an empty line every 20 s.
+	heartbeatTimeout = 45 * time.Second
+)
+
+// stream yields each line, and sends the request again after a lost connection. To resume instead of
+// restarting, yield must update the request's "since".
+func stream[T any](ctx context.Context, c *Client, req *request, yield func(T) bool) error {
+	req.streams = true
+	for {
+		res, err := c.send(ctx, req)
+		if err != nil {
+			return err
+		}
+		if cursor := res.header.Get("Atoll-Cursor"); cursor != "" {
+			req.options["since"] = cursor
+		}
+		if done, err := readLines(res, req.options.has("follow"), yield); done {
+			return err
+		}
+		if err := interruption(ctx); err != nil {
+			return err
+		}
+		c.route.skip(res.server, time.Now())
+		sleep(ctx, reconnectPause)
+	}
+}
+
+func readLines[T any](res *response, follow bool, yield func(T) bool) (done bool, err error) {
+	defer res.stream.Close()
+	reader := bufio.NewReader(res.stream)
+	for {
+		line, err := reader.ReadBytes('\n')
+		if err != nil {
+			if err == io.EOF && len(line) > 0 && line[0] != '{' {
+				return true, errorf(ErrUnexpectedAnswer, "%s returned %.200q instead of JSON lines", res.server.url, line)
+			}
+			return err == io.EOF && len(line) == 0 && !follow, nil
+		}
+		if len(bytes.TrimSpace(line)) == 0 {
+			continue
+		}
+		var row T
+		if err := res.decode(line, &row); err != nil {
+			return true, err
+		}
+		if !yield(row) {
+			return true, nil
+		}
+	}
+}
+
+// streamBody fails a read that gets no heartbeat. Time spent in the consumer does not count.
+type streamBody struct {
+	body   io.ReadCloser
+	cancel context.CancelCauseFunc
+}
+
+func (s *streamBody) Read(buffer []byte) (int, error) {
+	timer := time.AfterFunc(heartbeatTimeout, func() { s.cancel(errNoResponse) })
+	defer timer.Stop()
+	return s.body.Read(buffer)
+}
+
+func (s *streamBody) Close() error {
+	s.cancel(nil)
+	return s.body.Close()
+}

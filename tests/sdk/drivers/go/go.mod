@@ -1,0 +1,7 @@
+module atoll.dev/tests/sdk/driver
+
+go 1.24
+
+require atoll.dev/atoll v0.0.0
+
+replace atoll.dev/atoll => ../../../../clients/go
