@@ -13,9 +13,10 @@ use super::journal::Journal;
 use super::settle::patiently;
 
 /// What a region on an old copy has to tell people.
-const OF_OLD_COPIES: [&str; 2] = [
+const OF_OLD_COPIES: [&str; 3] = [
     "this region has a stale data directory: other regions have",
     "the archive has log entries that this region has not received",
+    "this region's data is incomplete; try again",
 ];
 
 /// The ranges of log lines that nodes wrote while their disk or clock was faulty.
