@@ -23,7 +23,7 @@ type Change struct {
 // [WithFollow].
 func (c *Client) Changes(ctx context.Context, opts ...Option) iter.Seq2[Change, error] {
 	type line struct {
-		Item
+		wireItem
 		Collection, Region, Cursor string
 	}
 	return sequence(ctx, func(yield func(Change) bool) error {
@@ -44,7 +44,7 @@ func (c *Client) Changes(ctx context.Context, opts ...Option) iter.Seq2[Change, 
 			if l.exists() || len(l.Siblings) > 0 {
 				// The line's flag describes the change. The key may have been written again since.
 				l.Deleted = false
-				change.Item = &l.Item
+				change.Item = l.item("")
 			}
 			return yield(change)
 		}))

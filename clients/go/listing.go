@@ -98,7 +98,7 @@ func (c *Client) list(ctx context.Context, collection string, opts []Option, val
 func (c *Client) fetchPage(ctx context.Context, req *request, limit int, values bool) (Page, error) {
 	req.options["limit"], req.options["values"] = limit, values
 	var result struct {
-		Items   []Item
+		Items   []wireItem
 		Deleted []string
 		Next    string
 	}
@@ -108,10 +108,10 @@ func (c *Client) fetchPage(ctx context.Context, req *request, limit int, values 
 	}
 	slices.Sort(result.Deleted)
 	page := Page{Items: make([]*Item, len(result.Items)), Next: result.Next}
-	for i, item := range result.Items {
-		item.Context = header.Get("Atoll-Context")
+	for i, entry := range result.Items {
+		item := entry.item(header.Get("Atoll-Context"))
 		_, item.Deleted = slices.BinarySearch(result.Deleted, item.Key)
-		page.Items[i] = &item
+		page.Items[i] = item
 	}
 	return page, nil
 }

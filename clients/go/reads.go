@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"time"
 )
 
 // Ref names a key in a collection.
@@ -68,7 +67,7 @@ func (c *Client) read(ctx context.Context, opts options, keys ...Ref) ([]*Item, 
 	}
 	var result struct {
 		Items []struct {
-			Item
+			wireItem
 			Found bool
 		}
 	}
@@ -83,8 +82,7 @@ func (c *Client) read(ctx context.Context, opts options, keys ...Ref) ([]*Item, 
 	items := make([]*Item, len(keys))
 	for i, entry := range result.Items {
 		if entry.Found {
-			entry.Context = header.Get("Atoll-Context")
-			items[i] = &entry.Item
+			items[i] = entry.item(header.Get("Atoll-Context"))
 		}
 	}
 	return items, nil
@@ -102,7 +100,7 @@ func (c *Client) getByPath(ctx context.Context, collection, key string, opts []O
 	}
 	item := &Item{Key: key, ETag: etagOf(res.header), Context: res.header.Get("Atoll-Context")}
 	if expiry := res.header.Get("Atoll-Expires-At"); expiry != "" {
-		if item.ExpiresAt, err = time.Parse(time.RFC3339, expiry); err != nil {
+		if err := (*expiryTime)(&item.ExpiresAt).UnmarshalText([]byte(expiry)); err != nil {
 			return nil, errorf(ErrUnexpectedAnswer, "invalid Atoll-Expires-At: %w", err)
 		}
 	}
