@@ -6,6 +6,7 @@
 mod change;
 mod fold;
 mod history;
+mod updates;
 
 use bytes::Bytes;
 use prost::Message;
@@ -13,6 +14,9 @@ use prost::Message;
 pub use self::change::{Change, Notice};
 pub use self::fold::{FOLDED_AT, Fold};
 pub use self::history::{VERSION_KEYS, Version};
+use self::updates::Updates;
+use crate::content::Content;
+use crate::entry::{Operation, SlotWrite};
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, ReplicaId};
 use crate::path::Path;
@@ -49,6 +53,8 @@ pub struct Part {
     dot: Dot,
     /// Covers the updates in it; of a delete, those that it has seen.
     typed: VersionVector,
+    /// Unlike `typed`, unaffected by retractions.
+    updates: Vec<Updates>,
     /// Of a whole: itself, then the history.
     versions: Vec<Version>,
 }
@@ -64,6 +70,9 @@ struct PartPb {
     time: Option<u64>,
     #[prost(message, repeated, tag = "4")]
     versions: Vec<Version>,
+    /// Of a bundle or a whole; from level 10 on.
+    #[prost(message, repeated, tag = "5")]
+    updates: Vec<Updates>,
 }
 
 /// All that is stored under one key.
@@ -99,15 +108,22 @@ impl Part {
         }: Piece<PartPb>,
     ) -> Part {
         let own = || VersionVector::from_iter([(dot.replica, dot.seq)]);
+        let typed: VersionVector = value
+            .typed
+            .map_or_else(own, |typed| typed.try_into().unwrap_or_default());
+        let updates = match kind {
+            Kind::Update => vec![Updates::single(dot)],
+            _ if value.updates.is_empty() => Updates::unlisted(&typed),
+            _ => value.updates,
+        };
         Part {
             kind,
             time: value.time.map_or(time, Timestamp),
             update: value.update,
             path,
             dot,
-            typed: value
-                .typed
-                .map_or_else(own, |typed| typed.try_into().unwrap_or_default()),
+            typed,
+            updates,
             versions: value.versions,
         }
     }
@@ -182,13 +198,33 @@ impl Text {
     }
 }
 
-/// The updates that the deletes of a text have seen. Empty unless `at` holds an update.
+/// Whether the operation compacts a text.
+#[must_use]
+pub fn compacts(operation: &Operation) -> bool {
+    matches!(operation.writes.first(), Some(SlotWrite::Drop { .. }))
+        && matches!(operation.writes.last(), Some(SlotWrite::Assign { path, content, .. }) if is_compaction(path, content))
+}
+
+pub(crate) fn is_compaction(path: &Path, content: &Content) -> bool {
+    piece::is_piece(content) && matches!(Kind::of(path), Some(Kind::Bundle | Kind::Whole))
+}
+
+/// The updates in a compaction that `seen` lacks. Empty unless the compaction lists all of them.
+pub(crate) fn compacted_beyond(content: &Content, seen: &VersionVector) -> Vec<Dot> {
+    piece::decode(content)
+        .and_then(|part: PartPb| Updates::beyond(&part.updates, seen))
+        .unwrap_or_default()
+}
+
+/// The updates that the deletes of a text have seen. Empty unless `at` holds updates.
 pub(crate) fn deleted_updates<S: ReadState>(
     state: &S,
     at: &SlotName,
 ) -> Result<VersionVector, S::Error> {
     let root = at.at(Path::root());
-    if Kind::of(&at.path) != Some(Kind::Update) || state.slot(&root)?.siblings.is_empty() {
+    if matches!(Kind::of(&at.path), None | Some(Kind::Delete))
+        || state.slot(&root)?.siblings.is_empty()
+    {
         return Ok(VersionVector::new());
     }
     Ok(typed(&Text::of(&state.below(&root)?).deletes))
@@ -215,6 +251,7 @@ mod tests {
             path: Kind::Bundle.path_of(origin),
             dot: Dot::new(origin, 9),
             typed: up_to(5),
+            updates: Vec::new(),
             versions: Vec::new(),
         };
         let text = Text {

@@ -76,7 +76,10 @@ impl Copies {
             if let Some(counted) = in_base {
                 base.reverts.push(counted.undo()?);
             }
-            if base.reverts.is_empty() && base.value == surplus.from.clone().map(Value::json) {
+            // For values that were created separately, the request's value is the only common ancestor.
+            let is_replaced =
+                base.value.is_none() || base.value == surplus.from.clone().map(Value::json);
+            if base.reverts.is_empty() && is_replaced {
                 base.value = Some(Value::json(surplus.to.clone()));
             } else if base.value.is_some() {
                 base.reverts.push(surplus.redo()?);

@@ -19,6 +19,13 @@ pub(super) fn retractions<S: TwinState>(
 ) -> Result<Vec<SlotWrite>, S::Error> {
     let mut writes = Vec::new();
     for version in &slot.siblings {
+        if text::is_compaction(&at.path, &version.content) {
+            if version.provenance.retracted.is_none() && is_compaction_deleted(state, at, version)?
+            {
+                writes.push(Retraction::Version(version.dot, Retracted::Replaced).write(at));
+            }
+            continue;
+        }
         let twins = state.twins(version.dot)?;
         if twins.is_empty() {
             continue;
@@ -37,6 +44,27 @@ pub(super) fn retractions<S: TwinState>(
         }
     }
     Ok(writes)
+}
+
+/// Whether a compaction keeps its text only through updates of which a delete has seen a twin.
+fn is_compaction_deleted<S: TwinState>(
+    state: &S,
+    at: &SlotName,
+    version: &Version,
+) -> Result<bool, S::Error> {
+    let deleted = text::deleted_updates(state, at)?;
+    if deleted.is_empty() {
+        return Ok(false);
+    }
+    let is_deleted =
+        |twin: &Twin| deleted.covers(twin.dot) && !state.may_be_dropped(&at.collection, twin);
+    let unseen = text::compacted_beyond(&version.content, &deleted);
+    for dot in &unseen {
+        if !state.twins(*dot)?.iter().any(is_deleted) {
+            return Ok(false);
+        }
+    }
+    Ok(!unseen.is_empty())
 }
 
 /// Whether a [`SlotWrite::Mark`] wrote it, which records no level.

@@ -104,7 +104,12 @@ impl Change {
         if !text.is_present() {
             return Ok(Vec::new());
         }
-        let seen = typed(&text.parts).meet(keyed.context);
+        let mut seen = typed(&text.parts);
+        // A concurrent compaction may still count the updates that are retracted here.
+        for updates in text.parts.iter().flat_map(|part| &part.updates) {
+            seen.raise(updates.last());
+        }
+        let seen = seen.meet(keyed.context);
         let part = PartPb {
             typed: Some((&seen).into()),
             ..PartPb::default()

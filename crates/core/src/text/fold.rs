@@ -5,11 +5,13 @@ use prost::Message;
 
 use super::change::{self, Change};
 use super::history::{self, Version};
+use super::updates::Updates;
 use super::{Kind, Part, PartPb, Text, typed};
 use crate::entry::SlotWrite;
 use crate::hlc::Timestamp;
 use crate::ids::{Dot, Key, ReplicaId};
 use crate::intent::Rejection;
+use crate::level::Level;
 use crate::path::Path;
 use crate::state::ReadState;
 use crate::version_vector::VersionVector;
@@ -145,6 +147,7 @@ fn folded(parts: &[&Part], update: Bytes, versions: Vec<Version>) -> Change {
             typed: Some((&typed(parts.iter().copied())).into()),
             time: parts.last().map(|part| part.time.0),
             versions,
+            updates: Vec::new(),
         },
     })
 }
@@ -154,15 +157,11 @@ impl Folded {
         let gone = || Rejection::PreconditionFailed("the text was compacted concurrently".into());
         let mut replaces: Vec<&Named> = self.replaces.iter().collect();
         replaces.sort_by_key(|named| (&named.path, named.replica, named.seq));
-        let mut writes = Vec::new();
+        let (mut writes, mut inputs) = (Vec::new(), Vec::new());
         for same in replaces.chunk_by(|a, b| a.path == b.path) {
             let path = Path::from_encoded(same[0].path.clone()).ok_or_else(gone)?;
-            let mut there: Vec<Dot> = keyed
-                .slot(&path)?
-                .siblings
-                .iter()
-                .map(|version| version.dot)
-                .collect();
+            let slot = keyed.slot(&path)?;
+            let mut there: Vec<Dot> = slot.siblings.iter().map(|version| version.dot).collect();
             there.sort();
             if !same
                 .iter()
@@ -171,6 +170,7 @@ impl Folded {
             {
                 return Err(gone().into());
             }
+            inputs.push((path.clone(), slot));
             writes.push(SlotWrite::Drop { path });
         }
         let kind = if self.part.versions.is_empty() {
@@ -178,6 +178,13 @@ impl Folded {
         } else {
             Kind::Whole
         };
-        change::put(keyed, writes, kind, &self.part)
+        let mut part = self.part.clone();
+        if keyed.entry.level >= Level::RETRIES {
+            // An input may have been retracted since the node read it.
+            let text = Text::of(&inputs);
+            part.typed = Some((&typed(&text.parts)).into());
+            part.updates = Updates::union(text.parts.iter().flat_map(|one| &one.updates));
+        }
+        change::put(keyed, writes, kind, &part)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Retraction, Twin, TwinState};
 use atoll_core::state::{ReadState, SlotName, WriteState};
-use atoll_core::text::Notice;
+use atoll_core::text::{self, Notice};
 use atoll_core::{CollectionName, Dot, Entry, Operation, Path, SlotWrite, VersionVector, apply};
 
 use super::Transaction;
@@ -35,6 +35,13 @@ impl Transaction<'_> {
         self.twins.only = Some(entry.version_dot());
         for operation in &entry.operations {
             let context = operation.context.as_ref().unwrap_or(&entry.dependencies);
+            // A compaction that has seen all twins may still have missed their retraction.
+            if text::compacts(operation) && !self.twin_vector()?.is_empty() {
+                let piece = operation.writes.last();
+                self.twins
+                    .unchecked
+                    .extend(piece.map(|write| operation.slot(write.path())));
+            }
             let has_seen_all = (is_local && operation.context.is_none())
                 || context.covers_all(self.twin_vector()?);
             if has_seen_all || self.is_void(entry, operation) {

@@ -1,6 +1,7 @@
 //! A request that several regions accept is one write.
 
 mod merges;
+mod texts;
 
 use atoll_core::drops::Dropping;
 use atoll_core::expiry::Expiry;

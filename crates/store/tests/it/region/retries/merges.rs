@@ -130,6 +130,19 @@ fn a_retried_creation_is_the_base_of_later_writes() {
 }
 
 #[test]
+fn a_retried_overwrite_is_the_base_of_separately_created_values() {
+    let mut regions = store(2);
+    let set = |value: &str| intent("sum", "k", put(value));
+    for (place, first) in [(0, "100"), (1, "200")] {
+        submit(&mut regions, place, 5, "", &set(first));
+        submit(&mut regions, place, 10, "a", &set("1000"));
+        add(&mut regions, place, 20, 1);
+    }
+    converge(&mut regions);
+    assert_eq!(total(&regions, 0), 1002);
+}
+
+#[test]
 fn a_write_can_continue_a_copy_that_was_retracted_after_the_read() {
     let mut regions = with_copies(2);
     let late = adding(&regions, 0, 20);
