@@ -143,11 +143,12 @@ pub struct Application {
     pub count: Option<i64>,
     /// See [`Twin::voided`]. From level 10 on, as are the following.
     pub voided: Vec<CollectionName>,
-    /// Its additions to escrow counters. A twin with other amounts can return after the entry has left the log.
+    /// Its additions to escrow counters, or all additions of a restore. A twin with other amounts can return after the
+    /// entry has left the log.
     pub stock: Vec<Addition>,
     /// Whether the region has a record of its twins.
     pub has_twins: bool,
-    /// Whether it has expired, and is retained only for an evicted region.
+    /// Whether it has expired, and is retained only for an evicted region or for its restore generation.
     pub is_pinned: bool,
     /// Whether the request changed nothing. The entry then only serves as a twin, and a retry is evaluated again.
     pub is_noop: bool,

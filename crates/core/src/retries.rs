@@ -9,11 +9,13 @@
 
 mod additions;
 mod merges;
+mod restores;
 mod versions;
 
 use std::sync::Arc;
 
 pub use self::additions::{Addition, additions, uncounted};
+pub use self::restores::Generation;
 use crate::counter::Discount;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::hlc::Timestamp;

@@ -182,9 +182,15 @@ impl Text {
     pub fn is_unedited_since(&self, vector: &VersionVector, time_ms: u64) -> bool {
         let mut all = self.parts.iter().chain(&self.deletes);
         self.is_present()
-            && vector.covers_all(&typed(&self.parts))
-            && self.deletes.iter().all(|delete| vector.covers(delete.dot))
+            && !self.has_edits_outside(vector)
             && all.all(|part| part.time.millis() <= time_ms)
+    }
+
+    /// Whether `vector` lacks any of its updates or deletes. A compaction is not an edit.
+    #[must_use]
+    pub fn has_edits_outside(&self, vector: &VersionVector) -> bool {
+        !vector.covers_all(&typed(&self.parts))
+            || self.deletes.iter().any(|delete| !vector.covers(delete.dot))
     }
 
     /// Of its parts, without the history.
@@ -261,5 +267,17 @@ mod tests {
         assert!(text.is_unedited_since(&up_to(5), 50));
         assert!(!text.is_unedited_since(&up_to(4), 50));
         assert!(!text.is_unedited_since(&up_to(5), 49));
+
+        let delete = Part {
+            kind: Kind::Delete,
+            dot: Dot::new(origin, 6),
+            ..text.parts[0].clone()
+        };
+        let hidden = Text {
+            deletes: vec![delete],
+            ..text
+        };
+        assert!(hidden.has_edits_outside(&up_to(5)));
+        assert!(!hidden.has_edits_outside(&up_to(6)));
     }
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::text::Change as TextChange;
-use atoll_core::{CollectionName, Key, view};
+use atoll_core::{CollectionName, Key, VersionVector, view};
 use atoll_store::texts::Reader;
 
 use super::restoring::{Past, Restore};
@@ -16,12 +16,19 @@ use crate::yjs::{self, undo, updates};
 use crate::{DataError, Text};
 use atoll_node_region::backup::jobs::Failure;
 
+/// A compaction between the read and the write fails the write's condition, so the text is read again.
+const ATTEMPTS_MAX: usize = 8;
+
 /// How a text differs from what it was.
 struct Difference {
     change: Change,
     actions: Vec<Action>,
     /// The fingerprint of its slots.
     seen: u128,
+    /// Whether a client has updated or deleted it since the restore began.
+    is_edited: bool,
+    /// Whether it has no content, as after a purge or a drop.
+    is_erased: bool,
 }
 
 impl Restore {
@@ -38,48 +45,62 @@ impl Restore {
             collection: collection.clone(),
             key: key.clone(),
         };
-        let (scratch, name) = (Arc::clone(&past.scratch), text.name());
-        let read = text.read(move |now| {
-            let then = Reader::open(&**scratch.region().engine(), &name.0, &name.1)?;
-            difference(&then, now)
-        });
-        let Difference {
-            change,
-            actions,
-            seen,
-        } = match read.await {
-            Ok((None, _)) => return Ok(()),
-            Ok((Some(difference), _)) => difference,
-            Err(error @ (DataError::NotMerged | DataError::Write(_))) => {
-                writing.count(collection, &key, Err(error.to_string()));
+        for attempt in 0..ATTEMPTS_MAX {
+            let (scratch, name) = (Arc::clone(&past.scratch), text.name());
+            let began = self.newer.than.clone();
+            let read = text.read(move |now| {
+                let then = Reader::open(&**scratch.region().engine(), &name.0, &name.1)?;
+                difference(&then, now, &began)
+            });
+            let Difference {
+                change,
+                actions,
+                seen,
+                is_edited,
+                is_erased,
+            } = match read.await {
+                Ok((None, _)) => return Ok(()),
+                Ok((Some(difference), _)) => difference,
+                Err(error @ (DataError::NotMerged | DataError::Write(_))) => {
+                    writing.count(collection, &key, Err(error.to_string()));
+                    return Ok(());
+                }
+                Err(error) => return Err(error.into()),
+            };
+            let must_keep = is_newer || is_edited || (attempt > 0 && is_erased);
+            let change = self.allowed(past, change, must_keep);
+            if change == Change::Keep || self.request.plan {
+                writing.count(collection, &key, Ok(change));
                 return Ok(());
             }
-            Err(error) => return Err(error.into()),
-        };
-        let change = self.allowed(past, change, is_newer);
-        if change == Change::Keep || self.request.plan {
-            writing.count(collection, &key, Ok(change));
-            return Ok(());
+            let intent = |(place, action)| Intent {
+                action,
+                precondition: (place == 0).then_some(Precondition::Matches(seen)),
+                ..TextChange::Restore(()).intent(collection.clone(), key.clone())
+            };
+            let intents = actions.into_iter().enumerate().map(intent).collect();
+            let write = KeyWrite {
+                collection: collection.clone(),
+                key: key.clone(),
+                change,
+                intents,
+            };
+            if writing.write_if_unchanged(write).await? {
+                return Ok(());
+            }
         }
-        let intent = |(place, action)| Intent {
-            action,
-            precondition: (place == 0).then_some(Precondition::Matches(seen)),
-            ..TextChange::Restore(()).intent(collection.clone(), key.clone())
-        };
-        let intents = actions.into_iter().enumerate().map(intent).collect();
-        let write = KeyWrite {
-            collection: collection.clone(),
-            key,
-            change,
-            intents,
-        };
-        writing.write_all(vec![write]).await
+        writing.count(collection, &key, Ok(Change::Keep));
+        Ok(())
     }
 }
 
-fn difference(then: &Reader<'_>, now: &Reader<'_>) -> Result<Option<Difference>, DataError> {
+fn difference(
+    then: &Reader<'_>,
+    now: &Reader<'_>,
+    began: &VersionVector,
+) -> Result<Option<Difference>, DataError> {
     let merged = |reader: &Reader<'_>| updates::merge(&reader.updates(reader.text.parts())?);
-    let mut actions = Vec::new();
+    let (mut actions, mut is_erased) = (Vec::new(), false);
     let change = match (then.text.is_present(), now.text.is_present()) {
         (false, false) => return Ok(None),
         (false, true) => Change::Delete,
@@ -90,7 +111,8 @@ fn difference(then: &Reader<'_>, now: &Reader<'_>) -> Result<Option<Difference>,
         actions.push(Action::Delete);
     } else {
         let (was, is) = (merged(then)?, merged(now)?);
-        let update: Option<Bytes> = match is == updates::EMPTY {
+        is_erased = is == updates::EMPTY;
+        let update: Option<Bytes> = match is_erased {
             true => Some(was),
             false => undo::back_to(&was, &is)?,
         };
@@ -107,5 +129,7 @@ fn difference(then: &Reader<'_>, now: &Reader<'_>) -> Result<Option<Difference>,
         change,
         actions,
         seen: view::fingerprint(&now.slots),
+        is_edited: now.text.has_edits_outside(began),
+        is_erased,
     }))
 }

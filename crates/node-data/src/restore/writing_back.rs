@@ -8,6 +8,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use atoll_api::http::Restored;
 use atoll_core::idempotency::{Derived, IdempotencyKey, request_hash};
 use atoll_core::intent::{Action, Intent, PARTS_MAX, Refusal, Rejection};
+use atoll_core::retries::Generation;
 use atoll_core::{CollectionName, Key, Level};
 
 use super::reverting::Change;
@@ -22,8 +23,6 @@ const WAITING_BYTES_MAX: usize = 64 << 20;
 const TOGETHER_BYTES_MAX: usize = 8 << 20;
 /// What a key costs beside its values.
 const KEY_BYTES: usize = 256;
-/// Restores of one key that get an idempotency key, while the earlier keys are remembered.
-const GENERATIONS_MAX: usize = 16;
 const PASSES_MAX: usize = 32;
 /// Writes of one key each that are on their way at once.
 const AT_ONCE: usize = 64;
@@ -80,6 +79,16 @@ impl WritingBack {
             }
         }
         Ok(())
+    }
+
+    /// Returns false, and counts nothing, if the key has changed since it was read.
+    pub(super) async fn write_if_unchanged(&mut self, write: KeyWrite) -> Result<bool, Failure> {
+        let sent = send(&self.data, Write::of(write.intents.clone())).await?;
+        if matches!(sent, Sent::Refused(Rejection::PreconditionFailed(_))) {
+            return Ok(false);
+        }
+        self.note(write, sent);
+        Ok(true)
     }
 
     /// Gives them back if they are refused, or too many.
@@ -208,36 +217,36 @@ async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
     }
 }
 
-/// Uses the first idempotency key that no earlier restore has used. The write's condition prevents a repeat.
+/// Below level 10, an earlier restore may have used the idempotency key. The write's condition prevents a repeat.
 async fn send_once(data: Data, write: KeyWrite) -> Result<(KeyWrite, Sent), Failure> {
-    for key in idempotency_keys(&data, &write) {
-        let mut named = Write::of(write.intents.clone());
-        named.request.idempotency = IdempotencyKey::new(key.into()).ok();
-        if data.node().catalog().level >= Level::RETRIES {
-            named.request.derived = Some(Box::<Derived>::default());
-        }
-        match send(&data, named).await? {
-            Sent::Repeated | Sent::Refused(Rejection::IdempotencyKeyReused(_)) => {}
-            sent => return Ok((write, sent)),
-        }
+    let mut sent = send(&data, with_idempotency_key(&data, &write)).await?;
+    if matches!(
+        sent,
+        Sent::Repeated | Sent::Refused(Rejection::IdempotencyKeyReused(_))
+    ) {
+        sent = send(&data, Write::of(write.intents.clone())).await?;
     }
-    let sent = send(&data, Write::of(write.intents.clone())).await?;
     Ok((write, sent))
 }
 
-/// From level 10 on, these do not depend on the key's current state, which differs between partitioned regions.
-fn idempotency_keys(data: &Data, write: &KeyWrite) -> Vec<String> {
+/// From level 10 on, the idempotency key depends on neither the current nor the restored value, which differ between regions.
+fn with_idempotency_key(data: &Data, write: &KeyWrite) -> Write {
     let catalog = data.node().catalog();
     let place = format!("{} {:?}", write.collection, write.key);
-    if catalog.level < Level::RETRIES {
+    let mut named = Write::of(write.intents.clone());
+    let hash = if catalog.level < Level::RETRIES {
         let condition = write.intents.first().map(|intent| intent.precondition);
         let place = format!("{place} {condition:?}");
-        let hash = request_hash([place.as_bytes()].into_iter().chain(write.texts()));
-        return vec![format!("restore-{hash:x}")];
-    }
-    // Restores to different points in time must not add up either, so the key does not depend on the values.
-    let hash = request_hash([place.as_bytes()]);
-    (0..GENERATIONS_MAX)
-        .map(|generation| format!("restore-{hash:x}-{generation}"))
-        .collect()
+        request_hash([place.as_bytes()].into_iter().chain(write.texts()))
+    } else {
+        let spec = catalog.collections.get(&write.collection);
+        let is_stock = spec.is_some_and(|spec| spec.rules.has_minimum);
+        named.request.derived = Some(Box::new(Derived {
+            request: Generation::first(is_stock).request(),
+            ..Derived::default()
+        }));
+        request_hash([place.as_bytes()])
+    };
+    named.request.idempotency = IdempotencyKey::new(format!("restore-{hash:x}").into()).ok();
+    named
 }

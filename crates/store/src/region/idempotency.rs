@@ -5,7 +5,7 @@ use std::ops::ControlFlow;
 
 use atoll_core::idempotency::{Application, Derived, request_hash};
 use atoll_core::intent::{Action, Intent, Parsed, Rejection};
-use atoll_core::retries::{self, TwinState};
+use atoll_core::retries::{self, Generation, TwinState};
 use atoll_core::wire::pb;
 use atoll_core::{CollectionName, Entry, Idempotency, Level, Timestamp, UpdateDelete};
 use prost::Message;
@@ -42,6 +42,11 @@ impl Work<'_> {
             count: asked.count,
             next: asked.next,
         };
+        // A restore is never replayed: its precondition prevents a repeat.
+        if has_retries && let Some(generation) = Generation::of(named.request) {
+            named.request = generation.after(self.tx.applications(key)?).request();
+            return Ok(ControlFlow::Continue((Some(named), None)));
+        }
         let known = &self.tx.applications(key)?.0;
         if known.iter().all(|one| one.is_noop) {
             return Ok(ControlFlow::Continue((Some(named), None)));

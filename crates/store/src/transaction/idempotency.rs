@@ -179,9 +179,12 @@ impl Transaction<'_> {
     }
 
     fn forget_key(&mut self, key: &IdempotencyKey, dot: Dot) -> Result<(), StoreError> {
-        let known = &mut self.applications(key)?.0;
-        let has_twins = known.iter().any(|a| a.dot == dot && a.has_twins);
-        known.retain(|a| a.dot != dot);
+        let known = self.applications(key)?;
+        let has_twins = known.0.iter().any(|a| a.dot == dot && a.has_twins);
+        let removed = known.0.extract_if(.., |a| a.dot == dot).last();
+        if let Some(removed) = removed {
+            known.keep_generation(removed);
+        }
         if has_twins {
             self.set_record(twins::key(dot), None);
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use atoll_core::idempotency::Application;
-use atoll_core::retries::{self, Retraction, Twin, TwinState};
+use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState};
 use atoll_core::state::{ReadState, SlotName, WriteState};
 use atoll_core::text::{self, Notice};
 use atoll_core::{CollectionName, Dot, Entry, Operation, Path, SlotWrite, VersionVector, apply};
@@ -83,6 +83,7 @@ impl Transaction<'_> {
         let Some(named) = &carrier.idempotency else {
             return Ok(());
         };
+        let mut uncounted = self.superseded_restores(carrier, carrier.seen())?;
         let known = self.applications(&named.key)?.0.iter();
         let known = known.filter(|one| {
             one.request == named.request && one.counts && !carrier.seen().covers(one.dot)
@@ -90,15 +91,34 @@ impl Transaction<'_> {
         for (twin, mut stock) in Vec::from_iter(known.map(|one| (one.as_twin(), one.stock.clone())))
         {
             stock.retain(|(at, _)| !self.drops.have_taken(&at.collection, twin.dot));
-            for (at, discount) in retries::uncounted(self, carrier, &twin, &stock)? {
-                let is_on_key =
-                    |one: &&mut Operation| one.key == at.key && one.collection == at.collection;
-                if let Some(last) = carrier.operations.iter_mut().rfind(is_on_key) {
-                    last.writes.push(Retraction::Addition(discount).write(&at));
-                }
+            uncounted.extend(retries::uncounted(self, carrier, &twin, &stock)?);
+        }
+        for (at, discount) in uncounted {
+            let is_on_key =
+                |one: &&mut Operation| one.key == at.key && one.collection == at.collection;
+            if let Some(last) = carrier.operations.iter_mut().rfind(is_on_key) {
+                last.writes.push(Retraction::Addition(discount).write(&at));
             }
         }
         Ok(())
+    }
+
+    /// If the entry is a restore, compares it with the restores outside `seen`, and returns the additions that lose.
+    fn superseded_restores(
+        &self,
+        entry: &Entry,
+        seen: &VersionVector,
+    ) -> Result<Vec<Addition>, StoreError> {
+        let mut lost = Vec::new();
+        if let Some(named) = &entry.idempotency
+            && let Some(generation) = Generation::of(named.request)
+        {
+            let known = self.read_applications(&named.key)?.0;
+            for other in known.iter().filter(|one| !seen.covers(one.dot)) {
+                lost.extend(generation.superseded(self, entry, other)?);
+            }
+        }
+        Ok(lost)
     }
 
     /// Whether an operation that is not applied yet has seen a twin of the write `other`, or that write has seen a twin
@@ -145,7 +165,11 @@ impl Transaction<'_> {
                 new.voided.push(operation.collection.clone());
             }
         }
-        if new.counts && entry.operations.iter().any(|one| is_stock(&one.collection)) {
+        let is_restore = Generation::of(named.request).is_some();
+        let mut uncounted = self.superseded_restores(entry, &entry.dependencies)?;
+        if is_restore {
+            new.stock = retries::additions(self, entry);
+        } else if new.counts && entry.operations.iter().any(|one| is_stock(&one.collection)) {
             new.stock = retries::additions(self, entry);
             new.stock.retain(|(at, _)| is_stock(&at.collection));
         }
@@ -164,16 +188,20 @@ impl Transaction<'_> {
         }
         let has_twins = !found.is_empty();
         for (twin, both_count) in found {
-            self.link(own.dot, twin.clone())?;
-            self.link(twin.dot, own.clone())?;
+            // Retractions assume that a twin that has left the log wrote the same values, and restores need not.
+            if !is_restore || entry.returns.is_none() {
+                self.link(own.dot, twin.clone())?;
+                self.link(twin.dot, own.clone())?;
+            }
             // A concurrent twin is not stable, so every region has it and derives the same discounts.
             if both_count && !entry.dependencies.covers(twin.dot) {
-                for (at, discount) in retries::uncounted(self, entry, &twin, &[])? {
-                    let mut slot = self.slot(&at)?;
-                    slot.counter.discount(discount);
-                    self.put_slot(&at, slot);
-                }
+                uncounted.extend(retries::uncounted(self, entry, &twin, &[])?);
             }
+        }
+        for (at, discount) in uncounted {
+            let mut slot = self.slot(&at)?;
+            slot.counter.discount(discount);
+            self.put_slot(&at, slot);
         }
         Ok(has_twins)
     }

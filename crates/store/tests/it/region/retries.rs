@@ -1,6 +1,7 @@
 //! A request that several regions accept is one write.
 
 mod merges;
+mod restores;
 mod texts;
 
 use atoll_core::drops::Dropping;
@@ -126,6 +127,8 @@ fn assert_forgets_everything(regions: &mut Regions) {
         left.retain(|(family, key, _)| {
             *family == Family::Meta && key.starts_with(b"once/") && key != "once/v"
         });
+        // The generation of a restore is permanent.
+        left.retain(|(_, key, _)| key != "once/k/restore");
         assert_eq!(left, []);
         assert_eq!(regions.seats[place].region().applied().idempotency_keys, 0);
     }
