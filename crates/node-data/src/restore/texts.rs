@@ -89,7 +89,8 @@ impl Restore {
                 return Ok(());
             }
         }
-        writing.count(collection, &key, Ok(Change::Keep));
+        let why = "the text changed during every attempt; repeat the restore";
+        writing.count(collection, &key, Err(why.to_owned()));
         Ok(())
     }
 }
