@@ -107,7 +107,7 @@ impl Defect {
             Defect::ExpiryWithWrongClock => (4, Fault::WrongClock, expiring(Kind::Set, 600_000)),
             Defect::MajorityDrop => (3, Fault::Partition, majority(truncated(Kind::Set))),
             Defect::OutdatedRules => (5, Fault::OldConfiguration, majority(unique)),
-            Defect::LeaderWithoutRange => (3, Fault::Partition, plain(Kind::Document)),
+            Defect::LeaderWithoutRange => (5, Fault::Partition, plain(Kind::Document)),
             Defect::ExpiredUniqueValue => (3, Fault::Partition, unique),
             Defect::RestockWithoutFirstRegion => (3, Fault::Partition, plain(Kind::Stock)),
             Defect::ExpiryBeforeMinimum => (3, Fault::Partition, plain(Kind::Stock)),
