@@ -1,6 +1,6 @@
 //! Virtual time: what happens when. Events of one instant happen in the order in which they were planned.
 
-use std::cmp::Reverse;
+use std::cmp::Ordering;
 use std::collections::BinaryHeap;
 use std::time::Duration;
 
@@ -80,11 +80,35 @@ impl Event {
     }
 }
 
+/// An entry of the event queue. The earliest entry is the greatest.
+#[derive(Debug, PartialEq, Eq)]
+struct Planned {
+    nanos: u64,
+    sequence: u64,
+    event: Event,
+}
+
+impl Ord for Planned {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        // One integer comparison has no unpredictable branch.
+        let key = |entry: &Self| (u128::from(entry.nanos) << 64) | u128::from(entry.sequence);
+        key(other).cmp(&key(self))
+    }
+}
+
+impl PartialOrd for Planned {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
 /// What is planned.
 #[derive(Debug, Default)]
 pub(crate) struct Timeline {
     now: Duration,
-    planned: BinaryHeap<Reverse<(Duration, u64, Event)>>,
+    planned: BinaryHeap<Planned>,
     count: u64,
 }
 
@@ -97,8 +121,11 @@ impl Timeline {
     /// Plans an event.
     pub(crate) fn at(&mut self, time: Duration, event: Event) {
         self.count += 1;
-        let time = time.max(self.now);
-        self.planned.push(Reverse((time, self.count, event)));
+        self.planned.push(Planned {
+            nanos: u64::try_from(time.max(self.now).as_nanos()).unwrap_or(u64::MAX),
+            sequence: self.count,
+            event,
+        });
     }
 
     /// Plans an event so long from now.
@@ -108,8 +135,8 @@ impl Timeline {
 
     /// The next event: it is then.
     pub(crate) fn next(&mut self) -> Option<Event> {
-        let Reverse((time, _, event)) = self.planned.pop()?;
-        self.now = time;
+        let Planned { nanos, event, .. } = self.planned.pop()?;
+        self.now = Duration::from_nanos(nanos);
         Some(event)
     }
 }
