@@ -125,10 +125,14 @@ func (p *pool) newClient(token string, credentials Credentials) *Client {
 
 // newTransport uses HTTP/1.1 without a connection limit, so waiting writes never block reads.
 func newTransport(config *tls.Config) *http.Transport {
+	if config = config.Clone(); config != nil {
+		// net/http adds "h2" to a configuration that the caller also uses for an HTTP/2 transport.
+		config.NextProtos = nil
+	}
 	return &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		DialContext:         (&net.Dialer{Timeout: 5 * time.Second}).DialContext,
-		TLSClientConfig:     config.Clone(),
+		TLSClientConfig:     config,
 		TLSHandshakeTimeout: responseTimeout,
 		MaxIdleConnsPerHost: 256,
 		// Shorter than the server's, because a write that races with a close has an unknown outcome.

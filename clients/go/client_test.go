@@ -22,6 +22,8 @@ import (
 	"time"
 )
 
+const receiptBody = `{"session": "s"}`
+
 func TestInvalidArgumentsSendNothing(t *testing.T) {
 	c := mocked(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("sent %s %s", r.Method, r.URL) })
 	ctx := t.Context()
@@ -45,10 +47,14 @@ func TestInvalidArgumentsSendNothing(t *testing.T) {
 }
 
 func TestValuesAreSentExactly(t *testing.T) {
+	type annotated struct {
+		*Item
+		N int
+	}
 	var got string
 	c := mocked(t, func(w http.ResponseWriter, r *http.Request) {
 		got = r.Header.Get("Content-Type") + " " + string(must(io.ReadAll(r.Body)))
-		io.WriteString(w, "{}")
+		io.WriteString(w, receiptBody)
 	})
 	for want, value := range map[string]any{
 		`application/json 9223372036854775807`: int64(math.MaxInt64),
@@ -56,6 +62,7 @@ func TestValuesAreSentExactly(t *testing.T) {
 		`application/json [1]`:                 json.RawMessage("[1]"),
 		`application/json 2`:                   &Item{Key: "k", Value: Value{JSON: []byte("2")}},
 		`application/octet-stream `:            []byte(nil),
+		`application/json {"N":3}`:             annotated{N: 3},
 		`text/plain a`:                         Sibling{Value: Value{Bytes: []byte("a"), MediaType: "text/plain"}},
 	} {
 		if must(c.Put(t.Context(), "c", "k", value)); got != want {
@@ -103,6 +110,8 @@ func TestAProxyResponseIsNotASuccess(t *testing.T) {
 		})
 		wantError(t, errorOf(c.Delete(t.Context(), "c", "k")), want)
 	}
+	c := mocked(t, func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"status": "maintenance"}`) })
+	wantError(t, errorOf(c.Put(t.Context(), "c", "k", 1)), ErrOutcomeUnknown)
 }
 
 func TestContextAndCallbackErrorsReachTheCaller(t *testing.T) {
@@ -151,7 +160,7 @@ func TestTheSessionCoversAllConcurrentWrites(t *testing.T) {
 		n := writes.Add(1)
 		v := vector{head: [headBytes]byte{1}, sequences: map[uint64]uint64{n % 2: 100 - n}}
 		w.Header().Set("Atoll-Session", v.token())
-		io.WriteString(w, "{}")
+		io.WriteString(w, receiptBody)
 	})
 	var group sync.WaitGroup
 	for range 20 {
@@ -169,7 +178,7 @@ func TestTheSessionCoversAllConcurrentWrites(t *testing.T) {
 
 func TestABindingSuppliesTheCAAndTheCurrentToken(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		fmt.Fprintf(w, `{"key": %q}`, r.Header.Get("Authorization"))
+		fmt.Fprintf(w, `{"session": "s", "key": %q}`, r.Header.Get("Authorization"))
 	}))
 	defer server.Close()
 	directory := t.TempDir()
@@ -195,6 +204,17 @@ func TestABindingSuppliesTheCAAndTheCurrentToken(t *testing.T) {
 	// Without the CA the handshake fails, so the write was certainly not applied.
 	untrusting := open(t, Config{Regions: [][]string{{server.URL}}, Timeout: time.Nanosecond})
 	wantError(t, errorOf(untrusting.Create(t.Context(), "c", 1)), ErrUnreachable)
+}
+
+func TestATLSConfigurationForHTTP2IsAccepted(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, receiptBody) }))
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	config := server.Client().Transport.(*http.Transport).TLSClientConfig
+	config.NextProtos = []string{"h2", "http/1.1"}
+	c := open(t, Config{Regions: [][]string{{server.URL}}, TLS: config})
+	wantError(t, errorOf(c.Put(t.Context(), "c", "k", 1)), nil)
 }
 
 // handlerTransport calls a handler without a socket.

@@ -100,7 +100,7 @@ func WithPrefix(prefix string) Option { return optionalString("prefix", prefix) 
 // WithStart starts a listing at a key or at [Page.Next]. An empty string means the beginning.
 func WithStart(start string) Option { return optionalString("start", start) }
 
-// WithEnd ends a listing before this key.
+// WithEnd ends a listing before this key. An empty string means no bound.
 func WithEnd(key string) Option { return stringOption("end", key) }
 
 // WithReverse lists in descending order.

@@ -54,9 +54,7 @@ var errNoResponse = errors.New("the server did not respond in time")
 // After an error, sent reports whether the server may have received the request.
 func (r *request) roundTrip(ctx context.Context, transport http.RoundTripper, target *server, header http.Header, timeout time.Duration) (res *response, sent bool, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(timeout, func() { cancel(errNoResponse) })
 	defer func() {
-		timer.Stop()
 		if res == nil || res.stream == nil {
 			cancel(nil)
 		}
@@ -70,7 +68,9 @@ func (r *request) roundTrip(ctx context.Context, transport http.RoundTripper, ta
 	if err != nil {
 		return nil, false, err
 	}
+	timer := time.AfterFunc(timeout, func() { cancel(errNoResponse) })
 	incoming, err := transport.RoundTrip(outgoing)
+	timer.Stop()
 	if err != nil {
 		// A transport that reports neither event may have sent the request.
 		return nil, connected.Load() || !connecting.Load(), err
@@ -78,11 +78,12 @@ func (r *request) roundTrip(ctx context.Context, transport http.RoundTripper, ta
 	res = &response{server: target, status: incoming.StatusCode, header: incoming.Header}
 	succeeded := res.status/100 == 2 || res.hasSiblings()
 	if succeeded && r.streams {
-		res.stream = &streamBody{body: incoming.Body, cancel: cancel}
+		res.stream = &timedBody{body: incoming.Body, timeout: heartbeatTimeout, cancel: cancel}
 		return res, true, nil
 	}
-	defer incoming.Body.Close()
-	if res.body, err = io.ReadAll(incoming.Body); err != nil {
+	body := &timedBody{body: incoming.Body, timeout: timeout, cancel: cancel}
+	defer body.Close()
+	if res.body, err = io.ReadAll(body); err != nil {
 		return nil, true, err
 	}
 	if !succeeded {
@@ -110,6 +111,24 @@ func (r *request) build(ctx context.Context, target *server, header http.Header)
 		header[strings.ToLower(idempotencyHeader)] = key
 	}
 	return outgoing, nil
+}
+
+// timedBody limits each read instead of the whole transfer, so a slow link or consumer is not a failure.
+type timedBody struct {
+	body    io.ReadCloser
+	timeout time.Duration
+	cancel  context.CancelCauseFunc
+}
+
+func (b *timedBody) Read(buffer []byte) (int, error) {
+	timer := time.AfterFunc(b.timeout, func() { b.cancel(errNoResponse) })
+	defer timer.Stop()
+	return b.body.Read(buffer)
+}
+
+func (b *timedBody) Close() error {
+	b.cancel(nil)
+	return b.body.Close()
 }
 
 func (r *response) hasSiblings() bool {

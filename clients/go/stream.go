@@ -62,20 +62,3 @@ func readLines[T any](res *response, follow bool, yield func(T) bool) (done bool
 		}
 	}
 }
-
-// streamBody fails a read that gets no heartbeat. Time spent in the consumer does not count.
-type streamBody struct {
-	body   io.ReadCloser
-	cancel context.CancelCauseFunc
-}
-
-func (s *streamBody) Read(buffer []byte) (int, error) {
-	timer := time.AfterFunc(heartbeatTimeout, func() { s.cancel(errNoResponse) })
-	defer timer.Stop()
-	return s.body.Read(buffer)
-}
-
-func (s *streamBody) Close() error {
-	s.cancel(nil)
-	return s.body.Close()
-}

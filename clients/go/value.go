@@ -82,11 +82,13 @@ func encodeValue(value any, mediaType string) (Value, error) {
 	switch typed := value.(type) {
 	case []byte:
 		return Value{Bytes: append([]byte{}, typed...), MediaType: cmp.Or(mediaType, "application/octet-stream")}, nil
-	case interface{ stored() Value }:
-		if reflect.ValueOf(value).IsZero() || !typed.stored().exists() {
+	case Value, *Value, Item, *Item, Sibling, *Sibling, ConflictVersion, *ConflictVersion:
+		// A caller's struct that embeds one of these has the method too, but would lose its other fields.
+		holder := typed.(interface{ stored() Value })
+		if reflect.ValueOf(value).IsZero() || !holder.stored().exists() {
 			return Value{}, invalid("the %T has no value to write", value)
 		}
-		v := typed.stored()
+		v := holder.stored()
 		if v.JSON == nil {
 			return encodeValue(v.Bytes, cmp.Or(mediaType, v.MediaType))
 		}

@@ -143,6 +143,9 @@ func (c *Client) write(ctx context.Context, req *request) (Receipt, error) {
 	if err != nil {
 		return Receipt{}, err
 	}
+	if receipt.Session == "" {
+		return Receipt{}, errorf(ErrOutcomeUnknown, "the response is not a receipt: check that the URLs lead to Atoll")
+	}
 	receipt.ETag = etagOf(header)
 	return receipt, nil
 }
