@@ -42,6 +42,7 @@ PLAIN_CARGO := env $(addprefix -u ,$(PREBUILT_VARIABLES)) cargo
 CARGO_RELEASE := $(PLAIN_CARGO) build --locked --release --package atoll
 SCHEDULES := 2000
 ACTIONLINT := actionlint=1.7.12
+CARGO_DENY := cargo-deny=0.19.0
 # bench/ is a workspace of its own.
 IN_BENCH := --locked --manifest-path bench/Cargo.toml --target-dir "$(CARGO_TARGET_DIR)/bench"
 
@@ -135,10 +136,10 @@ verify: setup ## check formatting, lints, docs, dependencies, licences and gener
 	cargo fmt --all --check
 	cargo fmt --manifest-path bench/Cargo.toml --check
 	python3 scripts/lint.py
-	python3 scripts/forbidden.py
 	python3 scripts/purity.py
 	python3 scripts/built_once.py
-	python3 scripts/licences.py
+	home=$$(PREBUILT=yes scripts/prebuilt.sh $(CARGO_DENY)); if deny=$$(command -v "$${home:+$$home/bin/}cargo-deny"); then "$$deny" --locked check licenses bans; \
+		else scripts/skip.sh dependencies "cargo-deny is missing: install it, or micromamba (x86-64 Linux)"; fi
 	python3 scripts/watching.py
 	[ "$$(uname)" != Linux ] || e2e/cluster/build.sh --prebuilt helm
 	python3 scripts/charts.py
