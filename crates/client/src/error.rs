@@ -191,15 +191,18 @@ impl ClientError {
 
     /// What a request ended with that has no answer.
     pub(crate) fn from_call(error: &hyper_util::client::legacy::Error, server: &str) -> Self {
-        let server = server.to_owned();
-        if let Some(fault) = Ended::of_call(error) {
-            return ClientError::Untrusted { server, fault };
+        let (server, cause) = (server.to_owned(), innermost(error));
+        match Ended::of_call(error) {
+            None if error.is_connect() => ClientError::Unreachable { server, cause },
+            fault => Self::connection_lost(server, fault, cause),
         }
-        let cause = innermost(error);
-        if error.is_connect() {
-            ClientError::Unreachable { server, cause }
-        } else {
-            ClientError::Broken { server, cause }
+    }
+
+    /// The error for a closed connection. A TLS fault takes precedence over `cause`.
+    pub(crate) fn connection_lost(server: String, fault: Option<TlsFault>, cause: String) -> Self {
+        match fault {
+            Some(fault) => ClientError::Untrusted { server, fault },
+            None => ClientError::Broken { server, cause },
         }
     }
 

@@ -38,14 +38,9 @@ pub(crate) async fn stranded(connection: &CaptureConnection, server: &str) -> Cl
         }
         let is_gone = known.get().is_some_and(|Open(it)| it.strong_count() == 0);
         if was_gone && is_gone {
-            let server = server.to_owned();
-            return match known.get().and_then(Ended::fault) {
-                Some(fault) => ClientError::Untrusted { server, fault },
-                None => ClientError::Broken {
-                    server,
-                    cause: "connection closed".to_owned(),
-                },
-            };
+            let fault = known.get().and_then(Ended::fault);
+            let cause = "connection closed".to_owned();
+            return ClientError::connection_lost(server.to_owned(), fault, cause);
         }
         was_gone = is_gone;
     }
