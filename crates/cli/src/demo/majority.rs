@@ -1,11 +1,10 @@
 //! A region is cut off from a store that has writes by a majority, and stock with a minimum.
 
-use atoll_api::http::{ConflictQuery, ConnectivityState, Increment, Operations, Reason};
+use atoll_api::http::{ConflictQuery, Increment, Operations, Reason};
 use atoll_client::{Client, WriteOptions};
 use serde_json::json;
 
 use super::claims::Claims;
-use super::look::until;
 use super::rules::put;
 use super::store::DemoStore;
 use crate::failure::Failure;
@@ -35,14 +34,7 @@ pub(crate) async fn tell(claims: &mut Claims) -> Result<(), Failure> {
     }
     store.settle().await?;
 
-    store.cut("eu").await?;
-    for place in &store.places {
-        until("the network partition is detected", async || {
-            let seen = place.client.status().await.ok()?.topology;
-            seen.filter(|seen| seen.state == ConnectivityState::Partitioned)
-        })
-        .await?;
-    }
+    store.partition("eu").await?;
     let account = json!({"iban": "DE2"});
     let written = put(us, "accounts/bob", &account).await?;
     claims.equal(

@@ -1,6 +1,6 @@
 //! A region is cut off from a store with constraints, homes and a merge function: each promise of docs/consistency.md.
 
-use atoll_api::http::{Conflict, ConflictQuery, ConnectivityState, Reason, media_type};
+use atoll_api::http::{Conflict, ConflictQuery, Reason, media_type};
 use atoll_client::{Client, WriteOptions};
 use serde_json::{Value, json};
 
@@ -23,19 +23,7 @@ pub(crate) async fn tell(claims: &mut Claims) -> Result<(), Failure> {
     put(us, "users/us", &json!({"company": "acme"})).await?;
     put(us, "notes/plan", &json!("one\ntwo")).await?;
     store.settle().await?;
-    store.cut("eu").await?;
-    for place in &store.places {
-        until("the network partition is detected", async || {
-            place
-                .client
-                .status()
-                .await
-                .ok()?
-                .topology
-                .filter(|seen| seen.state == ConnectivityState::Partitioned)
-        })
-        .await?;
-    }
+    store.partition("eu").await?;
     apart(&store, claims).await?;
     store.heal().await?;
     store.settle().await?;

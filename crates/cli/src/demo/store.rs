@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
-use atoll_api::http::LinkState;
+use atoll_api::http::{ConnectivityState, LinkState};
 use atoll_client::{Client, Content, ReadOptions};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -13,6 +13,7 @@ use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep};
 
 use super::PATIENCE;
+use super::look::until;
 use crate::dev::control::{self, DevStore};
 use crate::dev::cut;
 use crate::failure::Failure;
@@ -149,6 +150,19 @@ impl DemoStore {
     /// Cuts a region off from all others.
     pub(crate) async fn cut(&self, region: &str) -> Result<(), Failure> {
         cut::pause(&self.places, region).await.map(drop)
+    }
+
+    /// Cuts a region off, and waits until every region has detected the partition.
+    pub(crate) async fn partition(&self, region: &str) -> Result<(), Failure> {
+        self.cut(region).await?;
+        for place in &self.places {
+            until("the network partition is detected", async || {
+                let seen = place.client.status().await.ok()?.topology;
+                seen.filter(|seen| seen.state == ConnectivityState::Partitioned)
+            })
+            .await?;
+        }
+        Ok(())
     }
 
     /// Brings all regions back.
