@@ -149,6 +149,13 @@ class Store {
     this.run(node, ["node", "--config", join(this.directory, `${node}.yaml`)], program);
   }
 
+  /** Kills one process and waits until it has exited. */
+  async kill(name) {
+    this.processes[name].ref();
+    this.processes[name].kill("SIGKILL");
+    await once(this.processes[name], "exit");
+  }
+
   /** Kills the processes and deletes their data. The logs stay until the outcome of the test file is known. */
   stop() {
     for (const one of Object.values(this.processes)) one.kill("SIGKILL");
@@ -216,3 +223,9 @@ export async function processes({ nodes = REGIONS, topology = "AllToAll", progra
 export function dice(seed) {
   return (below) => (seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0, Math.floor((seed / 2 ** 32) * below));
 }
+
+/** The total user and system CPU time of child processes. Linux only. */
+export const cpuSeconds = (children) => children.reduce((sum, { pid }) => {
+  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1].split(" ");
+  return sum + (Number(fields[11]) + Number(fields[12])) / 100;
+}, 0);

@@ -4,7 +4,7 @@ import { Agent, request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Worker, isMainThread, workerData } from "node:worker_threads";
 
-import { processes } from "../../support/store.mjs";
+import { cpuSeconds, processes } from "../../support/store.mjs";
 import { COLLECTIONS, OWN, admit, basic, bearer, may, signer } from "./people.mjs";
 
 const [USERS, ROUNDS, WRITES, CONNECTIONS] = [10_000, 7, 8000, 32];
@@ -24,10 +24,7 @@ async function write(store, headers, n) {
 }
 
 /** Of all threads of the node that is asked, in nanoseconds. */
-function busy(store) {
-  const ticks = readFileSync(`/proc/${store.processes.eu.pid}/stat`, "utf8").split(") ")[1].split(" ").slice(11, 13);
-  return 1e7 * (Number(ticks[0]) + Number(ticks[1]));
-}
+const busy = (store) => 1e9 * cpuSeconds([store.processes.eu]);
 
 async function cost(store, headers) {
   const before = busy(store);

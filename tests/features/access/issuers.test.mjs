@@ -1,6 +1,5 @@
 // JWTs: of a real provider where Go has built one, and wrong ones.
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { test } from "node:test";
 
 import { needs } from "../../support/needs.mjs";
@@ -23,7 +22,6 @@ test("a provider's tokens count while it is away, and stop when it has new keys"
   const store = await closed(t, { nodes: ["eu", "us"] });
   const url = `http://127.0.0.1:${await takePort()}/`;
   const provide = () => (store.run("provider", [new URL(url).host], PROVIDER), until("it answers", () => call("GET", `${url}.well-known/openid-configuration`)));
-  const kill = (name) => (store.processes[name].kill("SIGKILL"), once(store.processes[name].ref() ?? store.processes[name], "exit"));
   await provide();
   await store.call("PUT", "eu", "/v1/access/issuers/company", { url, audience: "web" });
   await store.call("PUT", "eu", "/v1/access/users/staff", { permissions: OWN, identities: [{ issuer: "company" }] });
@@ -32,7 +30,7 @@ test("a provider's tokens count while it is away, and stop when it has new keys"
   const old = await idToken(url);
   assert.deepEqual([await statuses(old), await statuses(await idToken(url, "other"))], ["200,200", "401,401"]);
 
-  await Promise.all(["provider", ...store.regions].map(kill));
+  await Promise.all(["provider", ...store.regions].map((name) => store.kill(name)));
   store.regions.forEach((region) => store.start(region));
   await store.ready();
   assert.equal(await statuses(old), "200,200");

@@ -1,9 +1,8 @@
 // What a majority and a minimum cost, beside Galera where it is installed: make bench PART=majority
-import { readFileSync } from "node:fs";
 import { Agent, request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { REGIONS } from "../../support/store.mjs";
+import { REGIONS, cpuSeconds } from "../../support/store.mjs";
 import { delayed } from "./delay.mjs";
 import { galera, isInstalled } from "./galera.mjs";
 import { COLLECTIONS, MAJORITY, key, majority, started } from "./regions.mjs";
@@ -14,10 +13,6 @@ const CONNECTIONS = 32;
 const VALUE = "v".repeat(98);
 const SLICES = 10;
 
-const cpuSeconds = (processes) => processes.reduce((sum, { pid }) => {
-  const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1].split(" ");
-  return sum + (Number(fields[11]) + Number(fields[12])) / 100;
-}, 0);
 let keys = 0;
 
 /** Keeps each of the `writers` busy. One answers whether its write was taken. */

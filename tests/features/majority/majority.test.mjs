@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { admit, as, may } from "../access/people.mjs";
 import { WITH_OLD_ATOLL } from "../../support/needs.mjs";
 import { REGIONS, ask, processes, until } from "../../support/store.mjs";
-import { COLLECTIONS, HOME, MAJORITY, at, cut, everywhere, key, kill, majority, reason, remove, started } from "./regions.mjs";
+import { COLLECTIONS, HOME, MAJORITY, at, cut, everywhere, key, majority, reason, remove, started } from "./regions.mjs";
 
 const ONE = { increment: 1 };
 const HITS = `${key("hits", "k")}/ops`;
@@ -63,7 +63,7 @@ test("without a majority doctor says so, and the region that stays goes on when 
   const store = await started(t);
   await store.call("POST", "eu", HITS, ONE);
   await store.settle();
-  for (const region of ["us", "ap"]) await kill(store, region);
+  for (const region of ["us", "ap"]) await store.kill(region);
   await until("it is found", async () => (await store.call("GET", "eu", "/v1/overview")).findings.some(({ name }) => name === "NoMajority"));
   for (const region of ["us", "ap"]) await remove(store, region, "eu");
   await until("eu writes alone", () => store.call("POST", "eu", HITS, ONE));

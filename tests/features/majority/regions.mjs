@@ -1,7 +1,6 @@
 // A store that has collections of the majority and with a minimum, and what is done to its regions.
-import { once } from "node:events";
-
-import { ask, processes, until } from "../../support/store.mjs";
+import { processes, until } from "../../support/store.mjs";
+import { as, key } from "../access/people.mjs";
 
 export const MAJORITY = { writes: { at: "Majority" } };
 export const COLLECTIONS = [
@@ -13,8 +12,7 @@ export const COLLECTIONS = [
 ];
 export const HOME = { "atoll-consistency": "home" };
 
-export const key = (collection, name) => `/v1/collections/${collection}/keys/${name}`;
-export const at = (store, region) => (method, path, body, headers) => ask(method, store.servers[region] + path, body, headers);
+export { as as at, key };
 export const reason = ({ status, json }) => `${status} ${json?.reason ?? ""}`.trim();
 export const majority = async (store, region) => (await store.call("GET", region, "/v1/status")).majority;
 export const everywhere = (store, path) => Promise.all(store.regions.map((region) => store.call("GET", region, path)));
@@ -31,12 +29,6 @@ export async function started(test, settings) {
 export function cut(store, region, action) {
   const others = store.regions.filter((other) => other !== region);
   return Promise.all(others.flatMap((other) => [store.link(other, region, action), store.link(region, other, action)]));
-}
-
-export async function kill(store, node) {
-  store.processes[node].ref();
-  store.processes[node].kill("SIGKILL");
-  await once(store.processes[node], "exit");
 }
 
 /** Removes a region by force, whatever is lost with it. */

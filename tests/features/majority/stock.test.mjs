@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 
 import { REGIONS, ask, dev, until } from "../../support/store.mjs";
-import { at, cut, everywhere, key, kill, reason, started } from "./regions.mjs";
+import { at, cut, everywhere, key, reason, started } from "./regions.mjs";
 
 const CONCERT = key("tickets", "concert");
 const operate = (store, region, operations, headers) => at(store, region)("POST", `${CONCERT}/ops`, operations, headers);
@@ -95,7 +95,7 @@ test("readers see nothing of rights; a reset and a restore need them, and a dele
   ];
   assert.deepEqual(refused.map(reason), ["409 BoundReached", "409 TypeMismatch", "409 TypeMismatch", "400 InvalidValue"]);
 
-  for (const region of REGIONS) await kill(store, region);
+  for (const region of REGIONS) await store.kill(region);
   store.start("ap");
   await until("ap answers", () => store.call("GET", "ap", CONCERT));
   assert.equal(reason(await operate(store, "ap", { decrement: 1 })), "503 NotInForce", "it might run on an old copy");

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { needs } from "../../support/needs.mjs";
 import { REGIONS, dice, until } from "../../support/store.mjs";
-import { HOME, at, cut, everywhere, kill, majority, remove, started } from "./regions.mjs";
+import { HOME, at, cut, everywhere, majority, remove, started } from "./regions.mjs";
 
 const CHECKER = new URL("node_modules/.bin/linearizable", import.meta.url).pathname;
 const KEYS = Array.from({ length: 20 }, (_, n) => ({ collection: "accounts", key: `a${n}` }));
@@ -62,7 +62,7 @@ test("transfers are linearizable through cuts, kills and a region that is lost f
     await cut(store, cutOff, "resume");
     await store.settle();
     const killed = round === 0 ? await leader() : cutOff;
-    await kill(store, killed);
+    await store.kill(killed);
     await goesOn();
     store.start(killed);
     await store.ready();
@@ -70,7 +70,7 @@ test("transfers are linearizable through cuts, kills and a region that is lost f
   }
   const lost = await leader();
   const [stays] = REGIONS.filter((region) => region !== lost);
-  await kill(store, lost);
+  await store.kill(lost);
   delete store.servers[lost];
   await goesOn();
   await remove(store, lost, stays);
