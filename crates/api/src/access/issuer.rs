@@ -1,11 +1,12 @@
 //! Whose JWTs count.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::FieldFault;
 
 /// An identity provider.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Issuer {
     /// What its JWTs have in `iss`. Its keys are found there by OpenID's discovery.
@@ -27,7 +28,7 @@ pub struct Issuer {
 }
 
 /// An issuer as the store has it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct IssuerStatus {
     /// Its name.
@@ -46,7 +47,7 @@ pub struct IssuerStatus {
 }
 
 /// All issuers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct IssuerList {
     /// By name.
     pub issuers: Vec<IssuerStatus>,

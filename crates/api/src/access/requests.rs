@@ -1,12 +1,13 @@
 //! Requests and answers of `/v1/access`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Administration, Permission, UserSpec, Verb};
 use crate::manifest::{Moment, TimeSpan};
 
 /// Whether the store is closed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct AccessState {
@@ -28,7 +29,7 @@ pub struct AccessState {
 }
 
 /// Requests that were refused alike.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Refusal {
     /// Of the last one.
     pub time: Moment,
@@ -61,7 +62,7 @@ pub struct AccessStatus {
 }
 
 /// How often something was done without credentials.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct AnonymousUse {
     /// Where.
     pub collection: String,
@@ -72,7 +73,7 @@ pub struct AnonymousUse {
 }
 
 /// Closes or opens the store.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AccessChange {
     /// What it is to be.
@@ -147,7 +148,7 @@ pub struct TokenRequest {
 }
 
 /// A token, the one time that it is shown.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NewToken {
     /// By which it is revoked.
@@ -160,7 +161,7 @@ pub struct NewToken {
 }
 
 /// Sets a password.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct NewPassword {
     /// 8 to 1,024 bytes.
@@ -171,7 +172,7 @@ pub struct NewPassword {
 }
 
 /// Asks for a cookie.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SignIn {
     /// Who.
     #[serde(alias = "name", alias = "username")]
@@ -181,7 +182,7 @@ pub struct SignIn {
 }
 
 /// Who asks, and what they may do.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct Me {

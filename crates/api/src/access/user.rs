@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use atoll_core::permission::{self, Grant, Rights};
@@ -38,8 +39,7 @@ pub struct UserSpec {
 }
 
 /// Grants operations on a key prefix in a set of collections.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Permission {
     /// Collection names. A trailing `*` matches any suffix.
     pub collections: Vec<String>,
@@ -52,8 +52,7 @@ pub struct Permission {
 }
 
 /// An operation on keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Verb {
     /// Get, list and query keys, and follow their changes.
     Read,
@@ -62,8 +61,9 @@ pub enum Verb {
 }
 
 /// An administrative role. The role grants no access to data.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 pub enum Administration {
     /// Manage regions, nodes, links, the topology, collections and backups.
     Operate,

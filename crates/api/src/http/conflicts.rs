@@ -1,5 +1,6 @@
 //! The ledger: every conflict, how it came out, and what lost.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::RawJson;
@@ -85,7 +86,7 @@ pub struct Conflict {
 }
 
 /// One side of a conflict. JSON is under `value`; other bytes are under `valueBase64`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ConflictVersion {
     /// The entry that wrote it.
@@ -93,6 +94,7 @@ pub struct ConflictVersion {
     /// The region that wrote it.
     pub region: String,
     /// When it was written.
+    #[schemars(with = "crate::manifest::Moment")]
     pub time: String,
     /// The value, when it is JSON and still kept.
     #[serde(

@@ -1,5 +1,6 @@
 //! What nodes find when they compare their data.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Sibling;
@@ -7,7 +8,7 @@ use super::raw_json::is_false;
 use crate::manifest::Moment;
 
 /// How far a node has compared its data with another's.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ComparedStatus {
     /// Every slot was compared within so many seconds, or the node has not run for longer.
@@ -19,7 +20,7 @@ pub struct ComparedStatus {
 }
 
 /// Answer of `GET /v1/admin/differences`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DifferenceList {
     /// Those that were repaired in this region, oldest first, and then the open ones.
@@ -27,7 +28,7 @@ pub struct DifferenceList {
 }
 
 /// A slot that nodes with the same entries had differently.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Difference {
     /// Its collection.
@@ -46,7 +47,7 @@ pub struct Difference {
 }
 
 /// What some nodes had.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DifferingCopy {
     /// Their names.
@@ -65,7 +66,7 @@ pub struct DifferingCopy {
 }
 
 /// Body of `POST /v1/admin/comparisons`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ComparisonRequest {
     /// Only this collection.
@@ -77,7 +78,7 @@ pub struct ComparisonRequest {
 }
 
 /// A part of the store, compared on all nodes of all regions.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Comparison {
     /// The nodes that answered every time.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::RawJson;
@@ -18,14 +19,14 @@ pub struct ReadQuery {
 }
 
 /// Several versions of a key: the answer 300, and always with `?siblings=true`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Siblings {
     /// The versions; of a Document or Map its merged value comes first.
     pub siblings: Vec<Sibling>,
 }
 
 /// One of several concurrent versions. JSON is under `value`; other bytes are under `valueBase64`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Sibling {
     /// The value, when it is JSON.
@@ -46,6 +47,7 @@ pub struct Sibling {
     /// The region that wrote it.
     pub region: String,
     /// When it was written.
+    #[schemars(with = "crate::manifest::Moment")]
     pub time: String,
     /// Whether this version is a delete.
     #[serde(default, skip_serializing_if = "is_false")]
@@ -93,7 +95,7 @@ pub struct KeyItem {
 }
 
 /// Body of `POST /v1/read`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ReadRequest {
     /// The keys to read, of any collections.
@@ -101,7 +103,7 @@ pub struct ReadRequest {
 }
 
 /// A key of a collection.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct KeyRef {
     /// The collection.
@@ -111,14 +113,14 @@ pub struct KeyRef {
 }
 
 /// Several keys from one snapshot.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ReadAnswer {
     /// One item for each key asked for, in the order asked.
     pub items: Vec<ReadItem>,
 }
 
 /// One of several keys read.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReadItem {
     /// The collection.

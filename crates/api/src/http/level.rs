@@ -1,11 +1,12 @@
 //! The store's level.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::manifest::TimeSpan;
 
 /// Which rules and formats the store uses, and what the next ones wait for.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct LevelStatus {
     /// The level that holds.

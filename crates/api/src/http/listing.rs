@@ -1,5 +1,6 @@
 //! `GET` and `DELETE …/keys` with all that they take.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::keys::KeyItem;
@@ -45,7 +46,7 @@ pub struct ListPage {
 }
 
 /// Answer of `DELETE …/keys?prefix=`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct DeletedKeys {
     /// How many keys this request has deleted.

@@ -1,12 +1,13 @@
 //! Members of the store and its topology: `/v1/regions`, `/v1/topology`.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::Vector;
 use crate::manifest::{RegionName, Role, TopologySpec};
 
 /// Answer of `GET /v1/regions`: the members as one node knows them.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberList {
     /// The store's id.
@@ -25,7 +26,7 @@ pub struct MemberList {
 }
 
 /// One member; also the answer to draining it and to cancelling that.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberStatus {
     /// How people see it: `eu`, in its second life `eu~2`.
@@ -37,6 +38,7 @@ pub struct MemberStatus {
     /// How far it is.
     pub state: MemberState,
     /// What it was last heard to have.
+    #[schemars(extend("$ref" = "#/components/schemas/Vector"))]
     pub vector: Vector,
     /// Entries that are known of and that it was not heard to have.
     pub lag_entries: u64,
@@ -65,7 +67,7 @@ pub struct MemberStatus {
 }
 
 /// How far a member is in its life.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum MemberState {
     /// It takes in what the others have.
     Joining,
@@ -78,7 +80,7 @@ pub enum MemberState {
 }
 
 /// How far a region that joins is.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct JoinProgress {
     /// Entries that it has.
@@ -108,7 +110,7 @@ impl JoinProgress {
 }
 
 /// The proof that every entry of a region that leaves is held by every region that stays.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DrainProgress {
     /// Entries that it wrote.
@@ -118,7 +120,7 @@ pub struct DrainProgress {
 }
 
 /// A region that lacks entries of one that leaves.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DrainWait {
     /// Its name.
@@ -226,7 +228,7 @@ pub struct TopologyRegion {
 }
 
 /// Answer of `POST /v1/topology/plan`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TopologyPlan {
     /// The revision that the topology would have.

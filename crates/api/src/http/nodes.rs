@@ -1,9 +1,10 @@
 //! The nodes of a region.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Answer of `GET /v1/nodes`, and of changing them: the region's nodes.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeList {
     /// The nodes.
     pub nodes: Vec<NodeStatus>,
@@ -14,7 +15,7 @@ pub struct NodeList {
 }
 
 /// A change of the nodes with a vote that is under way, by their ids.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodesChanging {
     /// Those that get a vote.
     pub coming: Vec<String>,
@@ -23,7 +24,7 @@ pub struct NodesChanging {
 }
 
 /// One node of a region.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeStatus {
     /// Its name, such as `eu-0`: stays when its disk is replaced.
@@ -43,7 +44,7 @@ pub struct NodeStatus {
 }
 
 /// What a node does in its region.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum NodeRole {
     /// Decides the order of writes.
     Leader,
@@ -54,7 +55,7 @@ pub enum NodeRole {
 }
 
 /// Body of `POST /v1/nodes`: a node that runs and is to be one of the region's.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NodeAddress {
     /// `http://host:port` where the region's other nodes reach it.

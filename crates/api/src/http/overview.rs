@@ -1,5 +1,6 @@
 //! `GET /v1/overview`: the whole store as one node sees it, and what is wrong with it.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{LinkStatus, NodeStatus, NodesChanging, Status};
@@ -18,7 +19,7 @@ pub struct Overview {
 }
 
 /// A pod on Kubernetes that cannot start for want of a volume.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PendingPod {
     /// Its name.
     pub pod: String,
@@ -60,7 +61,7 @@ pub struct RegionOverview {
 }
 
 /// Something that is wrong with a store, and what mends it.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Finding {
     /// Which kind; words are never renamed, new ones may come. Each has a runbook.
@@ -84,7 +85,7 @@ pub struct Finding {
 }
 
 /// A finding that another one explains.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Explained {
     /// Which kind.
     pub name: String,

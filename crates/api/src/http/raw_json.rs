@@ -12,6 +12,16 @@ use serde_json::value::RawValue;
 #[serde(transparent)]
 pub struct RawJson(Box<RawValue>);
 
+impl schemars::JsonSchema for RawJson {
+    fn schema_name() -> std::borrow::Cow<'static, str> {
+        "RawJson".into()
+    }
+
+    fn json_schema(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
+        true.into()
+    }
+}
+
 impl RawJson {
     /// From text that is one JSON value.
     ///

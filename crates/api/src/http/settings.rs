@@ -1,5 +1,6 @@
 //! Settings that reach a region by its admin API. In a node's file they would keep an older version from starting.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::manifest::{
@@ -35,7 +36,7 @@ pub struct RegionSettings {
 }
 
 /// What a region keeps, and how fast it gives its state to others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct RetentionStatus {
     /// For how long the log keeps what every region has.

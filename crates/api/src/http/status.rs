@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -114,13 +115,14 @@ impl Status {
 }
 
 /// The certificates of a node, and whom they kept away.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TlsStatus {
     /// Whom the node's certificate names: `atoll://STORE/REGION/NODE`.
     pub name: String,
     /// When it is over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "crate::manifest::Moment")]
     pub certificate_expires: Option<String>,
     /// How many seconds that is from now; below zero when it is over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -130,6 +132,7 @@ pub struct TlsStatus {
     pub certificate_lifetime_seconds: Option<f64>,
     /// When the first of the trusted CAs is over that are not yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "crate::manifest::Moment")]
     pub ca_expires: Option<String>,
     /// How many seconds that is from now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -151,7 +154,7 @@ pub struct TlsStatus {
 }
 
 /// Whether there is a way between all declared regions, as one of them sees it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Connectivity {
     /// Whether there is.
     pub state: ConnectivityState,
@@ -162,7 +165,7 @@ pub struct Connectivity {
 }
 
 /// Whether there is a way between all declared regions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ConnectivityState {
     /// Every region hears of every other, and would with any one of the links lost.
     Redundant,
@@ -173,12 +176,13 @@ pub enum ConnectivityState {
 }
 
 /// Another region, as last heard of.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PeerStatus {
     /// Its name.
     pub region: String,
     /// What it had applied.
+    #[schemars(extend("$ref" = "#/components/schemas/Vector"))]
     pub vector: Vector,
     /// Seconds since it was heard of, over whatever way; absent: never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -186,7 +190,7 @@ pub struct PeerStatus {
 }
 
 /// A region's clock, against the others'.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClockStatus {
     /// Whether it is good enough to originate writes.
@@ -199,7 +203,7 @@ pub struct ClockStatus {
 }
 
 /// Whether a clock is good enough to originate writes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum ClockState {
     /// Within `maxClockSkew` of its peers.
     Good,
@@ -246,7 +250,7 @@ impl CollectionStatus {
 }
 
 /// How far the regions are apart, as seen from here.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Convergence {
     /// Whether all that any region was last heard to have is everywhere.
@@ -263,14 +267,14 @@ pub struct Convergence {
 }
 
 /// Answer of `GET /healthz`: the process is alive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Health {
     /// Always true.
     pub alive: bool,
 }
 
 /// Answer of `GET /readyz`: 200 when requests are welcome, otherwise 503 with the same body.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Readiness {
     /// Whether requests are welcome.
@@ -286,7 +290,7 @@ pub struct Readiness {
 }
 
 /// What a node is doing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum Progress {
     /// Rebuilding state from the log.
     Starting,

@@ -65,7 +65,6 @@ macro_rules! text_value {
             }
         }
 
-        #[cfg(feature = "k8s")]
         impl schemars::JsonSchema for $name {
             fn inline_schema() -> bool {
                 true

@@ -244,38 +244,12 @@ fn user_spec() -> Vec<Field> {
 }
 
 pub(super) fn all() -> Vec<Shape> {
-    let verb = || choice(&["Read", "Write"]);
-    let used = object(
-        vec![
-            ("collection", text()),
-            ("verb", verb()),
-            ("count", integer()),
-        ],
-        vec![],
-    );
     let token = object(
         vec![("id", text())],
         vec![("note", text()), ("expiresAt", time()), ("session", flag())],
     );
     let of_user = vec![("versions", list(&any())), ("managedBy", text())];
     vec![
-        (
-            "AccessState",
-            vec![
-                ("closed", flag()),
-                ("users", integer()),
-                ("issuers", integer()),
-                ("withoutCredentials", list(&used)),
-                ("refusals", list(&refusal())),
-            ],
-            vec![("closedByConfig", flag())],
-        ),
-        ("AccessChange", vec![("closed", flag())], vec![]),
-        (
-            "Permission",
-            vec![("collections", list(&text())), ("verbs", list(&verb()))],
-            vec![("keys", text())],
-        ),
         ("UserSpec", vec![], user_spec()),
         (
             "User",
@@ -302,66 +276,5 @@ pub(super) fn all() -> Vec<Shape> {
                 ("token", text()),
             ],
         ),
-        (
-            "NewToken",
-            vec![("id", text()), ("token", text())],
-            vec![("expiresAt", time())],
-        ),
-        (
-            "NewPassword",
-            vec![("password", text())],
-            vec![("oldPassword", text())],
-        ),
-        (
-            "SignIn",
-            vec![("user", text()), ("password", text())],
-            vec![],
-        ),
-        (
-            "Me",
-            vec![
-                ("by", text()),
-                ("users", list(&text())),
-                ("permissions", list(&of("Permission"))),
-                ("closed", flag()),
-            ],
-            vec![("name", text()), administration()],
-        ),
-        (
-            "Issuer",
-            vec![("url", text()), ("audience", text())],
-            vec![
-                ("jwksUrl", text()),
-                ("jwks", any()),
-                ("ca", text()),
-                ("serviceAccounts", flag()),
-            ],
-        ),
-        (
-            "IssuerStatus",
-            vec![("name", text()), ("keys", integer())],
-            vec![
-                ("issuer", of("Issuer")),
-                ("managedBy", text()),
-                ("problem", text()),
-            ],
-        ),
-        (
-            "IssuerList",
-            vec![("issuers", list(&of("IssuerStatus")))],
-            vec![],
-        ),
     ]
-}
-
-fn refusal() -> serde_json::Value {
-    object(
-        vec![
-            ("time", time()),
-            ("request", text()),
-            ("status", integer()),
-            ("count", integer()),
-        ],
-        vec![("who", text()), ("collection", text())],
-    )
 }

@@ -1,4 +1,4 @@
-//! Schemas of archives, restores and comparisons.
+//! Schemas of archives and restores.
 
 use super::reference as of;
 use super::schema::{Shape, by_name, choice, flag, integer, list, number, object, text, time};
@@ -18,11 +18,6 @@ pub(super) fn all() -> Vec<Shape> {
             .collect(),
         vec![],
     );
-    let copy = object(
-        vec![("nodes", list(&text())), ("versions", list(&of("Sibling")))],
-        vec![("right", flag()), ("damaged", flag()), ("sum", text())],
-    );
-    let differences = || ("differences", list(&of("Difference")));
     vec![
         (
             "BackupSettings",
@@ -56,11 +51,6 @@ pub(super) fn all() -> Vec<Shape> {
             ],
         ),
         (
-            "BackupRequest",
-            vec![("name", text())],
-            vec![("archive", text()), ("since", time())],
-        ),
-        (
             "RestoreRequest",
             vec![("name", text()), ("collections", list(&text()))],
             vec![
@@ -85,41 +75,5 @@ pub(super) fn all() -> Vec<Shape> {
             vec![("reason", text()), ("collections", list(&restored))],
         ),
         ("JobList", vec![("jobs", list(&of("Job")))], vec![]),
-        (
-            "ComparedStatus",
-            vec![
-                ("oldestSeconds", number()),
-                ("differences", integer()),
-                ("repaired", integer()),
-            ],
-            vec![],
-        ),
-        (
-            "Difference",
-            vec![
-                ("collection", text()),
-                ("key", text()),
-                ("found", time()),
-                ("repaired", flag()),
-                ("copies", list(&copy)),
-            ],
-            vec![("field", text())],
-        ),
-        ("DifferenceList", vec![differences()], vec![]),
-        (
-            "ComparisonRequest",
-            vec![],
-            vec![("collection", text()), ("start", text())],
-        ),
-        (
-            "Comparison",
-            vec![
-                ("nodes", list(&text())),
-                ("silent", list(&text())),
-                ("slots", integer()),
-                differences(),
-            ],
-            vec![("next", text())],
-        ),
     ]
 }

@@ -3,48 +3,10 @@
 use serde_json::{Value, json};
 
 use super::reference as of;
-use super::schema::{Shape, choice, flag, integer, list, number, object, text};
+use super::schema::{Shape, choice, flag, integer, list, object, text};
 
 pub(crate) fn all() -> Vec<Shape> {
     vec![
-        member_list(),
-        member(),
-        (
-            "JoinProgress",
-            vec![("applied", integer()), ("known", integer())],
-            vec![("secondsLeft", number()), ("waitingFor", list(&text()))],
-        ),
-        (
-            "DrainProgress",
-            vec![
-                ("entries", integer()),
-                ("waitingFor", list(&of("DrainWait"))),
-            ],
-            vec![],
-        ),
-        (
-            "DrainWait",
-            vec![("region", text()), ("missing", integer())],
-            vec![],
-        ),
-        (
-            "RecoveryStatus",
-            vec![
-                (
-                    "phase",
-                    choice(&["Damaged", "Removed", "Copying", "Returning", "Done"]),
-                ),
-                ("bytes", integer()),
-                ("keys", integer()),
-                ("returned", integer()),
-                ("conflicts", integer()),
-            ],
-            vec![
-                ("source", text()),
-                ("damaged", text()),
-                ("missing", integer()),
-            ],
-        ),
         removed(),
         (
             "TopologyDeclaration",
@@ -63,11 +25,6 @@ pub(crate) fn all() -> Vec<Shape> {
             ],
         ),
         (
-            "TopologyPlan",
-            vec![("revision", integer()), ("steps", list(&text()))],
-            vec![],
-        ),
-        (
             "TopologyStatus",
             vec![
                 ("revision", integer()),
@@ -81,43 +38,6 @@ pub(crate) fn all() -> Vec<Shape> {
 
 pub(crate) fn state() -> Value {
     choice(&["Joining", "Active", "Draining", "Retired"])
-}
-
-fn member_list() -> Shape {
-    let required = vec![
-        ("store", text()),
-        ("region", text()),
-        ("replica", text()),
-        ("revision", integer()),
-        ("members", list(&of("MemberStatus"))),
-    ];
-    (
-        "MemberList",
-        required,
-        vec![("leaderlessSeconds", number())],
-    )
-}
-
-fn member() -> Shape {
-    let required = vec![
-        ("name", text()),
-        ("region", text()),
-        ("replica", text()),
-        ("state", state()),
-        ("vector", of("Vector")),
-        ("lagEntries", integer()),
-        ("held", integer()),
-        ("announced", integer()),
-    ];
-    let optional = vec![
-        ("heardSecondsAgo", number()),
-        ("endpoints", list(&text())),
-        ("join", of("JoinProgress")),
-        ("drain", of("DrainProgress")),
-        ("last", integer()),
-        ("letGo", flag()),
-    ];
-    ("MemberStatus", required, optional)
 }
 
 fn removed() -> Shape {

@@ -5,6 +5,7 @@
 
 mod access;
 mod backups;
+mod derived;
 mod members;
 mod overview;
 mod parameters;

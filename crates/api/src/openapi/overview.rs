@@ -1,7 +1,7 @@
-//! Schemas of the overview, and of how a node is.
+//! Schemas of the overview, and of region settings.
 
 use super::reference as of;
-use super::schema::{Shape, by_name, flag, integer, list, number, object, text};
+use super::schema::{Shape, flag, list, object, text};
 
 pub(crate) fn all() -> Vec<Shape> {
     vec![
@@ -13,46 +13,7 @@ pub(crate) fn all() -> Vec<Shape> {
             ],
             vec![("pending", list(&of("PendingPod")))],
         ),
-        (
-            "PendingPod",
-            vec![("pod", text()), ("region", text()), ("detail", text())],
-            vec![],
-        ),
         region(),
-        finding(),
-        (
-            "Explained",
-            vec![("name", text()), ("subject", text()), ("summary", text())],
-            vec![],
-        ),
-        (
-            "WritesStopped",
-            vec![("reason", text()), ("detail", text())],
-            vec![("seconds", number())],
-        ),
-        (
-            "DiskStatus",
-            vec![
-                ("usedBytes", integer()),
-                ("freeBytes", integer()),
-                ("sizeBytes", integer()),
-            ],
-            vec![],
-        ),
-        (
-            "LogStatus",
-            vec![("bytes", integer()), ("entries", integer())],
-            vec![("blockedBy", text())],
-        ),
-        (
-            "LevelStatus",
-            vec![
-                ("now", integer()),
-                ("waitingFor", list(&text())),
-                ("rollbackWindow", text()),
-            ],
-            vec![("next", integer()), ("secondsLeft", number())],
-        ),
         (
             "RegionSettings",
             vec![],
@@ -76,25 +37,6 @@ pub(crate) fn all() -> Vec<Shape> {
                 ),
             ],
         ),
-        (
-            "RetentionStatus",
-            vec![
-                ("changes", text()),
-                ("maxAge", text()),
-                ("catchUpRate", text()),
-            ],
-            vec![],
-        ),
-        (
-            "Recent",
-            vec![("telemetryDropped", integer())],
-            vec![("conflicts", by_name(&of("ConflictRate")))],
-        ),
-        (
-            "ConflictRate",
-            vec![("perSecond", number()), ("usualPerSecond", number())],
-            vec![],
-        ),
     ]
 }
 
@@ -113,15 +55,4 @@ fn region() -> Shape {
         ("fault", text()),
     ];
     ("RegionOverview", required, optional)
-}
-
-fn finding() -> Shape {
-    let required = vec![("name", text()), ("subject", text()), ("summary", text())];
-    let optional = vec![
-        ("seconds", number()),
-        ("evidence", list(&text())),
-        ("explains", list(&of("Explained"))),
-        ("remedies", list(&text())),
-    ];
-    ("Finding", required, optional)
 }

@@ -6,7 +6,7 @@ use super::reference as of;
 use super::schema::{Shape, choice, flag, integer, list, object, text};
 use super::schemas::data_type;
 
-pub(super) fn all() -> [Shape; 5] {
+pub(super) fn all() -> [Shape; 4] {
     let constraint = object(
         vec![
             ("field", text()),
@@ -26,11 +26,6 @@ pub(super) fn all() -> [Shape; 5] {
     );
     [
         definition(),
-        (
-            "DeletedKeys",
-            vec![("deleted", integer())],
-            vec![("next", text())],
-        ),
         (
             "RulesStatus",
             vec![("definition", of("CollectionDefinition"))],

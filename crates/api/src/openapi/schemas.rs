@@ -1,6 +1,9 @@
 //! Schemas of the OpenAPI document. A test serialises a full sample of every shape and compares.
+//!
+//! Prefer [`super::derived`] for a new schema. A schema is hand-written if its released form differs from the Rust type
+//! (in fields, their order, required fields or enum values), or if it refers to such a schema.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::reference as of;
 use super::schema::{
@@ -10,7 +13,7 @@ use crate::http::Reason;
 
 /// All schemas by name.
 pub(crate) fn all() -> Value {
-    let mut all = Map::new();
+    let mut all = super::derived::all();
     for (name, required, optional) in [
         problem(),
         receipt(),
@@ -18,37 +21,19 @@ pub(crate) fn all() -> Value {
         batch_operation(),
         batch_request(),
         batch_answer(),
-    ]
-    .into_iter()
-    .chain([
-        sibling(),
-        siblings(),
         key_item(),
         key_page(),
-        key_ref(),
-        read_request(),
-        read_item(),
-    ])
-    .chain([
-        read_answer(),
         change_line(),
-        conflict_version(),
         conflict(),
         conflict_list(),
-    ])
-    .chain([
         status(),
-        peer(),
-        connectivity(),
-        tls_status(),
-        clock(),
-        convergence(),
         collection(),
         collection_list(),
         conflicts(),
-    ])
-    .chain([link(), link_list(), health(), readiness()])
-    .chain([node(), node_list(), nodes_changing(), node_address()])
+        link(),
+        link_list(),
+    ]
+    .into_iter()
     .chain(super::members::all())
     .chain(super::overview::all())
     .chain(super::rules::all())
@@ -181,17 +166,6 @@ fn batch_answer() -> Shape {
     )
 }
 
-fn sibling() -> Shape {
-    let required = vec![("dot", text()), ("region", text()), ("time", time())];
-    let mut optional = value();
-    optional.extend([("deleted", flag()), ("field", text()), ("base", any())]);
-    ("Sibling", required, optional)
-}
-
-fn siblings() -> Shape {
-    ("Siblings", vec![("siblings", list(&of("Sibling")))], vec![])
-}
-
 fn key_item() -> Shape {
     let mut optional = value();
     optional.push(("siblings", list(&of("Sibling"))));
@@ -212,36 +186,6 @@ fn key_page() -> Shape {
     )
 }
 
-fn key_ref() -> Shape {
-    (
-        "KeyRef",
-        vec![("collection", text()), ("key", text())],
-        vec![],
-    )
-}
-
-fn read_request() -> Shape {
-    ("ReadRequest", vec![("keys", list(&of("KeyRef")))], vec![])
-}
-
-fn read_item() -> Shape {
-    let mut optional = value();
-    optional.extend([
-        ("siblings", list(&of("Sibling"))),
-        ("etag", text()),
-        ("expiresAt", time()),
-    ]);
-    (
-        "ReadItem",
-        vec![("collection", text()), ("key", text()), ("found", flag())],
-        optional,
-    )
-}
-
-fn read_answer() -> Shape {
-    ("ReadAnswer", vec![("items", list(&of("ReadItem")))], vec![])
-}
-
 fn change_line() -> Shape {
     let names = ["cursor", "collection", "key", "dot", "region"];
     let mut required: Vec<Field> = names.map(|name| (name, text())).to_vec();
@@ -253,13 +197,6 @@ fn change_line() -> Shape {
         ("expiresAt", time()),
     ]);
     ("ChangeLine", required, optional)
-}
-
-fn conflict_version() -> Shape {
-    let required = vec![("dot", text()), ("region", text()), ("time", time())];
-    let mut optional = value();
-    optional.extend([("deleted", flag()), ("wins", flag()), ("key", text())]);
-    ("ConflictVersion", required, optional)
 }
 
 fn conflict() -> Shape {
@@ -401,58 +338,6 @@ fn status() -> Shape {
     )
 }
 
-fn tls_status() -> Shape {
-    (
-        "TlsStatus",
-        vec![("name", text()), ("refused", integer())],
-        vec![
-            ("certificateExpires", time()),
-            ("certificateSecondsLeft", number()),
-            ("certificateLifetimeSeconds", number()),
-            ("caExpires", time()),
-            ("caSecondsLeft", number()),
-            ("certificateFingerprint", text()),
-            ("caFingerprints", list(&text())),
-            ("lastRefusal", text()),
-            ("problem", text()),
-        ],
-    )
-}
-
-fn connectivity() -> Shape {
-    let states = ["Redundant", "Connected", "Partitioned"];
-    let required = vec![("state", choice(&states))];
-    (
-        "Connectivity",
-        required,
-        vec![("sides", list(&list(&text())))],
-    )
-}
-
-fn peer() -> Shape {
-    let required = vec![("region", text()), ("vector", of("Vector"))];
-    ("PeerStatus", required, vec![("heardSecondsAgo", number())])
-}
-
-fn clock() -> Shape {
-    let required = vec![
-        ("state", choice(&["Good", "Skewed", "Unknown"])),
-        ("offsetSeconds", by_name(&number())),
-        ("maxSkewSeconds", number()),
-    ];
-    ("ClockStatus", required, vec![])
-}
-
-fn convergence() -> Shape {
-    let required = vec![
-        ("converged", flag()),
-        ("lagSeconds", number()),
-        ("lagEntries", integer()),
-        ("openConflicts", integer()),
-    ];
-    ("Convergence", required, vec![("maxLagSeconds", number())])
-}
-
 fn collection() -> Shape {
     (
         "CollectionStatus",
@@ -538,54 +423,4 @@ fn link() -> Shape {
 
 fn link_list() -> Shape {
     ("LinkList", vec![("links", list(&of("LinkStatus")))], vec![])
-}
-
-fn health() -> Shape {
-    ("Health", vec![("alive", flag())], vec![])
-}
-
-fn readiness() -> Shape {
-    let words = [
-        "Starting", "Electing", "Joining", "Serving", "Draining", "Failed",
-    ];
-    (
-        "Readiness",
-        vec![("ready", flag()), ("progress", choice(&words))],
-        vec![
-            ("join", of("JoinProgress")),
-            ("writesStopped", of("WritesStopped")),
-        ],
-    )
-}
-
-fn node() -> Shape {
-    let required = vec![
-        ("name", text()),
-        ("address", text()),
-        ("id", text()),
-        ("role", choice(&["Leader", "Follower", "Learner"])),
-    ];
-    (
-        "NodeStatus",
-        required,
-        vec![("commandsBehind", integer()), ("silentSeconds", number())],
-    )
-}
-
-fn node_list() -> Shape {
-    let required = vec![("nodes", list(&of("NodeStatus")))];
-    (
-        "NodeList",
-        required,
-        vec![("changing", of("NodesChanging"))],
-    )
-}
-
-fn nodes_changing() -> Shape {
-    let required = vec![("coming", list(&text())), ("leaving", list(&text()))];
-    ("NodesChanging", required, vec![])
-}
-
-fn node_address() -> Shape {
-    ("NodeAddress", vec![("address", text())], vec![])
 }
