@@ -7,8 +7,7 @@ use atoll_core::permission::COLLECTION;
 use atoll_core::{Content, Key};
 
 use crate::StoreError;
-use crate::engine::{Direction, Family, Read};
-use crate::query;
+use crate::engine::{Direction, Family, Read, flow};
 use crate::records::{slot, slot_key};
 
 /// A key, with the value of each version that stands. A delete has none, and neither has a record that is damaged.
@@ -47,7 +46,7 @@ pub fn all(read: &dyn Read, visit: &mut dyn FnMut(Record)) -> Result<(), StoreEr
                     versions,
                 });
             });
-            query::flow(outcome.is_ok())
+            flow(outcome.is_ok())
         },
     )?;
     Ok(outcome?)

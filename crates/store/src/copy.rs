@@ -12,10 +12,11 @@ use atoll_core::{Level, RegionName};
 
 pub(crate) use self::message::Range;
 use self::message::RangeDigest;
-pub use self::message::{Chunk, Head, Position, Question, seal, unseal};
+pub use self::message::{Chunk, Question, seal, unseal};
 use crate::engine::{Family, Read};
 use crate::error::StoreError;
 use crate::part::{END, Part, Size};
+pub use crate::records::recovery::{Head, Position};
 use crate::records::{
     BadRecord, applied, claims, collections, damaged, due, expiry, forgotten, idempotency, level,
     numbers, retained, topology,

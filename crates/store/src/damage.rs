@@ -7,12 +7,10 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::format;
+use crate::format::{self, DAMAGED_PREFIX};
 
 /// Holds the name of the damaged file.
 const NOTE: &str = "DAMAGED";
-/// How the names of all folders here begin.
-pub(crate) const PREFIX: &str = "damaged-";
 const MOVING: &str = "moving";
 const REMOVING: &str = "removing";
 const KEPT: &str = "kept";
@@ -38,8 +36,8 @@ pub struct SetAside {
 impl Spare {
     fn prefix(self) -> String {
         match self {
-            Spare::Nodes => format!("{PREFIX}node-"),
-            Spare::Regions => format!("{PREFIX}region-"),
+            Spare::Nodes => format!("{DAMAGED_PREFIX}node-"),
+            Spare::Regions => format!("{DAMAGED_PREFIX}region-"),
         }
     }
 }
@@ -155,7 +153,7 @@ fn number(folder: &Path) -> Option<u64> {
     folder
         .file_stem()?
         .to_str()?
-        .strip_prefix(PREFIX)?
+        .strip_prefix(DAMAGED_PREFIX)?
         .split_once('-')?
         .1
         .parse()

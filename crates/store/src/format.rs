@@ -24,7 +24,6 @@ use std::{
 
 use atoll_core::Level;
 
-use crate::damage;
 use crate::engine::{EngineError, OpenError};
 
 /// The format of a new directory: every version opens it.
@@ -40,6 +39,9 @@ pub const FILE: &str = "FORMAT";
 pub(crate) const fn of(level: Level) -> u32 {
     level.0 as u32
 }
+
+/// The name prefix of the folders that hold [damaged files](crate::damage).
+pub(crate) const DAMAGED_PREFIX: &str = "damaged-";
 
 const MAGIC: &str = "atoll store";
 const UNFINISHED_FILE: &str = "FORMAT.new";
@@ -116,7 +118,7 @@ fn without_file(directory: &Path) -> Result<Standing, OpenError> {
 /// Whether a directory that holds only such names is empty.
 pub(crate) fn is_ignored(name: &OsStr) -> bool {
     name.to_str()
-        .is_some_and(|name| NOBODYS.contains(&name) || name.starts_with(damage::PREFIX))
+        .is_some_and(|name| NOBODYS.contains(&name) || name.starts_with(DAMAGED_PREFIX))
 }
 
 fn render(version: u32) -> String {

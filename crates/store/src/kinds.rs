@@ -112,6 +112,14 @@ pub fn of(data_type: DataType) -> &'static dyn Kind {
     }
 }
 
+/// A page of present keys in order of their bytes, with their slots, and where the next page starts.
+///
+/// # Errors
+/// When the state cannot be read.
+pub fn page(read: &dyn Read, lens: &Lens<'_>, bounds: &PageBounds) -> Result<Page, StoreError> {
+    of(lens.spec.data_type).page(read, lens, bounds)
+}
+
 impl Catalog {
     /// That of a collection. One that is not declared has plain keys.
     #[must_use]

@@ -8,7 +8,7 @@ use atoll_core::state::SlotName;
 use atoll_core::{CollectionName, DataType, Dot, Key, Timestamp, VersionVector, types};
 
 use crate::catalog::Catalog;
-use crate::engine::{Direction, Family, Read, prefix_end};
+use crate::engine::{Direction, Family, Read, flow, prefix_end};
 use crate::error::StoreError;
 use crate::kinds;
 use crate::query::{self, Slots};
@@ -146,7 +146,7 @@ impl Keys {
             Direction::Forward,
             &mut |key, value| -> ControlFlow<()> {
                 added = keys.add(key, value);
-                query::flow(added.is_ok() && keys.next.is_none())
+                flow(added.is_ok() && keys.next.is_none())
             },
         )?;
         added.map(|()| keys)

@@ -7,7 +7,7 @@ use bytes::Bytes;
 
 use atoll_core::{Dot, Timestamp, VersionVector, wire};
 
-use crate::engine::{Engine, Family, Read};
+use crate::engine::{Engine, Family, Read, flow};
 use crate::error::StoreError;
 use crate::query;
 use crate::records::arrival::{self, Arrival};
@@ -109,7 +109,7 @@ pub fn read(
         Bound::Included(&arrival::key(from)),
         Bound::Unbounded,
         &mut |key, value| match arrival::decode(key, &Bytes::copy_from_slice(value)) {
-            Ok(arrival) => query::flow(visit(arrival)),
+            Ok(arrival) => flow(visit(arrival)),
             Err(error) => {
                 failed = Some(error);
                 ControlFlow::Break(())

@@ -6,7 +6,7 @@ use atoll_core::scalar::Scalar;
 use atoll_core::view::Lens;
 use atoll_core::{Key, expiry};
 
-use crate::engine::{Direction, Family, Read};
+use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
 use crate::query::{self, Slots};
 use crate::records::index::{self, Index};
@@ -112,7 +112,7 @@ impl Lookup {
                 if self.is_wanted(index, &row[skipped..]) {
                     rows.push(row[skipped..].to_vec());
                 }
-                query::flow(rows.len() <= self.limit)
+                flow(rows.len() <= self.limit)
             },
         )?;
         Ok(rows)

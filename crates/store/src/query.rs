@@ -10,30 +10,17 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, Dot, Entry, Key, Path, Slot, Timestamp, expiry, types, wire};
 
 use crate::catalog::Catalog;
-use crate::engine::{Direction, Family, Read, prefix_end};
+use crate::engine::{Direction, Family, Read, flow, prefix_end};
 use crate::error::StoreError;
-use crate::kinds;
-use crate::records::applied::{self, Applied};
-use crate::records::arrival::{self, Arrival};
+pub use crate::records::applied::read as applied;
+pub use crate::records::arrival::read as arrival_of;
 use crate::records::ledger_row::{self, KeptRow};
 use crate::records::retained::Retained;
-use crate::records::{idempotency, ledger_values, log_index, slot, slot_key};
+use crate::records::{idempotency, ledger_values, slot, slot_key};
 use crate::transaction::{KEYS_A_CALL, Retention, Transaction};
 
 /// All slots of a key, in path order.
 pub type Slots = Vec<(Path, Slot)>;
-
-/// Keys as stored, and what stands there.
-type Pairs = Vec<(Vec<u8>, Bytes)>;
-
-/// How far the state in this snapshot is.
-///
-/// # Errors
-/// When it cannot be read.
-pub fn applied(read: &dyn Read) -> Result<Applied, StoreError> {
-    let bytes = read.get(Family::Meta, applied::KEY)?;
-    Ok(bytes.map(applied::decode).transpose()?.unwrap_or_default())
-}
 
 /// Whether [`Command::Forget`](crate::Command::Forget) would find an idempotency key that is old or surplus, and no longer needed.
 ///
@@ -110,7 +97,7 @@ pub fn slots_within(
     bytes_max: usize,
 ) -> Result<Option<Slots>, StoreError> {
     let prefix = slot_key::key_prefix(collection, key);
-    let Some(pairs) = pairs(read, &prefix, bytes_max)? else {
+    let Some(pairs) = slot::pairs(read, &prefix, bytes_max)? else {
         return Ok(None);
     };
     let mut slots = Vec::with_capacity(pairs.len());
@@ -163,15 +150,7 @@ pub struct PageBounds {
 /// Keys with their slots, and where the next page starts.
 pub type Page = (Vec<(Key, Slots)>, Option<Key>);
 
-/// A page of present keys in order of their bytes, with their slots, and where the next page starts.
-///
-/// # Errors
-/// When the state cannot be read.
-pub fn page(read: &dyn Read, lens: &Lens<'_>, bounds: &PageBounds) -> Result<Page, StoreError> {
-    kinds::of(lens.spec.data_type).page(read, lens, bounds)
-}
-
-/// The same of keys that are their slots, up to an `end`.
+/// A page of keys that are their slots, up to an `end`.
 pub(crate) fn page_of_slots(
     read: &dyn Read,
     lens: &Lens<'_>,
@@ -292,30 +271,6 @@ impl Paging<'_> {
     }
 }
 
-/// The entry of a dot as it arrived; `None` when the log does not have it.
-///
-/// # Errors
-/// When the log cannot be read.
-pub fn arrival_of(read: &dyn Read, dot: Dot) -> Result<Option<Arrival>, StoreError> {
-    let Some(index) = read.get(Family::Log, &log_index::key(dot))? else {
-        return Ok(None);
-    };
-    let key = arrival::key(log_index::decode(&index)?);
-    let bytes = read.get(Family::Arrival, &key)?;
-    Ok(bytes
-        .map(|bytes| arrival::decode(&key, &bytes))
-        .transpose()?)
-}
-
-pub(crate) fn ledger_row(read: &dyn Read, id: ConflictId) -> Result<Option<KeptRow>, StoreError> {
-    let Some(time) = read.get(Family::Ledger, &ledger_row::id_key(id))? else {
-        return Ok(None);
-    };
-    let key = ledger_row::key(ledger_row::decode_time(&time)?, id);
-    let bytes = read.get(Family::Ledger, &key)?;
-    Ok(bytes.map(ledger_row::decode).transpose()?)
-}
-
 /// One conflict as people read it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Conflict {
@@ -348,7 +303,7 @@ pub fn conflict(
     catalog: &Catalog,
     id: ConflictId,
 ) -> Result<Option<Conflict>, StoreError> {
-    match ledger_row(read, id)? {
+    match ledger_row::read(read, id)? {
         Some(kept) => read_conflict(&mut Entries::of(read), catalog, id, kept, &mut |_, _| true),
         None => Ok(None),
     }
@@ -505,35 +460,4 @@ impl<'a> Entries<'a> {
         let entry = self.last.iter().find(|&last| is_it(last));
         Ok(entry.and_then(|(_, entry)| entry.as_ref()?.said(at)))
     }
-}
-
-/// Whether a scan goes on.
-pub(crate) fn flow(goes_on: bool) -> ControlFlow<()> {
-    if goes_on {
-        ControlFlow::Continue(())
-    } else {
-        ControlFlow::Break(())
-    }
-}
-
-/// Keys of slots that begin with `prefix`, and what stands there, unless it takes more than so many bytes.
-pub(crate) fn pairs(
-    read: &dyn Read,
-    prefix: &[u8],
-    bytes_max: usize,
-) -> Result<Option<Pairs>, StoreError> {
-    let (mut found, mut bytes) = (Vec::new(), 0);
-    read.scan_prefix(
-        Family::State,
-        prefix,
-        Direction::Forward,
-        &mut |key, value| {
-            bytes += key.len() + value.len();
-            if bytes <= bytes_max {
-                found.push((key.to_vec(), Bytes::copy_from_slice(value)));
-            }
-            flow(bytes <= bytes_max)
-        },
-    )?;
-    Ok((bytes <= bytes_max).then_some(found))
 }

@@ -101,8 +101,7 @@ impl Region {
     /// # Errors
     /// When it cannot be read.
     pub fn identity_in(engine: &dyn Engine) -> Result<Option<Identity>, StoreError> {
-        let bytes = engine.get(Family::Meta, identity::KEY)?;
-        Ok(bytes.map(identity::decode).transpose()?)
+        identity::read(engine)
     }
 
     /// Makes an empty engine this region's, durably.
@@ -128,11 +127,7 @@ impl Region {
         let Some(identity) = Region::identity_in(&*engine)? else {
             return Ok(None);
         };
-        let applied = engine
-            .get(Family::Meta, applied::KEY)?
-            .map(applied::decode)
-            .transpose()?
-            .unwrap_or_default();
+        let applied = applied::read(&*engine)?;
         let catalog = Catalog::read(&*engine)?;
         Ok(Some(Region {
             retained: Arc::new(retained::read(&*engine)?),

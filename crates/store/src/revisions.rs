@@ -16,9 +16,8 @@ use atoll_core::{CollectionName, Key, Timestamp, piece};
 
 pub use self::changes::Changed;
 pub use self::trees::first_key;
-use crate::engine::{Direction, Family, Read};
+use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
-use crate::query;
 use crate::records::index::end_of;
 use crate::records::revisions::{self, Table};
 pub use crate::records::revisions::{Counts, Summary, Totals};
@@ -117,7 +116,7 @@ impl Span {
                 direction,
                 &mut |key, value| {
                     rows.push((key[prefix.len()..].to_vec(), Bytes::copy_from_slice(value)));
-                    query::flow(rows.len() < limit)
+                    flow(rows.len() < limit)
                 },
             )?;
         }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use atoll_core::{VersionVector, wire};
 
-use crate::engine::{Direction, EngineError, Family, Read};
+use crate::engine::{Direction, EngineError, Family, Read, flow};
 use crate::error::StoreError;
 use crate::records::arrival::{self, Arrival};
 use crate::records::{recovery, retained};
@@ -74,7 +74,7 @@ impl Salvage {
                             part.push(arrival);
                         }
                     }
-                    query::flow(bytes < PART_BYTES)
+                    flow(bytes < PART_BYTES)
                 },
             );
             self.next = match scanned {

@@ -42,9 +42,8 @@ pub(crate) use self::index::Review;
 pub(crate) use self::mixed::Moved;
 pub(crate) use self::slots::Damage;
 pub(crate) use self::spill::DECODED_MAX;
-use crate::engine::{Batch, Direction, Family, Read};
+use crate::engine::{Batch, Direction, Family, Read, flow};
 use crate::error::StoreError;
-use crate::query;
 use crate::records::ledger_row::{self, KeptRow};
 use crate::records::{slot, slot_key, superseded};
 
@@ -339,7 +338,7 @@ impl<'a> Transaction<'a> {
                 match version {
                     Ok(version) => {
                         done = version.is_some_and(|v| !visit(v));
-                        query::flow(!done)
+                        flow(!done)
                     }
                     Err(error) => {
                         failed = Some(error);
@@ -371,7 +370,7 @@ impl<'a> Transaction<'a> {
         if let Some(cached) = self.ledger.borrow().get(&id) {
             return Ok(cached.kept.clone());
         }
-        let kept = query::ledger_row(&self.base, id)?;
+        let kept = ledger_row::read(&self.base, id)?;
         if let Some(kept) = &kept {
             let cached = CachedRow {
                 detected: ledger_row::detected(&kept.row),
@@ -411,7 +410,7 @@ impl ReadState for Transaction<'_> {
     fn below(&self, at: &SlotName) -> Result<Vec<(Path, Slot)>, StoreError> {
         let prefix = slot_key::encode(at);
         let mut found: BTreeMap<&[u8], Slot> = BTreeMap::new();
-        let pairs = query::pairs(&self.base, &prefix, usize::MAX)?;
+        let pairs = slot::pairs(&self.base, &prefix, usize::MAX)?;
         let mut cached = self.slots.borrow_mut();
         for (key, bytes) in pairs.iter().flatten() {
             if *key == prefix {

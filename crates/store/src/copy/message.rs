@@ -4,45 +4,7 @@ use bytes::Bytes;
 use prost::Message;
 use twox_hash::XxHash3_128;
 
-/// Names a checkpoint, and holds those of its records that are taken over at the end.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub struct Head {
-    /// A random number.
-    #[prost(fixed64, tag = "1")]
-    pub checkpoint: u64,
-    /// The region that has it.
-    #[prost(string, tag = "2")]
-    pub source: String,
-    /// The source's level.
-    #[prost(uint32, tag = "3")]
-    pub level: u32,
-    #[prost(bytes = "bytes", tag = "4")]
-    pub(crate) applied: Bytes,
-    #[prost(bytes = "bytes", tag = "5")]
-    pub(crate) retained: Bytes,
-    #[prost(bytes = "bytes", tag = "6")]
-    pub(crate) regions: Bytes,
-    #[prost(bytes = "bytes", optional, tag = "7")]
-    pub(crate) topology: Option<Bytes>,
-    #[prost(bytes = "bytes", optional, tag = "8")]
-    pub(crate) claims: Option<Bytes>,
-    #[prost(bytes = "bytes", optional, tag = "9")]
-    pub(crate) drops: Option<Bytes>,
-    #[prost(bytes = "bytes", optional, tag = "10")]
-    pub(crate) agreement: Option<Bytes>,
-}
-
-/// Where a copy goes on.
-#[derive(Clone, PartialEq, Eq, Message)]
-pub struct Position {
-    /// As in [`Head`].
-    #[prost(fixed64, tag = "1")]
-    pub checkpoint: u64,
-    #[prost(uint32, tag = "2")]
-    pub(crate) section: u32,
-    #[prost(bytes = "bytes", tag = "3")]
-    pub(crate) from: Bytes,
-}
+use crate::records::recovery::Position;
 
 /// What the asking region has from a position on.
 #[derive(Clone, PartialEq, Eq, Message)]

@@ -8,6 +8,8 @@ use atoll_core::wire::pb;
 use atoll_core::{Timestamp, VersionVector};
 
 use super::{BadRecord, damaged};
+use crate::engine::{Family, Read};
+use crate::error::StoreError;
 
 const KIND: &str = "applied";
 /// The key.
@@ -87,6 +89,15 @@ pub fn decode(bytes: Bytes) -> Result<Applied, BadRecord> {
             held: applied.own_held,
         }),
     })
+}
+
+/// How far the state in this snapshot is.
+///
+/// # Errors
+/// When it cannot be read.
+pub fn read(read: &dyn Read) -> Result<Applied, StoreError> {
+    let bytes = read.get(Family::Meta, KEY)?;
+    Ok(bytes.map(decode).transpose()?.unwrap_or_default())
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -6,7 +6,9 @@ use bytes::Bytes;
 
 use atoll_core::{Dot, ReplicaId};
 
-use super::{BadRecord, FORMAT, damaged, number};
+use super::{BadRecord, FORMAT, damaged, log_index, number};
+use crate::engine::{Family, Read};
+use crate::error::StoreError;
 
 const KIND: &str = "arrival";
 const HEADER_BYTES: usize = 1 + 8 + 8 + 8;
@@ -73,6 +75,19 @@ pub fn decode(key: &[u8], value: &Bytes) -> Result<Arrival, BadRecord> {
         sender: (sender != 0).then_some(ReplicaId(sender)),
         frame: value.slice(HEADER_BYTES..),
     })
+}
+
+/// The entry of a dot as it arrived; `None` when the log does not have it.
+///
+/// # Errors
+/// When the log cannot be read.
+pub fn read(read: &dyn Read, dot: Dot) -> Result<Option<Arrival>, StoreError> {
+    let Some(index) = read.get(Family::Log, &log_index::key(dot))? else {
+        return Ok(None);
+    };
+    let key = key(log_index::decode(&index)?);
+    let bytes = read.get(Family::Arrival, &key)?;
+    Ok(bytes.map(|bytes| decode(&key, &bytes)).transpose()?)
 }
 
 #[cfg(test)]

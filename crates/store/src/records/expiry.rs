@@ -72,7 +72,7 @@ pub fn visit_between<B>(
     mut visit: impl FnMut(SlotName) -> ControlFlow<B>,
 ) -> Result<Option<B>, StoreError> {
     let at = after_ms.saturating_add(1);
-    let vector = crate::query::applied(read)?.vector;
+    let vector = super::applied::read(read)?.vector;
     for (origin, _) in vector.iter().filter(|_| at < before_ms) {
         let end = key(
             Expires {

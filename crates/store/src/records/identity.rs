@@ -6,6 +6,8 @@ use prost::Message;
 use atoll_core::{RegionName, ReplicaId, StoreId};
 
 use super::{BadRecord, damaged};
+use crate::engine::{Family, Read};
+use crate::error::StoreError;
 
 const KIND: &str = "identity";
 /// The key.
@@ -48,6 +50,11 @@ pub fn decode(bytes: Bytes) -> Result<Identity, BadRecord> {
         region: identity.region.parse().map_err(|e| damaged(KIND, e))?,
         replica: ReplicaId(identity.replica),
     })
+}
+
+pub(crate) fn read(read: &dyn Read) -> Result<Option<Identity>, StoreError> {
+    let bytes = read.get(Family::Meta, KEY)?;
+    Ok(bytes.map(decode).transpose()?)
 }
 
 #[derive(Clone, PartialEq, Message)]

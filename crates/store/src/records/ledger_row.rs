@@ -11,6 +11,8 @@ use atoll_core::state::{ConflictId, LedgerRow};
 use super::provenance::{PrecedencePb, precedence_from_pb, precedence_to_pb};
 use super::slot::{PartnerPb, class, partner_from_pb, partner_to_pb};
 use super::{BadRecord, damaged, number, slot_key};
+use crate::engine::{Family, Read};
+use crate::error::StoreError;
 
 const KIND: &str = "ledger";
 const BY_TIME: u8 = 1;
@@ -152,6 +154,15 @@ pub fn decode(value: Bytes) -> Result<KeptRow, BadRecord> {
         seen_here_ms: row.seen_here_ms,
         resolved: (row.resolved != 0).then_some(Timestamp(row.resolved)),
     })
+}
+
+pub(crate) fn read(read: &dyn Read, id: ConflictId) -> Result<Option<KeptRow>, StoreError> {
+    let Some(time) = read.get(Family::Ledger, &id_key(id))? else {
+        return Ok(None);
+    };
+    let key = key(decode_time(&time)?, id);
+    let bytes = read.get(Family::Ledger, &key)?;
+    Ok(bytes.map(decode).transpose()?)
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -1,11 +1,11 @@
 //! How far a region has come that began anew. Family `meta`, key `recovery`; absent until one does.
 
+use bytes::Bytes;
 use prost::Message;
 
 use atoll_core::ReplicaId;
 use atoll_core::wire::pb;
 
-use crate::copy::{Head, Position};
 use crate::engine::{Family, Read};
 use crate::error::StoreError;
 
@@ -44,6 +44,46 @@ pub struct Recovery {
     /// Set, with `copying`, while an archive is [restored](crate::restore): the number of that attempt.
     #[prost(fixed64, optional, tag = "10")]
     pub restoring: Option<u64>,
+}
+
+/// Names a checkpoint, and holds those of its records that are taken over at the end.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Head {
+    /// A random number.
+    #[prost(fixed64, tag = "1")]
+    pub checkpoint: u64,
+    /// The region that has it.
+    #[prost(string, tag = "2")]
+    pub source: String,
+    /// The source's level.
+    #[prost(uint32, tag = "3")]
+    pub level: u32,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub(crate) applied: Bytes,
+    #[prost(bytes = "bytes", tag = "5")]
+    pub(crate) retained: Bytes,
+    #[prost(bytes = "bytes", tag = "6")]
+    pub(crate) regions: Bytes,
+    #[prost(bytes = "bytes", optional, tag = "7")]
+    pub(crate) topology: Option<Bytes>,
+    #[prost(bytes = "bytes", optional, tag = "8")]
+    pub(crate) claims: Option<Bytes>,
+    #[prost(bytes = "bytes", optional, tag = "9")]
+    pub(crate) drops: Option<Bytes>,
+    #[prost(bytes = "bytes", optional, tag = "10")]
+    pub(crate) agreement: Option<Bytes>,
+}
+
+/// Where a copy goes on.
+#[derive(Clone, PartialEq, Eq, Message)]
+pub struct Position {
+    /// As in [`Head`].
+    #[prost(fixed64, tag = "1")]
+    pub checkpoint: u64,
+    #[prost(uint32, tag = "2")]
+    pub(crate) section: u32,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub(crate) from: Bytes,
 }
 
 /// What a damaged file has cost.

@@ -7,7 +7,7 @@ use atoll_core::{Dot, Entry, wire};
 
 use crate::engine::Read;
 use crate::error::StoreError;
-use crate::query;
+use crate::records::arrival;
 
 /// Bytes of the log that stay decoded; the last entry may go beyond.
 const READ_BYTES_MAX: usize = 4 << 20;
@@ -41,7 +41,7 @@ impl Entries {
             Place::Occupied(known) => return Ok(Some(known.into_mut())),
             Place::Vacant(place) => place,
         };
-        let Some(arrival) = query::arrival_of(base, dot)? else {
+        let Some(arrival) = arrival::read(base, dot)? else {
             return Ok(None);
         };
         self.read_bytes += arrival.frame.len();

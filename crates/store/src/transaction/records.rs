@@ -7,9 +7,8 @@ use atoll_core::types::mixed::Span;
 use bytes::Bytes;
 
 use super::{Transaction, Undo};
-use crate::engine::{Batch, Direction, Family, Read};
+use crate::engine::{Batch, Direction, Family, Read, flow};
 use crate::error::StoreError;
-use crate::query;
 use crate::records::index::end_of;
 
 const FEW: usize = 256;
@@ -82,7 +81,7 @@ impl Transaction<'_> {
                     if !changes.contains_key(key) {
                         found.push((key[prefix.len()..].to_vec(), value.to_vec()));
                     }
-                    query::flow(found.len() < count)
+                    flow(found.len() < count)
                 },
             )?;
         }
@@ -122,7 +121,7 @@ impl Transaction<'_> {
             self.base
                 .scan(Family::Meta, from, to, direction, &mut |key, _| {
                     found.extend((!changes.contains_key(key)).then(|| row(key)));
-                    query::flow(found.len() < enough)
+                    flow(found.len() < enough)
                 })?;
         }
         span.sort(&mut found);

@@ -11,7 +11,7 @@ use super::{
     mark,
 };
 use crate::{
-    Identity, Region,
+    Identity,
     engine::{Batch, Direction, Engine, EngineError, Family},
     raft_log::Record,
     records::identity,
@@ -49,12 +49,12 @@ struct Progress {
 }
 
 impl Installer {
-    /// Into an engine that was formed as a node of the same region ([`Region::form`]). Changes nothing yet.
+    /// Into an engine that was formed as a node of the same region ([`Region::form`](crate::Region::form)). Changes nothing yet.
     ///
     /// # Errors
     /// [`TransferError::NotFormed`]; [`TransferError::Store`] when the engine cannot be read.
     pub fn begin(engine: Arc<dyn Engine>) -> Result<Self, TransferError> {
-        let identity = Region::identity_in(&*engine)?.ok_or(TransferError::NotFormed)?;
+        let identity = identity::read(&*engine)?.ok_or(TransferError::NotFormed)?;
         Ok(Self {
             engine,
             identity,
@@ -87,8 +87,8 @@ impl Installer {
         }
     }
 
-    /// Makes the new state durable and takes the mark away: [`Region::open`] opens it, or
-    /// [`Region::reload`] reads it.
+    /// Makes the new state durable and takes the mark away: [`Region::open`](crate::Region::open) opens it, or
+    /// [`Region::reload`](crate::Region::reload) reads it.
     ///
     /// # Errors
     /// [`TransferError::Incomplete`] before the last chunk; [`TransferError::Store`] when the disk fails. The

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use atoll_core::intent::Action;
 use atoll_core::view::Lens;
 use atoll_core::{DataType, Key, Level, Policy, UpdateDelete};
+use atoll_store::kinds;
 use atoll_store::query::{self, PageBounds, Slots};
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -102,7 +103,7 @@ fn walk(seat: &Seat, collection: &str, bounds: &PageBounds) -> Vec<(Key, Slots)>
     let mut bounds = bounds.clone();
     let mut all = Vec::new();
     for _ in 0..100 {
-        let (page, next) = query::page(&**seat.engine(), &lens, &bounds).unwrap();
+        let (page, next) = kinds::page(&**seat.engine(), &lens, &bounds).unwrap();
         assert!(page.len() <= bounds.limit);
         all.extend(page);
         match next {
@@ -211,7 +212,7 @@ fn a_page_ends_once_it_has_its_bytes() {
             bytes_max,
             ..PageBounds::default()
         };
-        let (page, next) = query::page(&**seat.engine(), &lens, &bounds).unwrap();
+        let (page, next) = kinds::page(&**seat.engine(), &lens, &bounds).unwrap();
         (page.len(), next.map(|key| key.to_string()))
     };
     assert_eq!(keys_in(0), (1, Some("k1".into())));
@@ -237,6 +238,6 @@ fn a_page_ends_within_deleted_keys_and_says_where_to_go_on() {
         limit: 10,
         ..PageBounds::default()
     };
-    let (page, next) = query::page(&**seat.engine(), &lens, &bounds).unwrap();
+    let (page, next) = kinds::page(&**seat.engine(), &lens, &bounds).unwrap();
     assert_eq!((page.len(), next), (0, Some(key("\0\0"))));
 }
