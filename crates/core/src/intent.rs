@@ -12,8 +12,10 @@ use crate::content::Value;
 use crate::expiry::Expiry;
 use crate::ids::{CollectionName, Key};
 pub use crate::rejection::{Refusal, Rejection};
+use crate::rights::Transfer;
 use crate::state::SlotName;
 use crate::version_vector::VersionVector;
+use crate::wire::{EncodedBatch, EncodedTransfer};
 
 /// Most fields, elements or operations of one key in one intent.
 pub const PARTS_MAX: usize = 10_000;
@@ -68,8 +70,13 @@ pub enum Action {
     Patch(Bytes),
     /// Delete what is there.
     Delete,
-    /// Typed operations on a Counter, Set or Map: a JSON object, as text.
+    /// Operations that the collection's type parses: Protocol Buffers for Revisions and Text, otherwise a JSON object.
+    /// A client's bytes must pass [`Action::check`] before they are logged.
     Ops(Bytes),
+    /// Run Redis commands. A request's first intent carries the whole batch.
+    Redis(EncodedBatch),
+    /// Move escrow shares of a Counter with a minimum. Only nodes send it.
+    Transfer(Box<EncodedTransfer>),
     /// Nothing: only its precondition counts. From level 9 on, as is the next.
     Check,
     /// Give a key that is there another expiry.
@@ -132,10 +139,27 @@ impl Action {
     /// The bytes of its value or text.
     #[must_use]
     pub fn size(&self) -> usize {
+        self.payload().len()
+    }
+
+    /// Its value or text, as it is logged.
+    #[must_use]
+    pub fn payload(&self) -> &[u8] {
         match self {
-            Action::Put(value) => value.data.len(),
-            Action::Patch(text) | Action::Ops(text) => text.len(),
-            Action::Delete | Action::Check | Action::Touch | Action::Drop { .. } => 0,
+            Action::Put(value) => &value.data[..],
+            Action::Patch(text) | Action::Ops(text) => &text[..],
+            Action::Redis(batch) => &batch.0[..],
+            Action::Transfer(encoded) => &encoded.bytes[..],
+            Action::Delete | Action::Check | Action::Touch | Action::Drop { .. } => &[],
         }
+    }
+
+    /// The escrow transfer that it requests, if any.
+    #[must_use]
+    pub fn transfer(&self) -> Option<&Transfer> {
+        let Action::Transfer(encoded) = self else {
+            return None;
+        };
+        Some(&encoded.transfer)
     }
 }

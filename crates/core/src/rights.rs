@@ -12,15 +12,12 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use serde_json::{Value as Json, json};
-
 pub use self::pool::PoolStep;
 use self::pool::Reservation;
 pub use self::quorum::Holders;
 pub use self::supply::Supply;
 use crate::entry::SlotWrite;
 use crate::ids::RegionName;
-use crate::intent::Action;
 use crate::level::Level;
 use crate::member::Regions;
 use crate::path::Path;
@@ -48,27 +45,13 @@ pub struct Share {
     pub at_least: u64,
 }
 
-impl Share {
-    /// As the action of an intent.
-    #[must_use]
-    pub fn action(&self) -> Action {
-        let share = json!({ "share": [self.with.as_str(), self.at_least] });
-        Action::Ops(share.to_string().into())
-    }
-
-    /// The one that an action is, if any.
-    #[must_use]
-    pub fn of(action: &Action) -> Option<Share> {
-        let Action::Ops(text) = action else {
-            return None;
-        };
-        let arguments = text.strip_prefix(br#"{"share":"#)?.strip_suffix(b"}")?;
-        let arguments: Json = serde_json::from_slice(arguments).ok()?;
-        Some(Share {
-            with: arguments.get(0)?.as_str()?.parse().ok()?,
-            at_least: arguments.get(1)?.as_u64()?,
-        })
-    }
+/// A request to move escrow shares.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Transfer {
+    /// From one region to another.
+    Share(Share),
+    /// From the pool to the regions.
+    Pool(PoolStep),
 }
 
 impl Rights {

@@ -18,6 +18,7 @@ use crate::level::Level;
 use crate::trace::{TraceContext, halves};
 use crate::version_vector::VersionVector;
 
+mod actions;
 mod agreement;
 mod changes;
 mod frame;
@@ -28,6 +29,7 @@ mod returning;
 mod rules;
 mod writes;
 
+pub use actions::{EncodedBatch, EncodedTransfer};
 pub use frame::EntryFrame;
 pub use returning::{Times, decode_stamp, decode_times};
 

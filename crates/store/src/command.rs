@@ -13,7 +13,7 @@ use atoll_core::idempotency::Derived;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::member::RolledBack;
 use atoll_core::merge::Merged;
-use atoll_core::rights::{PoolStep, Share};
+use atoll_core::rights::Transfer;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
     CollectionSpec, DataType, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId,
@@ -138,8 +138,10 @@ impl Request {
     pub fn is_share(&self) -> bool {
         match &self.intents[..] {
             [] => false,
-            [intent] if Share::of(&intent.action).is_some() => true,
-            intents => intents.iter().all(|it| PoolStep::of(&it.action).is_some()),
+            [intent] => intent.action.transfer().is_some(),
+            intents => intents
+                .iter()
+                .all(|it| matches!(it.action.transfer(), Some(Transfer::Pool(_)))),
         }
     }
 

@@ -116,10 +116,7 @@ pub struct Writer<'a, S> {
 
 impl Change {
     fn of(action: &Action) -> Option<Change> {
-        match action {
-            Action::Ops(bytes) => ChangePb::decode(bytes.clone()).ok()?.change,
-            _ => None,
-        }
+        ChangePb::decode(action.logged_ops()?.clone()).ok()?.change
     }
 
     /// As the region's log carries it.

@@ -10,11 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::{GIFTS, Holders, POOL, Rights, give};
 use crate::entry::SlotWrite;
 use crate::ids::RegionName;
-use crate::intent::Action;
 use crate::path::Path;
 
-/// Not valid JSON, so no client can send a step.
-const ACTION_PREFIX: &[u8] = b"pool:";
 const RESERVATIONS: &[u8] = b"pool";
 const OPENED: &[u8] = b"opened";
 const CLOSED: &[u8] = b"closed";
@@ -39,22 +36,6 @@ pub enum PoolStep {
 }
 
 impl PoolStep {
-    /// As the action of an intent.
-    #[must_use]
-    pub fn action(&self) -> Action {
-        let json = serde_json::to_vec(self).expect("a step has only strings and integers");
-        Action::Ops([ACTION_PREFIX, &json].concat().into())
-    }
-
-    /// The step in an action, if any.
-    #[must_use]
-    pub fn of(action: &Action) -> Option<PoolStep> {
-        let Action::Ops(text) = action else {
-            return None;
-        };
-        serde_json::from_slice(text.strip_prefix(ACTION_PREFIX)?).ok()
-    }
-
     /// What region `me` writes for this step.
     #[must_use]
     pub fn writes(&self, rights: &Rights, me: &RegionName, holders: &Holders) -> Vec<SlotWrite> {

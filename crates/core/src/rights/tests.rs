@@ -7,6 +7,7 @@ use atoll_dice::Dice;
 use super::*;
 use crate::counter::Position;
 use crate::ids::ReplicaId;
+use crate::intent::Action;
 
 const NAMES: [&str; 5] = ["eu", "us", "ap", "sa", "af"];
 
@@ -51,7 +52,8 @@ impl Model {
     }
 
     fn apply(&mut self, place: usize, step: &PoolStep) {
-        let step = PoolStep::of(&step.action()).unwrap();
+        let logged = Action::from_logged_ops(step.action().logged_ops().unwrap().clone());
+        assert_eq!(logged, step.action());
         for write in step.writes(&self.rights(place), &region(NAMES[place]), &self.holders) {
             self.known[place].insert(self.writes.len());
             self.writes.push(write);

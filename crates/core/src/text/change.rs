@@ -75,10 +75,7 @@ impl Change {
     }
 
     pub(crate) fn of(action: &Action) -> Option<Change> {
-        let Action::Ops(bytes) = action else {
-            return None;
-        };
-        ChangePb::decode(bytes.clone()).ok()?.change
+        ChangePb::decode(action.logged_ops()?.clone()).ok()?.change
     }
 
     pub(crate) fn expand<S: ReadState>(&self, keyed: &Keyed<'_, S>) -> Writes<S> {

@@ -63,6 +63,7 @@ impl Rules for Document {
                 Ok(ops) if ops == json!({"purge": true}) => Ok(Change::Purge),
                 _ => Err(no_such_operation()),
             },
+            Action::Redis(_) | Action::Transfer(_) => Err(no_such_operation()),
             Action::Delete | Action::Check | Action::Touch | Action::Drop { .. } => {
                 Err(mismatch(action, DataType::Document, "PATCH"))
             }

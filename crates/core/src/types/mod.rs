@@ -92,7 +92,11 @@ impl Action {
             }
             Action::Delete | Action::Check | Action::Touch => return Ok(Parsed::default()),
             Action::Drop { .. } => return Err(parse::mismatch(self, data_type, "DELETE")),
-            Action::Put(_) | Action::Patch(_) | Action::Ops(_) => {}
+            Action::Put(_)
+            | Action::Patch(_)
+            | Action::Ops(_)
+            | Action::Redis(_)
+            | Action::Transfer(_) => {}
         }
         Ok(with_rules!(data_type, T => Parsed(Some(Arc::new(T::check(self)?)))))
     }
@@ -121,7 +125,11 @@ fn expand_as<T: Rules, S: ReadState>(
                 parse::mismatch(&intent.action, keyed.lens.spec.data_type, "DELETE").into(),
             );
         }
-        Action::Put(_) | Action::Patch(_) | Action::Ops(_) => {}
+        Action::Put(_)
+        | Action::Patch(_)
+        | Action::Ops(_)
+        | Action::Redis(_)
+        | Action::Transfer(_) => {}
     }
     let change = match intent.parsed.0.as_ref().and_then(|any| any.downcast_ref()) {
         Some(change) => change,

@@ -15,7 +15,7 @@ pub(super) fn operations(
     action: &Action,
     data_type: DataType,
 ) -> Result<(Fields, &[u8]), Rejection> {
-    let Action::Ops(text) = action else {
+    let Some(text) = action.logged_ops() else {
         return Err(mismatch(action, data_type, "POST …/ops"));
     };
     let fields = parse_object(text)?;
@@ -30,7 +30,7 @@ pub(super) fn mismatch(action: &Action, data_type: DataType, instead: &str) -> R
     let given = match action {
         Action::Put(_) => "PUT",
         Action::Patch(_) => "PATCH",
-        Action::Ops(_) => "POST …/ops",
+        Action::Ops(_) | Action::Redis(_) | Action::Transfer(_) => "POST …/ops",
         Action::Delete => "DELETE",
         Action::Check => "check",
         Action::Touch => "touch",

@@ -1,6 +1,6 @@
 //! The bytes of intents, in commands. Field numbers are never reused.
 
-use super::{BadFrame, malformed};
+use super::{BadFrame, actions, malformed};
 use crate::expiry::Expiry;
 use crate::ids::Key;
 use crate::intent::{Action, Intent, Parsed, Precondition};
@@ -142,7 +142,15 @@ impl From<&Intent> for pb::Intent {
             Action::Check => pb::intent::Action::Check(true),
             Action::Touch => pb::intent::Action::Touch(true),
             Action::Drop { stays_declared } => pb::intent::Action::Drop(*stays_declared),
-            Action::Ops(ops) => pb::intent::Action::Ops(ops.clone()),
+            Action::Ops(ops) => {
+                debug_assert!(
+                    !actions::is_reserved(ops),
+                    "operations with a reserved prefix"
+                );
+                pb::intent::Action::Ops(ops.clone())
+            }
+            Action::Redis(batch) => pb::intent::Action::Ops(batch.0.clone()),
+            Action::Transfer(encoded) => pb::intent::Action::Ops(encoded.bytes.clone()),
         };
         let if_match = match precondition {
             Some(Precondition::Matches(tag)) => tag.to_le_bytes().to_vec(),
@@ -197,7 +205,7 @@ impl TryFrom<pb::Intent> for Intent {
             pb::intent::Action::Check(_) => Action::Check,
             pb::intent::Action::Touch(_) => Action::Touch,
             pb::intent::Action::Drop(stays_declared) => Action::Drop { stays_declared },
-            pb::intent::Action::Ops(ops) => Action::Ops(ops),
+            pb::intent::Action::Ops(ops) => Action::from_logged_ops(ops),
         };
         Ok(Intent {
             collection: crate::CollectionName::stored(&collection).map_err(malformed)?,

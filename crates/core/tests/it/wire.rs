@@ -229,7 +229,7 @@ fn any_intent() -> impl Strategy<Value = Intent> {
         any_value().prop_map(Action::Put),
         any_bytes().prop_map(Action::Patch),
         Just(Action::Delete),
-        any_bytes().prop_map(Action::Ops),
+        any_bytes().prop_map(Action::from_logged_ops),
     ];
     let precondition = prop_oneof![
         Just(None),

@@ -304,7 +304,7 @@ fn intents() -> impl Strategy<Value = Intent> {
         values().prop_map(Action::Put),
         bytes().prop_map(Action::Patch),
         Just(Action::Delete),
-        bytes().prop_map(Action::Ops),
+        bytes().prop_map(Action::from_logged_ops),
     ];
     let precondition = prop_oneof![
         any::<u128>().prop_map(Precondition::Matches),

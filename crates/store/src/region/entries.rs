@@ -14,7 +14,7 @@ use atoll_core::field;
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::merge::Origin;
 use atoll_core::revisions::Answer;
-use atoll_core::rights::{PoolStep, Share};
+use atoll_core::rights::Transfer;
 use atoll_core::state::ReadState;
 use atoll_core::state::SlotName;
 use atoll_core::text::Notice;
@@ -272,13 +272,13 @@ impl Work<'_> {
             DataType::Revisions => self.expand_revisions(entry, intent, extent, answers)?,
             _ if !lens.spec.rules.has_minimum => expand(&self.tx, lens, intent, entry, extent)?,
             _ if entry.level >= Level::ESCROW_QUORUM
-                && let Some(step) = PoolStep::of(&intent.action) =>
+                && let Some(Transfer::Pool(step)) = intent.action.transfer() =>
             {
-                self.distribute(entry, intent, &step)
+                self.distribute(entry, intent, step)
                     .map_err(Failure::State)?
             }
-            _ if let Some(share) = Share::of(&intent.action) => {
-                self.share(intent, &share).map_err(Failure::State)?
+            _ if let Some(Transfer::Share(share)) = intent.action.transfer() => {
+                self.share(intent, share).map_err(Failure::State)?
             }
             _ => {
                 let mut operation = expand(&self.tx, lens, intent, entry, extent)?;

@@ -112,7 +112,7 @@ impl Work<'_> {
             let spec = self.catalog.collections.get(&intent.collection);
             // A draft has made way by itself.
             let is_drafted =
-                |data_type| data_type == DataType::Mixed && matches!(intent.action, Action::Ops(_));
+                |data_type| data_type == DataType::Mixed && intent.action.logged_ops().is_some();
             if spec
                 .is_some_and(|spec| !spec.data_type.has_plain_keys() || is_drafted(spec.data_type))
             {

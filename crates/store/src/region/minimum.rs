@@ -58,8 +58,7 @@ impl Work<'_> {
             return Ok(());
         }
         for (place, intent) in intents.iter().enumerate() {
-            if !matches!(intent.action, Action::Ops(_))
-                || !self.catalog.has_minimum(&intent.collection)
+            if intent.action.logged_ops().is_none() || !self.catalog.has_minimum(&intent.collection)
             {
                 continue;
             }

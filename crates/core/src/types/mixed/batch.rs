@@ -11,10 +11,8 @@ use prost::Message;
 use super::{Command, Draft, Outcome, Protocol, names};
 use crate::intent::{Action, Intent};
 use crate::state::SlotName;
+use crate::wire::EncodedBatch;
 use crate::{CollectionName, Key, Level};
-
-/// No JSON begins so, and so no operation of a client of HTTP.
-const SIGN: &[u8] = b"\0R";
 
 /// Commands that run at one instant.
 #[derive(Debug, Clone)]
@@ -161,10 +159,11 @@ impl Batch {
         if written.is_empty() {
             written.extend(self.scope.locate(&Bytes::new()));
         }
-        let mut text = Some(self.encode());
-        let writes = written
-            .iter()
-            .map(|root| Intent::for_key(root, Action::Ops(text.take().unwrap_or(SIGN.into()))));
+        let mut encoded = Some(self.encode());
+        let writes = written.iter().map(|root| {
+            let batch = encoded.take().unwrap_or_else(EncodedBatch::placeholder);
+            Intent::for_key(root, Action::Redis(batch))
+        });
         writes
             .chain(
                 read.difference(&written)
@@ -179,9 +178,7 @@ impl Batch {
     /// When this version cannot decode the batch. Apply must then stop: a newer node of the region may have run the batch.
     pub fn of(intents: &[Intent]) -> Result<Option<Batch>, UnreadableBatch> {
         match intents.first().map(|first| &first.action) {
-            Some(Action::Ops(text)) if text.len() > SIGN.len() && text.starts_with(SIGN) => {
-                Batch::decode(text.slice(SIGN.len()..)).map(Some)
-            }
+            Some(Action::Redis(batch)) => batch.message().map(Batch::decode).transpose(),
             _ => Ok(None),
         }
     }
@@ -251,7 +248,7 @@ impl Batch {
         })
     }
 
-    fn encode(&self) -> Bytes {
+    fn encode(&self) -> EncodedBatch {
         let call = |call: &Call| CallPb {
             name: call.command.name.into(),
             arguments: call.arguments.clone(),
@@ -271,10 +268,7 @@ impl Batch {
             watched: self.watched.iter().map(watched).collect(),
             is_resp3: self.protocol == Protocol::Resp3,
         };
-        let mut text = Vec::with_capacity(SIGN.len() + batch.encoded_len());
-        text.extend_from_slice(SIGN);
-        batch.encode(&mut text).expect("a Vec grows");
-        text.into()
+        EncodedBatch::new(&batch)
     }
 }
 

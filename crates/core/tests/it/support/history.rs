@@ -140,7 +140,11 @@ fn shown(action: &Action) -> String {
         Action::Put(value) => format!("PUT {}", text(&value.data)),
         Action::Patch(patch) => format!("PATCH {}", text(patch)),
         Action::Delete => "DELETE".into(),
-        Action::Check | Action::Touch | Action::Drop { .. } => format!("{action:?}"),
+        Action::Check
+        | Action::Touch
+        | Action::Drop { .. }
+        | Action::Redis(_)
+        | Action::Transfer(_) => format!("{action:?}"),
         Action::Ops(ops) => format!("ops {}", text(ops)),
     }
 }
