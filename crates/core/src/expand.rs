@@ -67,7 +67,7 @@ pub fn expand<S: ReadState>(
         .filter(|write| !write.deletes() && !write.sets_expiry())
         .count()
         > intent::PARTS_MAX
-        && lens.spec.data_type != crate::DataType::Mixed
+        && lens.spec.data_type.limits_parts()
     {
         return Err(Rejection::TooLarge(format!("more than {} fields", intent::PARTS_MAX)).into());
     }

@@ -77,12 +77,6 @@ pub fn hide(slots: &mut Vec<(Path, Slot)>, now_ms: impl FnOnce() -> u64) {
     }
 }
 
-/// Whether a type has no version at its root, and gets a mark there for its expiry.
-#[must_use]
-pub fn has_marks(data_type: DataType) -> bool {
-    matches!(data_type, DataType::Counter | DataType::Set | DataType::Map)
-}
-
 /// Refuses an expiry for a type that has none.
 ///
 /// # Errors
@@ -156,9 +150,9 @@ pub fn make_way<S: ReadState>(
     state: &S,
     root: &SlotName,
     at: u64,
-    is_document: bool,
+    purges: bool,
 ) -> Result<Operation, S::Error> {
-    Ok(if is_document {
+    Ok(if purges {
         types::purge_document(root, &state.slot(root)?)
     } else {
         sweep(state, root, at)?.0
@@ -243,7 +237,7 @@ pub(crate) fn decide<S: ReadState>(
                 .into())
         });
     }
-    let has_marks = has_marks(spec.data_type);
+    let has_marks = spec.data_type.has_expiry_marks();
     let is_everywhere = keyed.entry.level >= Level::EXPIRY_EVERYWHERE;
     if intent.action == Action::Touch && said.is_none() {
         let problem = "a touch needs an expiry; specify one, or set expiresAfter on the collection";

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use serde_json::json;
 
 use self::changes::{Base, Change, History, Own};
-use crate::collection::{CollectionSpec, DataType};
+use crate::collection::CollectionSpec;
 use crate::content::{Content, Value};
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::extent::Extent;
@@ -180,11 +180,7 @@ pub fn contests(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> Vec<Contest> {
     if slots.iter().all(|(_, slot)| slot.siblings.len() < 2) || !types::is_present(lens, slots) {
         return Vec::new();
     }
-    let slots = if lens.spec.data_type == DataType::Document {
-        types::belonging(slots)
-    } else {
-        slots.into()
-    };
+    let slots = lens.spec.data_type.current(slots);
     let contest = |(place, (path, slot)): (usize, &(Path, Slot))| {
         let live: Vec<&Version> = slot.current().filter(|v| v.content.is_live()).collect();
         let mut versions = match lens.merges_changes() {

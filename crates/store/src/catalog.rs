@@ -131,7 +131,7 @@ impl Catalog {
         self.is_of(collection, DataType::Text)
     }
 
-    pub(crate) fn is_of(&self, collection: &CollectionName, data_type: DataType) -> bool {
+    fn is_of(&self, collection: &CollectionName, data_type: DataType) -> bool {
         self.collections
             .get(collection)
             .is_some_and(|spec| spec.data_type == data_type)

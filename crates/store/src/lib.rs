@@ -47,4 +47,4 @@ pub use command::{Command, Request, Upkeep};
 pub use error::StoreError;
 pub use records::arrival::Arrival;
 pub use records::identity::Identity;
-pub use region::{Group, Outcome, Region, Written};
+pub use region::{Group, Outcome, Output, Region, Written};

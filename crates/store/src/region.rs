@@ -30,6 +30,7 @@ mod agreeing;
 mod awaiting;
 mod backfill;
 mod copying;
+mod data_types;
 mod dropping;
 mod entries;
 mod expired_holders;
@@ -52,7 +53,7 @@ mod truncate;
 
 pub use agreeing::Fate;
 pub use members::NotChanged;
-pub use outcome::{Group, Merged, NewConflict, Outcome, Proposed, Resolution, Written};
+pub use outcome::{Group, Merged, NewConflict, Outcome, Output, Proposed, Resolution, Written};
 
 /// A region's state and what it takes to change it.
 pub struct Region {
@@ -434,13 +435,7 @@ impl<'a> Work<'a> {
             Command::Configure { collections } => {
                 let before = Arc::clone(&self.catalog);
                 let configured = self.configure(collections);
-                if command.declares_rules() {
-                    self.index(|name| !before.collections.contains_key(name))?;
-                }
-                if command.declares_revisions() {
-                    self.index_revisions_anew(&before);
-                    self.build_revisions()?;
-                }
+                self.after_configure(command, &before)?;
                 Outcome::Configured(configured)
             }
             Command::Stable { vector } => {

@@ -13,10 +13,12 @@ mod level_one;
 mod lineage;
 mod soft;
 
+use std::borrow::Cow;
+
 use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
-pub(crate) use self::lineage::{belonging, births_of, members};
+pub(crate) use self::lineage::{births_of, members};
 use super::fields::{self, Node, tree, write_fields, write_name};
 use super::parse::{Fields, mismatch, parse_object};
 use super::rules::Rules;
@@ -49,6 +51,7 @@ impl Rules for Document {
     type Change = Change;
     const IS_ONE_SLOT: bool = false;
     const MERGES: bool = false;
+    const PURGES_EXPIRED: bool = true;
     const PUTS_JSON: bool = true;
 
     fn parse(action: &Action) -> Result<Change, Rejection> {
@@ -68,6 +71,10 @@ impl Rules for Document {
                 Err(mismatch(action, DataType::Document, "PATCH"))
             }
         }
+    }
+
+    fn current(slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
+        lineage::belonging(slots)
     }
 
     fn change<S: ReadState>(keyed: &Keyed<'_, S>, change: &Change) -> Writes<S> {

@@ -31,6 +31,7 @@ impl Rules for Map {
     type Change = MapOps;
     const IS_ONE_SLOT: bool = false;
     const MERGES: bool = false;
+    const HAS_EXPIRY_MARKS: bool = true;
 
     fn parse(action: &Action) -> Result<MapOps, Rejection> {
         let (fields, text) = operations(action, DataType::Map)?;

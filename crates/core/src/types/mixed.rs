@@ -47,6 +47,8 @@ impl Rules for Mixed {
 
     const IS_ONE_SLOT: bool = false;
     const MERGES: bool = true;
+    const HAS_DRAFTS: bool = true;
+    const LIMITS_PARTS: bool = false;
     const PUTS_JSON: bool = true;
 
     fn parse(action: &Action) -> Result<Change, Rejection> {

@@ -17,12 +17,11 @@ mod set;
 mod tests;
 mod text;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 pub use self::counter::counter_change;
-pub(crate) use self::document::{
-    belonging, births_of, members, purge as purge_document, written_field,
-};
+pub(crate) use self::document::{births_of, members, purge as purge_document, written_field};
 pub use self::map::{FieldKind, field_kinds};
 pub(crate) use self::revisions::only_by_couch;
 use self::rules::Rules;
@@ -71,6 +70,32 @@ impl DataType {
     #[must_use]
     pub const fn puts_json(self) -> bool {
         with_rules!(self, T => T::PUTS_JSON)
+    }
+
+    /// Whether the root has no version of its own, and so needs a mark to carry an expiry.
+    #[must_use]
+    pub const fn has_expiry_marks(self) -> bool {
+        with_rules!(self, T => T::HAS_EXPIRY_MARKS)
+    }
+
+    /// Whether a write to an expired key first deletes the key: see [`crate::expiry::make_way`].
+    #[must_use]
+    pub const fn purges_expired(self) -> bool {
+        with_rules!(self, T => T::PURGES_EXPIRED)
+    }
+
+    /// Whether an action results from a draft, which has already cleared the key if it had expired.
+    #[must_use]
+    pub fn is_drafted(self, action: &Action) -> bool {
+        action.logged_ops().is_some() && with_rules!(self, T => T::HAS_DRAFTS)
+    }
+
+    pub(crate) const fn limits_parts(self) -> bool {
+        with_rules!(self, T => T::LIMITS_PARTS)
+    }
+
+    pub(crate) fn current(self, slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
+        with_rules!(self, T => T::current(slots))
     }
 
     /// The field that a slot belongs to, as a JSON Pointer.

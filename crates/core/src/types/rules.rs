@@ -1,6 +1,7 @@
 //! What a data type has to say.
 
 use std::any::Any;
+use std::borrow::Cow;
 
 use super::fields;
 use crate::content::Value;
@@ -25,6 +26,14 @@ pub(super) trait Rules {
     const MERGES: bool;
     /// Whether a PUT must be JSON.
     const PUTS_JSON: bool = false;
+    /// Whether the root has no version of its own, and so needs a mark to carry an expiry.
+    const HAS_EXPIRY_MARKS: bool = false;
+    /// Whether a write to an expired key first deletes the key, instead of sweeping it.
+    const PURGES_EXPIRED: bool = false;
+    /// Whether apply drafts the type's operations from commands. A draft clears expired keys itself.
+    const HAS_DRAFTS: bool = false;
+    /// Whether one intent may write at most [`crate::intent::PARTS_MAX`] slots.
+    const LIMITS_PARTS: bool = true;
 
     /// Reads an action that is no delete, and checks all that needs no state.
     fn parse(action: &Action) -> Result<Self::Change, Rejection>;
@@ -51,6 +60,11 @@ pub(super) trait Rules {
         _writes: &[SlotWrite],
     ) -> Result<Option<Lineage>, Failure<S::Error>> {
         Ok(None)
+    }
+
+    /// The slots without the versions that belong to an earlier incarnation of the key.
+    fn current(slots: &[(Path, Slot)]) -> Cow<'_, [(Path, Slot)]> {
+        Cow::Borrowed(slots)
     }
 
     /// Whether a reader finds the key.

@@ -27,6 +27,7 @@ impl Rules for Set {
     type Change = SetOps;
     const IS_ONE_SLOT: bool = false;
     const MERGES: bool = true;
+    const HAS_EXPIRY_MARKS: bool = true;
 
     fn parse(action: &Action) -> Result<SetOps, Rejection> {
         set_ops(operations(action, DataType::Set)?.0)

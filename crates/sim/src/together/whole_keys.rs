@@ -126,7 +126,7 @@ impl Before {
             .iter()
             .filter(|(path, _)| path.is_root())
             .flat_map(|(_, slot)| &slot.siblings);
-        Ok(spec.is_some_and(|spec| expiry::has_marks(spec.data_type))
+        Ok(spec.is_some_and(|spec| spec.data_type.has_expiry_marks())
             && marks.any(|mark| mark.provenance.expires.is_none() && !self.seen.covers(mark.dot)))
     }
 }

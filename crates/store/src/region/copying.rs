@@ -12,7 +12,6 @@ use atoll_core::member::Regions;
 use atoll_core::{Dot, Level, MemberState, ReplicaId, Timestamp, VersionVector, wire};
 
 use super::Work;
-use crate::catalog::Catalog;
 use crate::copy::{Chunk, Head, Keys, Position, Range};
 use crate::engine::{Direction, Family};
 use crate::error::StoreError;
@@ -228,7 +227,7 @@ impl Work<'_> {
         }
         self.take_over_drops(crate::records::drops::decode(head.drops)?);
         self.index_anew();
-        self.index_revisions_anew(&Catalog::default());
+        self.after_replace();
         Ok(())
     }
 }

@@ -1,6 +1,5 @@
 //! How entries come to be and are applied: those of this region's clients, and those of other regions.
 
-use std::borrow::Cow;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
@@ -8,31 +7,25 @@ use bytes::Bytes;
 use atoll_core::apply::{self, Effects, EntryWrite};
 use std::sync::Arc;
 
-use atoll_core::expand::{Failure, expand};
+use atoll_core::expand::Failure;
 use atoll_core::extent::{self, Extent};
 use atoll_core::field;
 use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::merge::Origin;
-use atoll_core::revisions::Answer;
-use atoll_core::rights::Transfer;
 use atoll_core::state::ReadState;
 use atoll_core::state::SlotName;
-use atoll_core::text::Notice;
-use atoll_core::types::mixed::Batch;
 use atoll_core::wire::{self, EntryFrame};
-use atoll_core::{
-    DataType, Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge,
-};
+use atoll_core::{Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Timestamp, merge};
 
 use super::fields::Writer;
-use super::{Merged, Work, Written};
+use super::{Merged, Output, Work, Written};
 use crate::command::Request;
 use crate::engine::Family;
 use crate::error::StoreError;
 use crate::placement::Placement;
 use crate::records::applied::Applied;
 use crate::records::arrival::Arrival;
-use crate::records::{damaged, log_index};
+use crate::records::log_index;
 
 impl Work<'_> {
     /// The frame of this region's next entry: nothing in it yet.
@@ -64,19 +57,11 @@ impl Work<'_> {
         if let Some(dropping) = request.as_drop() {
             return self.drop_as_requested(now, request, dropping, idempotency);
         }
-        let (damage_met, mut answers) = (self.tx.damage().times, Vec::new());
+        let (damage_met, mut output) = (self.tx.damage().times, Output::None);
         self.tx.begin();
-        let mut replies = Vec::new();
         let mut drafted = self.draft_atomically(|work| {
-            answers.clear();
-            work.draft(
-                now,
-                request,
-                intents,
-                idempotency.as_ref(),
-                &mut answers,
-                &mut replies,
-            )
+            output = Output::None;
+            work.draft(now, request, intents, idempotency.as_ref(), &mut output)
         });
         if self.tx.damage().times > damage_met && !matches!(drafted, Err(Failure::State(_))) {
             drafted = Err(Refusal::Damaged.because("a record of this key is corrupt in this region and will be repaired shortly; try again, or write to another region".into()).into());
@@ -113,8 +98,7 @@ impl Work<'_> {
             key,
             count,
             tag,
-            answers,
-            replies,
+            output,
         }))
     }
 
@@ -126,8 +110,7 @@ impl Work<'_> {
         request: &Request,
         intents: &[Intent],
         idempotency: Option<&Idempotency>,
-        answers: &mut Vec<Answer>,
-        replies: &mut Vec<Bytes>,
+        output: &mut Output,
     ) -> Result<Entry, Failure<StoreError>> {
         self.may_write(now)?;
         if self.drafts_as.is_some() || self.catalog.needs_majority(request) {
@@ -136,16 +119,9 @@ impl Work<'_> {
         if self.catalog.has_homes_for(request) && !request.only_checks() {
             self.check_is_home(request)?;
         }
-        let batch =
-            Batch::of(intents).map_err(|error| Failure::State(damaged("command", error).into()))?;
         let deletes_expired =
             request.deletes_expired && self.catalog.level >= Level::EXPIRED_DELETES;
-        let mut intents = match batch {
-            Some(batch) if self.catalog.level >= Level::MIXED => self
-                .run_batch(now, &batch, deletes_expired, replies)?
-                .into(),
-            _ => Cow::from(intents),
-        };
+        let mut intents = self.run_commands(now, intents, deletes_expired, output)?;
         self.check_stock_has_not_expired(now, &intents)?;
         self.clear_expired(now, &mut intents, deletes_expired)?;
         let mut entry = self.next_entry(now);
@@ -175,7 +151,7 @@ impl Work<'_> {
                 request: named.as_deref(),
             };
             let operation = self
-                .originate(origin, request, intent, place, &mut index, &extent, answers)
+                .originate(origin, request, intent, place, &mut index, &extent, output)
                 .map_err(|failure| failure.of(place, intents.len()))?;
             if !operation.writes.is_empty() {
                 entry.operations.push(if self.tx.has_spilled() {
@@ -262,30 +238,13 @@ impl Work<'_> {
         place: usize,
         index: &mut u32,
         extent: &Extent,
-        answers: &mut Vec<Answer>,
+        output: &mut Output,
     ) -> Result<Operation, Failure<StoreError>> {
         let (entry, catalog) = (origin.entry, Arc::clone(&self.catalog));
         let lens = catalog
             .lens_to_write(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
-        let mut operation = match lens.spec.data_type {
-            DataType::Revisions => self.expand_revisions(entry, intent, extent, answers)?,
-            _ if !lens.spec.rules.has_minimum => expand(&self.tx, lens, intent, entry, extent)?,
-            _ if entry.level >= Level::ESCROW_QUORUM
-                && let Some(Transfer::Pool(step)) = intent.action.transfer() =>
-            {
-                self.distribute(entry, intent, step)
-                    .map_err(Failure::State)?
-            }
-            _ if let Some(Transfer::Share(share)) = intent.action.transfer() => {
-                self.share(intent, share).map_err(Failure::State)?
-            }
-            _ => {
-                let mut operation = expand(&self.tx, lens, intent, entry, extent)?;
-                self.keep_minimum(intent, place, request, &mut operation)?;
-                operation
-            }
-        };
+        let mut operation = self.expand(lens, entry, request, intent, place, extent, output)?;
         if lens.spec.keeps_ancestors() {
             let stable = &self.next.stable;
             merge::add_ancestors(&self.tx, &lens, &mut operation, origin, stable, extent)?;
@@ -396,20 +355,10 @@ impl Work<'_> {
             })?,
             false => self.tx.remember_key(&entry)?,
         }
-        self.index_revisions(&entry)?;
-        self.index_mixed()?;
+        self.after_entry(&entry)?;
         for operation in &entry.operations {
             if operation.collection.is_access() {
                 self.group.access.push(operation.key.clone());
-            }
-            if let Some(notice) = Notice::of(operation)
-                && self.catalog.has_texts(&operation.collection)
-                && !self.tx.is_void(&entry, operation)
-            {
-                self.group.texts.push((
-                    (operation.collection.clone(), operation.key.clone()),
-                    notice,
-                ));
             }
         }
         if !self.truncates() {

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Action, Intent, Precondition, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::{DataType, Dot, Entry, Level, Operation, Timestamp, expiry, view};
+use atoll_core::{Dot, Entry, Level, Operation, Timestamp, expiry, view};
 
 use super::{Outcome, Work};
 use crate::error::StoreError;
@@ -62,7 +62,7 @@ impl Work<'_> {
         let is_mine = |origin| sweep::responsible(origin, &self.catalog.regions) == Some(self.me());
         for operation in &entry.operations {
             let spec = self.catalog.collections.get(&operation.collection);
-            if spec.is_some_and(|spec| expiry::has_marks(spec.data_type))
+            if spec.is_some_and(|spec| spec.data_type.has_expiry_marks())
                 && entry.level >= Level::EXPIRY_EVERYWHERE
                 && now.is_some_and(|now| self.may_write(now).is_ok())
             {
@@ -110,12 +110,9 @@ impl Work<'_> {
         let mut swept = BTreeSet::new();
         for (place, intent) in intents.iter().enumerate() {
             let spec = self.catalog.collections.get(&intent.collection);
-            // A draft has made way by itself.
-            let is_drafted =
-                |data_type| data_type == DataType::Mixed && intent.action.logged_ops().is_some();
-            if spec
-                .is_some_and(|spec| !spec.data_type.has_plain_keys() || is_drafted(spec.data_type))
-            {
+            if spec.is_some_and(|spec| {
+                !spec.data_type.has_plain_keys() || spec.data_type.is_drafted(&intent.action)
+            }) {
                 continue;
             }
             let root = SlotName::root(&intent.collection, &intent.key);
@@ -135,9 +132,9 @@ impl Work<'_> {
                 && !(self.catalog.has_minimum(&intent.collection)
                     && self.may_sell_elsewhere(intent));
             if intent.action != Action::Check && (intent.action != Action::Delete || is_deleted) {
-                let is_document = self.catalog.is_of(&intent.collection, DataType::Document);
+                let purges = spec.is_some_and(|spec| spec.data_type.purges_expired());
                 operations.push(
-                    expiry::make_way(&self.tx, &root, expires.at, is_document)
+                    expiry::make_way(&self.tx, &root, expires.at, purges)
                         .map_err(Failure::State)?,
                 );
                 swept.insert(root);

@@ -146,6 +146,21 @@ impl Work<'_> {
         Ok(None)
     }
 
+    /// Adds an existing slot to the index of a field, and records the constraints that it violates.
+    pub(super) fn build_field(&mut self, index: &Index, at: &SlotName) -> Result<(), StoreError> {
+        if at.path != index.field.path {
+            return Ok(());
+        }
+        let held = index.held(&self.tx, &at.key)?;
+        for value in self.tx.move_rows(index, &at.key, &[], &held) {
+            for constraint in index.field.constraints() {
+                let review = self.tx.review(index, constraint, &value)?;
+                self.count(index, constraint, &review, self.next.time);
+            }
+        }
+        Ok(())
+    }
+
     /// The values that no other key may hold after a write: its unique values, or a reference to the key that it deleted.
     pub(super) fn contested(&self, one: &Watched) -> Result<(&Index, Vec<Scalar>), StoreError> {
         let (index, mut values) = (&self.catalog.indexes[one.index], Vec::new());

@@ -101,20 +101,7 @@ impl Work<'_> {
         for (slot, _) in &part.pairs {
             let at = slot_key::decode(slot)?;
             building.keys += u64::from(at.path.is_root());
-            if index.is_mixed() {
-                self.build_mixed(index, &at)?;
-                continue;
-            }
-            if at.path != index.field.path {
-                continue;
-            }
-            let held = index.held(&self.tx, &at.key)?;
-            for value in self.tx.move_rows(index, &at.key, &[], &held) {
-                for constraint in index.field.constraints() {
-                    let review = self.tx.review(index, constraint, &value)?;
-                    self.count(index, constraint, &review, self.next.time);
-                }
-            }
+            self.build_index(index, &at)?;
         }
         Ok(part.next.map(|next| Building { next, ..building }))
     }

@@ -8,7 +8,7 @@ use atoll_core::intent::{Intent, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
 use atoll_core::types::mixed::{Batch, Kind};
 
-use super::Work;
+use super::{Output, Work};
 use crate::StoreError;
 use crate::mixed::Space;
 use crate::records::index::Index;
@@ -21,10 +21,10 @@ impl Work<'_> {
         now: Timestamp,
         batch: &Batch,
         deletes_expired: bool,
-        replies: &mut Vec<Bytes>,
+        output: &mut Output,
     ) -> Result<Vec<Intent>, Failure<StoreError>> {
         Space::applying(&self.tx, &self.catalog).draft(&batch.scope, now.millis(), |mut draft| {
-            *replies = batch.run(&mut draft)?;
+            let replies = batch.run(&mut draft)?;
             if replies.iter().map(Bytes::len).sum::<usize>() > Batch::REPLIES_BYTES_MAX {
                 return Err(Rejection::TooLarge(
                     "the reply to a write can be at most 16 MiB; request fewer elements at once"
@@ -32,6 +32,7 @@ impl Work<'_> {
                 )
                 .into());
             }
+            *output = Output::Redis(replies);
             let deletes = deletes_expired.then(|| draft.expired_deletes());
             let mut intents = draft.into_intents()?;
             intents.extend(deletes.into_iter().flatten());

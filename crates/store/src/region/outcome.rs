@@ -46,10 +46,58 @@ pub struct Written {
     pub count: Option<i64>,
     /// The fingerprint of the one key that it wrote, if its writer knows what that holds now.
     pub tag: Option<u128>,
-    /// What became of each edit and order of a collection of type Revisions.
-    pub answers: Vec<Answer>,
-    /// What each of Redis' commands answers, encoded; none if a watched key had changed.
-    pub replies: Vec<Bytes>,
+    /// The result that is specific to its protocol.
+    pub output: Output,
+}
+
+/// The protocol-specific result of a write.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum Output {
+    /// The write has no such result.
+    #[default]
+    None,
+    /// The result of each change to a collection of type Revisions.
+    Revisions(Vec<Answer>),
+    /// The encoded reply to each Redis command; empty if a watched key had changed.
+    Redis(Vec<Bytes>),
+}
+
+impl Output {
+    /// The results of a write to Revisions; empty for any other write.
+    #[must_use]
+    pub fn answers(&self) -> &[Answer] {
+        match self {
+            Output::Revisions(answers) => answers,
+            Output::None | Output::Redis(_) => &[],
+        }
+    }
+
+    /// [`Output::answers`], by value.
+    #[must_use]
+    pub fn into_answers(self) -> Vec<Answer> {
+        match self {
+            Output::Revisions(answers) => answers,
+            Output::None | Output::Redis(_) => Vec::new(),
+        }
+    }
+
+    /// The replies to Redis commands; empty for any other write.
+    #[must_use]
+    pub fn replies(&self) -> &[Bytes] {
+        match self {
+            Output::Redis(replies) => replies,
+            Output::None | Output::Revisions(_) => &[],
+        }
+    }
+
+    /// [`Output::replies`], by value.
+    #[must_use]
+    pub fn into_replies(self) -> Vec<Bytes> {
+        match self {
+            Output::Redis(replies) => replies,
+            Output::None | Output::Revisions(_) => Vec::new(),
+        }
+    }
 }
 
 /// A round, and what its clients are told once it is decided.

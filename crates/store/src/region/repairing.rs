@@ -51,7 +51,7 @@ impl Work<'_> {
                 self.reindex(&watched, self.next.time, Writer::Store)?;
             }
         }
-        self.index_repaired()?;
+        self.after_repair()?;
         self.tx.damage().keys.clear();
         difference::keep(
             self.read,

@@ -124,7 +124,7 @@ impl Work<'_> {
         Arc::make_mut(&mut self.catalog).collections =
             by_name(restore::collections(collections.clone())?);
         self.index(|_| true)?;
-        self.index_revisions_anew(&Catalog::default());
+        self.after_replace();
         Ok(())
     }
 }

@@ -206,7 +206,10 @@ impl Notes {
             .map(|(key, change)| change.intent(self.spec.name.clone(), key))
             .collect();
         let written = store.write(place, intents)?.map_err(Violation::broken)?;
-        Ok((written.entry.map(|(dot, _)| dot), written.answers))
+        Ok((
+            written.entry.map(|(dot, _)| dot),
+            written.output.into_answers(),
+        ))
     }
 
     fn reader<'a>(

@@ -108,7 +108,8 @@ impl Log {
             }
             (Ok(written), _) => {
                 self.errors += written
-                    .replies
+                    .output
+                    .replies()
                     .iter()
                     .filter(|reply| reply.starts_with(b"-"))
                     .count();
@@ -117,7 +118,7 @@ impl Log {
         }
         results[0]
             .iter()
-            .flat_map(|written| &written.replies)
+            .flat_map(|written| written.output.replies())
             .map(Bytes::len)
             .sum()
     }
