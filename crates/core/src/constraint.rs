@@ -4,6 +4,7 @@ use crate::content::Content;
 use crate::hlc::Timestamp;
 use crate::ids::CollectionName;
 use crate::path::{Path, write_segment};
+use crate::rejection::{Refusal, Rejection};
 use crate::scalar::Scalar;
 use crate::slot::Slot;
 use crate::state::ConflictId;
@@ -44,6 +45,42 @@ impl Constraint {
     }
 }
 
+/// The field whose `unique` constraint rejects a write. Nodes send it to each other.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct UniqueField {
+    /// The collection's name.
+    #[prost(string, tag = "1")]
+    pub collection: String,
+    /// The field, as a JSON Pointer.
+    #[prost(string, tag = "2")]
+    pub pointer: String,
+}
+
+impl UniqueField {
+    /// Rejects an operation because the key `holder` has the value. `advice` ends the message.
+    #[must_use]
+    pub fn rejection(self, operation: usize, holder: &str, advice: &str) -> Rejection {
+        let rule = self.rule();
+        Rejection::Rule {
+            refusal: Refusal::NotUnique,
+            detail: format!("{rule}, and key {holder:?} has this value{advice}"),
+            operation: Some(operation),
+            unique_field: Some(Box::new(self)),
+        }
+    }
+
+    /// The message for a caller who may not read the other key.
+    #[must_use]
+    pub fn redacted(field: Option<&UniqueField>) -> String {
+        let rule = field.map_or_else(|| "a field is unique".to_owned(), UniqueField::rule);
+        format!("{rule}, and another key has this value")
+    }
+
+    fn rule(&self) -> String {
+        format!("{} is unique in {}", self.pointer, self.collection)
+    }
+}
+
 /// Whether a Document with this root can be referred to.
 #[must_use]
 pub fn is_target(lens: &Lens<'_>, root: &Slot) -> bool {
@@ -61,4 +98,25 @@ pub fn missing_since(root: &Slot) -> Option<Timestamp> {
         .map(|v| v.time)
         .min()
         .filter(|_| !root.is_soft_deleted())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::UniqueField;
+
+    #[test]
+    fn a_redacted_message_names_the_field_but_not_the_key() {
+        let field = UniqueField {
+            collection: "users".into(),
+            pointer: "/email".into(),
+        };
+        assert_eq!(
+            UniqueField::redacted(Some(&field)),
+            "/email is unique in users, and another key has this value"
+        );
+        assert_eq!(
+            field.rejection(0, "ann", "").to_string(),
+            r#"/email is unique in users, and key "ann" has this value"#
+        );
+    }
 }

@@ -1,5 +1,6 @@
 //! Why a write is refused.
 
+use crate::constraint::UniqueField;
 use crate::member::RolledBack;
 
 /// Why a write is refused. Nothing of its entry is applied.
@@ -64,6 +65,8 @@ pub enum Rejection {
         detail: String,
         /// The intent at fault, counted from 0.
         operation: Option<usize>,
+        /// Set for [`Refusal::NotUnique`], unless a node of version 0.3.0 or older passed the rejection on.
+        unique_field: Option<Box<UniqueField>>,
     },
 }
 
@@ -156,6 +159,7 @@ impl Refusal {
             refusal: self,
             detail,
             operation,
+            unique_field: None,
         }
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use atoll_core::constraint::{self, Constraint};
+use atoll_core::constraint::{self, Constraint, UniqueField};
 use atoll_core::expand::Failure;
 use atoll_core::field::{self, Held};
 use atoll_core::intent::{Action, Intent};
@@ -133,10 +133,9 @@ impl Work<'_> {
             let index = &catalog.indexes[one.index];
             let review = self.tx.review(index, constraint, &value)?;
             if let Writer::Client(now_ms) = writer
-                && let Some((refusal, detail)) =
-                    self.refusal(one, constraint, &value, &review, now_ms)?
+                && let Some(rejection) = self.refusal(one, constraint, &value, &review, now_ms)?
             {
-                return Ok(Some(refusal.of(Some(one.operation), detail)));
+                return Ok(Some(rejection));
             }
             reviews.push((index, constraint, review));
         }
@@ -214,7 +213,8 @@ impl Work<'_> {
         value: &Scalar,
         review: &Review,
         now_ms: u64,
-    ) -> Result<Option<(Refusal, String)>, StoreError> {
+    ) -> Result<Option<Rejection>, StoreError> {
+        let reject = |refusal: Refusal, detail: String| refusal.of(Some(one.operation), detail);
         let index = &self.catalog.indexes[one.index];
         let declared = self
             .catalog
@@ -227,7 +227,7 @@ impl Work<'_> {
         if constraint == Constraint::Reference
             && let Some(detail) = self.refers_to_expired(one, value, now_ms)?
         {
-            return Ok(Some((Refusal::MissingReference, detail)));
+            return Ok(Some(reject(Refusal::MissingReference, detail)));
         }
         if review.is.is_none() && index.building.is_none() {
             return Ok(None);
@@ -250,7 +250,7 @@ impl Work<'_> {
         if let Some(building) = &index.building {
             return Ok(building
                 .is_inherited
-                .then(|| (Refusal::IndexBuilding, index.progress())));
+                .then(|| reject(Refusal::IndexBuilding, index.progress())));
         }
         let (collection, field, key) = (
             &index.collection,
@@ -266,11 +266,14 @@ impl Work<'_> {
             hidden.transpose()?.unwrap_or_default(),
         );
         Ok(match (constraint, &one.before) {
-            (Constraint::Unique, _) => other.map(|other| (Refusal::NotUnique, format!("{field} is unique in {collection}, and key {other:?} has this value{hidden}"))),
-            (Constraint::Reference, Before::Holder(_)) => target.map(|target| {
-                (Refusal::MissingReference, format!("{field} of {key:?} refers to {:.200}, which does not exist in {}; create the referenced key first", value.to_string(), target.spec.name))
+            (Constraint::Unique, _) => other.map(|other| {
+                let unique = UniqueField { collection: collection.to_string(), pointer: field };
+                unique.rejection(one.operation, other, hidden)
             }),
-            (Constraint::Reference, Before::Target(..)) => other.map(|other| (Refusal::StillReferenced, format!("{field} of {other:?} in {collection} refers to {key:?}; change or delete the referring key first{hidden}"))),
+            (Constraint::Reference, Before::Holder(_)) => target.map(|target| {
+                reject(Refusal::MissingReference, format!("{field} of {key:?} refers to {:.200}, which does not exist in {}; create the referenced key first", value.to_string(), target.spec.name))
+            }),
+            (Constraint::Reference, Before::Target(..)) => other.map(|other| reject(Refusal::StillReferenced, format!("{field} of {other:?} in {collection} refers to {key:?}; change or delete the referring key first{hidden}"))),
         })
     }
 
