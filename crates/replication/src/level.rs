@@ -75,11 +75,15 @@ pub fn next<Who: Clone>(now: Level, offers: &[(Who, Offer)]) -> Next<Who> {
     match all.filter(|all| all.level > now) {
         Some(all) if all.is_new || all.uptime >= all.window => Next::Raise(all.level),
         Some(all) => Next::Window(all.window.saturating_sub(all.uptime)),
-        None => {
-            let behind = offers.iter().filter(|(_, offer)| offer.level <= now);
-            Next::WaitFor(behind.map(|(who, _)| who.clone()).collect())
-        }
+        None => Next::WaitFor(behind(Level(now.0.saturating_add(1)), offers)),
     }
+}
+
+/// The nodes or regions that do not offer `level`.
+#[must_use]
+pub fn behind<Who: Clone>(level: Level, offers: &[(Who, Offer)]) -> Vec<Who> {
+    let behind = offers.iter().filter(|(_, offer)| offer.level < level);
+    behind.map(|(who, _)| who.clone()).collect()
 }
 
 /// The offers of regions, and whether they are current.
