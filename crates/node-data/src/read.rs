@@ -5,6 +5,7 @@ use std::sync::Arc;
 use atoll_core::permission::Verb;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, VersionVector, expiry};
+use atoll_node_region::state_rpc::comparing::Range;
 use atoll_store::engine::Read;
 use atoll_store::kinds;
 use atoll_store::query::{self, Slots};
@@ -12,7 +13,6 @@ use atoll_store::records::slot_key;
 use atoll_store::{Catalog, StoreError};
 
 use super::{Data, DataError, lens};
-use atoll_node_region::comparing::message::Range;
 
 /// Slots that are read on the threads that serve requests: going to another one takes as long as reading some of them.
 const READ_AT_ONCE_BYTES: usize = 64 << 10;

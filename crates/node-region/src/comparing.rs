@@ -2,7 +2,6 @@
 //! What differs goes to the leader, which [judges](judging) it. See docs/develop/comparing.md.
 
 pub(crate) mod judging;
-pub mod message;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,10 +22,9 @@ use atoll_store::engine::Read;
 use atoll_store::records::difference::{self, Difference};
 use atoll_store::{Catalog, StoreError};
 
-use self::message::{Answer, Question, Range};
 use crate::node::LocalRegion;
-use crate::recovery::give::NotGiven;
-use crate::recovery::message::{Peer, Wants};
+use crate::state_rpc::comparing::{Answer, Question, Range};
+use crate::state_rpc::{NotGiven, Peer, Wants};
 use crate::status;
 use atoll_node_host::chores;
 

@@ -18,7 +18,7 @@ use atoll_node_host::chores;
 use atoll_store::{StoreError, query};
 
 use crate::node::LocalRegion;
-use crate::overview::fetch;
+use crate::remote::fetch;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);

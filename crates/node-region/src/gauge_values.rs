@@ -8,8 +8,8 @@ use atoll_core::{Level, ReplicaId, VersionVector};
 use atoll_replication::healing::Role;
 use atoll_store::engine::{Family, Figures};
 
-use crate::link::overview::Measured;
 use crate::node::LocalRegion;
+use crate::peers::board::Measured;
 use crate::readings;
 use atoll_node_host::telemetry::{
     DiskGauge, Gauges, LinkGauge, LogGauge, MachineGauge, MajorityGauge, ObjectivesGauge,

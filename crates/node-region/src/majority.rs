@@ -1,6 +1,5 @@
 //! A region's part in the [agreement](atoll_core::agreement): it votes, and has rounds of writes decided while it leads.
 
-mod follower;
 mod monitor;
 mod queue;
 mod status;
@@ -17,8 +16,6 @@ use atoll_replication::election::{Action, Detector, Health, Observation};
 use atoll_store::region::{Fate, Proposed};
 use atoll_store::{Catalog, Command, Outcome, Request, Upkeep, Written};
 
-pub use self::follower::status_for_client;
-pub(crate) use self::follower::unconfirmed;
 pub use self::monitor::{Monitor, Tracked};
 use self::queue::{Answer, Queue};
 use crate::node::LocalRegion;

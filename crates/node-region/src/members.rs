@@ -7,7 +7,6 @@
 pub(crate) mod letting_go;
 pub(crate) mod removal;
 pub mod topology;
-pub mod two_stores;
 pub mod visitors;
 
 use std::sync::{Arc, MutexGuard, PoisonError};
@@ -29,8 +28,6 @@ use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
-/// A region heard of within this time counts as alive.
-pub(crate) const ALIVE_WITHIN: Duration = Duration::from_secs(3);
 
 /// Why the members or the topology were not changed. Nothing of it was done.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

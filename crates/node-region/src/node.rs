@@ -22,14 +22,14 @@ use atoll_store::{Catalog, Command, Identity, Outcome, Request, Upkeep, Written}
 use crate::backup::Backups;
 use crate::comparing::Comparing;
 use crate::ephemeral::Ephemeral;
-use crate::link::Peers;
-use crate::link::declared::Declared;
-use crate::link::overview::LinkBoard;
-use crate::members::two_stores::OtherStores;
 use crate::overview::Asking;
+use crate::peers::Peers;
+use crate::peers::board::LinkBoard;
+use crate::peers::declared::Declared;
 use crate::recovery::give::Checkpoints;
 use crate::rollback::RollbackCheck;
 use crate::rules::status::Broken;
+use crate::two_stores::OtherStores;
 use crate::wellbeing::Wellbeing;
 use atoll_node_host::clock::Clock;
 use atoll_node_host::config::{NodeConfig, PeerConfig};

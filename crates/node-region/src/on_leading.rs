@@ -11,8 +11,8 @@ use atoll_store::{Catalog, Command};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
 
-use crate::members::removal::{ANSWER_WITHIN, ask_any};
 use crate::node::LocalRegion;
+use crate::remote::{ANSWER_WITHIN, ask_any};
 use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
 

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future;
-use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
 use atoll_api::diagnosis;
@@ -23,7 +22,9 @@ use atoll_core::RegionName;
 pub use self::joining::lacks_collections;
 use self::probe::{is_link_up, probe};
 use crate::node::LocalRegion;
-use crate::relay::{Link, Relay};
+use crate::peers::board::Link;
+use crate::relay::Relay;
+use crate::remote::fetch;
 
 /// What was found counts for so long.
 const FRESH_FOR: Duration = Duration::from_secs(1);
@@ -328,24 +329,4 @@ async fn statuses(
         (address.clone(), answer)
     });
     future::join_all(answers).await
-}
-
-pub(crate) async fn fetch<T: DeserializeOwned>(
-    client: &NodeClient,
-    address: &str,
-    path: &str,
-    within: Duration,
-) -> Result<T, ClientError> {
-    let answer = tokio::time::timeout(within, client.fetch(address, path, within)).await;
-    let body = answer.unwrap_or_else(|_| {
-        Err(ClientError::Timeout {
-            server: address.to_owned(),
-            timeout: within,
-        })
-    })?;
-    serde_json::from_slice(&body).map_err(|error| ClientError::Unexpected {
-        server: address.to_owned(),
-        status: 200,
-        detail: error.to_string(),
-    })
 }

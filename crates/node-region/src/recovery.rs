@@ -9,7 +9,6 @@
 
 pub mod damage;
 pub mod give;
-pub mod message;
 mod salvage;
 mod take;
 
@@ -21,8 +20,8 @@ use atoll_core::{Level, MemberState, RegionName, ReplicaId, VersionVector};
 use atoll_replication::recovery::{Cause, Report};
 use atoll_store::{Catalog, Upkeep, query};
 
-use self::message::{Peer, ReportPb, Wants};
 use crate::node::LocalRegion;
+use crate::state_rpc::{Peer, ReportPb, Wants};
 use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);

@@ -23,7 +23,6 @@ use atoll_core::RegionName;
 
 use self::hop::Hop;
 pub use self::message::{CallPb, Payload};
-pub(crate) use self::state::Link;
 use self::state::RouteState;
 use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
 use crate::node::LocalRegion;

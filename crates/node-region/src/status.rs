@@ -1,5 +1,7 @@
 //! The node's view of its region and of the others, for people and the operator.
 
+pub mod follower;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -36,7 +38,7 @@ impl LocalRegion {
         status.escrow = crate::escrow::status(self);
         status.majority = self.majority_status();
         if status.status.leads != Some(true) {
-            status.majority = status.majority.map(crate::majority::unconfirmed);
+            status.majority = status.majority.map(follower::unconfirmed);
         }
         let latency = self.group.disk().sustained_high_latency();
         status.slow_sync_seconds = latency.as_ref().map(Duration::as_secs_f64);

@@ -81,7 +81,7 @@ impl LocalRegion {
         self.chore("watch-damage", recovery::damage::watch(me()));
         self.chore("salvage", recovery::damage::clear_up(me(), set_aside));
         self.chore("let-go", members::letting_go::drive(me()));
-        self.chore("watch-two-stores", members::two_stores::watch(me()));
+        self.chore("watch-two-stores", crate::two_stores::watch(me()));
         self.chore("exchange-cursors", ephemeral::exchange(me()));
         if let Some(tls) = self.tls.clone() {
             self.chore("watch-certificates", tls.watch());

@@ -13,6 +13,7 @@ use atoll_api::http::{
 use atoll_api::manifest::Moment;
 use atoll_core::permission::Verb;
 use atoll_core::{Level, view};
+use atoll_node_region::state_rpc::comparing::Range;
 use atoll_store::Catalog;
 use atoll_store::records::difference::{self, KEPT_MAX, SlotCopy};
 use atoll_store::records::{slot, slot_key};
@@ -21,7 +22,6 @@ use super::query::invalid;
 use super::{Answer, V1, admin, query, reply, shown};
 use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
-use atoll_node_region::comparing::message::Range;
 
 /// One request compares for about so long.
 const COMPARED_FOR: Duration = Duration::from_secs(2);

@@ -26,7 +26,7 @@ use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{Http, Mounted, Protocol, mount};
 use atoll_node_region::link::serve::serve;
-use atoll_node_region::recovery;
+use atoll_node_region::state_rpc;
 
 /// Where a region asks another one for its entries; no part of what is promised to people.
 pub(crate) const LINK_PATH: &str = "/internal/v1/link";
@@ -35,7 +35,7 @@ impl V1 {
     /// The routes among nodes are there when they come by this door. It also answers where no protocol has a route.
     pub fn mount(&self, door: &Door) -> Mounted {
         let mut routes = Router::new()
-            .route(recovery::message::PATH, routing::post(state::give))
+            .route(state_rpc::PATH, routing::post(state::give))
             .route(home_call::PATH, routing::post(write::at_home));
         if door.takes_region_nodes() {
             routes = routes.merge(region_nodes::routes());
@@ -70,7 +70,7 @@ impl Protocol for V1 {
     }
 
     fn matter(matched: &str, method: &Method) -> Option<Matter> {
-        if [LINK_PATH, recovery::message::PATH, home_call::PATH].contains(&matched) {
+        if [LINK_PATH, state_rpc::PATH, home_call::PATH].contains(&matched) {
             return Some(Matter::Link);
         }
         if matched.starts_with("/internal/") {

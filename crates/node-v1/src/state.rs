@@ -10,7 +10,7 @@ use atoll_node_access::Caller;
 use atoll_node_http::body;
 use atoll_node_http::problem::Refused;
 use atoll_node_region::members::visitors::TurnedAway;
-use atoll_node_region::recovery::give::NotGiven;
+use atoll_node_region::state_rpc::NotGiven;
 
 pub(super) async fn give(http: V1, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);

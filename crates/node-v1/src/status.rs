@@ -9,7 +9,7 @@ use atoll_api::http::LinkList;
 use atoll_api::http::{Overview, Status};
 use atoll_core::permission::Rights;
 use atoll_node_http::Refused;
-use atoll_node_region::majority::status_for_client;
+use atoll_node_region::status::follower::status_for_client;
 
 use super::{Answer, V1, query, reply};
 

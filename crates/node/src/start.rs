@@ -40,12 +40,11 @@ use atoll_node_redis::Redis;
 use atoll_node_region::backup::Backups;
 use atoll_node_region::comparing::Comparing;
 use atoll_node_region::ephemeral::Ephemeral;
-use atoll_node_region::link::Peers;
-use atoll_node_region::link::declared::Declared;
-use atoll_node_region::link::overview::LinkBoard;
-use atoll_node_region::members;
 use atoll_node_region::node::LocalRegion;
 use atoll_node_region::overview::Asking;
+use atoll_node_region::peers::Peers;
+use atoll_node_region::peers::board::LinkBoard;
+use atoll_node_region::peers::declared::Declared;
 use atoll_node_region::recovery::{self, give::Checkpoints};
 use atoll_node_region::rollback::RollbackCheck;
 use atoll_node_region::upkeep::Begun;
@@ -346,7 +345,7 @@ impl Node {
             begun: OnceLock::new(),
             clock_guard: atoll_node_region::clock_guard::ClockGuard::default(),
             rollback: RollbackCheck::default(),
-            other_stores: members::two_stores::OtherStores::default(),
+            other_stores: atoll_node_region::two_stores::OtherStores::default(),
             checkpoints: Checkpoints::default(),
             backups: Backups::default(),
             comparing: Comparing::default(),

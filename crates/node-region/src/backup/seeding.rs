@@ -18,8 +18,8 @@ use atoll_store::restore::{Finish, Step};
 
 use super::beginning::{self, Beginning, Found, Obstacle, Others, SETTLES_WITHIN};
 use super::turn;
-use crate::members::removal::{ANSWER_WITHIN, ask_any};
 use crate::node::LocalRegion;
+use crate::remote::{ANSWER_WITHIN, ask_any};
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
 const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(5);

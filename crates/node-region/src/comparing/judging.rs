@@ -16,9 +16,9 @@ use atoll_store::records::difference::{Difference, KEPT_MAX, SlotCopy};
 use atoll_store::records::{slot, slot_key};
 use atoll_store::{StoreError, Upkeep, query};
 
-use super::message::{Answer, Question, Range};
 use crate::node::LocalRegion;
-use crate::recovery::message::{Peer, Wants};
+use crate::state_rpc::comparing::{Answer, Question, Range};
+use crate::state_rpc::{Peer, Wants};
 use atoll_node_host::chores;
 
 /// What stays open is judged again so often.

@@ -14,8 +14,8 @@ use atoll_replication::delivery::LinkId;
 use atoll_replication::frame::Decoder;
 use atoll_replication::message::Downstream;
 
-use super::overview::{Phase, Trouble};
 use crate::node::LocalRegion;
+use crate::peers::board::{Phase, Trouble};
 use atoll_node_host::tls::{self, NodeTls, Side};
 
 /// For the connection, and again for the answer: several round trips of the slowest link there may be.

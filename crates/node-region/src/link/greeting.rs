@@ -12,7 +12,7 @@ use atoll_replication::delivery::LinkId;
 use atoll_replication::message::{Carries, Hello, LINK_VERSION, Upstream, Welcome};
 
 use super::inbound::{Inbound, Link, Open};
-use super::overview::{Phase, Trouble};
+use crate::peers::board::{Phase, Trouble};
 
 /// Bytes of entries under way on one link: its HTTP/2 window. More would only wait in memory here.
 const CREDIT_BYTES: u64 = 8 << 20;

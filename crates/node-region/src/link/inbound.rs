@@ -18,12 +18,12 @@ use atoll_replication::membership::Joining;
 use atoll_replication::message::{Ack, Batch, Carries, Downstream, Heartbeat, Pong, Upstream};
 use atoll_replication::proof::Proofs;
 
-use super::Proved;
 use super::dial::Event;
 use super::measuring::{Meter, TICK};
 use super::proposing::{NotApplied, UnderWay, end_of};
 use super::pulls::Pulls;
 use crate::node::LocalRegion;
+use crate::peers::Proved;
 use atoll_node_host::config::AskAfter;
 use atoll_node_host::telemetry::EntryResult;
 use atoll_node_raft::published::Incarnation;

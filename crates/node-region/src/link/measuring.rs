@@ -8,9 +8,9 @@ use atoll_replication::lag::LagMeter;
 use atoll_replication::message::{Carries, Upstream};
 use atoll_store::{Command, query};
 
-use super::Proved;
 use super::inbound::Inbound;
-use super::overview::{Gauge, Phase};
+use crate::peers::Proved;
+use crate::peers::board::{Gauge, Phase};
 use atoll_node_host::telemetry::OriginLag;
 
 /// Clock probes, gauges, gossip, and whether links are to come or go.

@@ -16,9 +16,9 @@ use atoll_replication::message::Carries;
 use atoll_replication::report::Connection;
 
 use super::bypass::DirectLinks;
-use super::declared::Declared;
 use super::dial::{Dial, Event};
 use crate::node::LocalRegion;
+use crate::peers::declared::Declared;
 
 /// Which regions this one pulls from.
 pub(crate) struct Pulls {

@@ -13,9 +13,9 @@ use atoll_core::{Level, MemberState, RegionName, ReplicaId};
 use atoll_replication::retention::Silence;
 use atoll_store::{Catalog, Upkeep, query};
 
-use super::two_stores::Ending;
-use crate::link::declared::Declared;
 use crate::node::LocalRegion;
+use crate::peers::declared::Declared;
+use crate::two_stores::Ending;
 use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);

@@ -3,25 +3,21 @@
 //! Every member that answers is asked, so that the number is as exact as it can be and a region that anyone
 //! hears of is not removed by somebody who does not.
 
-use std::pin::pin;
 use std::time::Duration;
 
-use atoll_api::compat::decode_leniently;
 use atoll_api::diagnosis::PATIENCE_SECONDS;
 use atoll_api::http::{MemberList, Removed};
-use atoll_client::{Dialer, NodeClient};
 use atoll_core::member::Member;
 use atoll_core::{MemberState, ReplicaId};
 use atoll_replication::membership::Remains;
 use atoll_store::{Catalog, Command};
-use futures_util::stream::FuturesUnordered;
-use futures_util::{StreamExt, future};
+use futures_util::future;
 
-use super::{ALIVE_WITHIN, MembersRefused};
+use super::MembersRefused;
 use crate::node::LocalRegion;
+use crate::peers::ALIVE_WITHIN;
+use crate::remote::{ANSWER_WITHIN, ask_any, is_leaderless};
 
-/// For one member's answer.
-pub(crate) const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 /// A region that has had no leader for so long has lost a majority of its nodes: those that are left answer, and can do
 /// nothing. An election takes a second, a restart of nodes less than this.
 const LEADERLESS_SECONDS: f64 = 30.0;
@@ -230,48 +226,8 @@ impl LocalRegion {
     }
 }
 
-/// For how many seconds the region that answers has had no leader, when that is longer than `at_least`.
-fn is_leaderless(list: &MemberList, at_least: f64) -> Option<u64> {
-    let seconds = list.leaderless_seconds.filter(|s| *s >= at_least)?;
-    Some(Duration::try_from_secs_f64(seconds).map_or(u64::MAX, |for_so_long| for_so_long.as_secs()))
-}
-
-/// The first answer of a region's nodes to who the members are. All are asked at once: a region of which no node
-/// answers takes no longer than one node. A node that has long been without a leader counts last.
-pub(crate) async fn ask_any(
-    endpoints: &[String],
-    dialer: &Dialer,
-    within: Duration,
-) -> Option<MemberList> {
-    // A store that requires authentication and has no certificates would reject an ordinary client.
-    let client = &NodeClient::new(dialer.clone(), within);
-    let ask = |endpoint: &String| {
-        let endpoint = endpoint.clone();
-        async move {
-            let body = client.fetch(&endpoint, "/v1/regions", within).await.ok()?;
-            let json = serde_json::from_slice(&body).ok()?;
-            let (members, _unknown) =
-                decode_leniently::<MemberList, serde::de::IgnoredAny>(&json).ok()?;
-            Some(members)
-        }
-    };
-    let asked: FuturesUnordered<_> = endpoints.iter().map(ask).collect();
-    let mut answers = pin!(asked.filter_map(future::ready));
-    let deadline = tokio::time::Instant::now() + within;
-    let mut leaderless = None;
-    while let Ok(Some(list)) = tokio::time::timeout_at(deadline, answers.next()).await {
-        // A stalled or isolated node reports no leader, although the region's other nodes may have one.
-        if is_leaderless(&list, PATIENCE_SECONDS).is_none() {
-            return Some(list);
-        }
-        leaderless.get_or_insert(list);
-    }
-    leaderless
-}
-
 #[cfg(test)]
 mod tests {
-    use tokio::net::TcpListener;
 
     use super::*;
 
@@ -335,23 +291,5 @@ mod tests {
         };
         assert!(matches!(after(2.0), Err(MembersRefused::Alive { .. })));
         assert_eq!(after(31.0), Ok(()), "12 were written, 7 are elsewhere");
-    }
-
-    /// Caught: one node asked after the other, for 3 s each: a topology with a region of three nodes that had not
-    /// started yet took 9 s to declare, longer than those who declare it wait.
-    #[tokio::test]
-    async fn all_nodes_of_a_region_are_asked_at_once() {
-        let mut silent = Vec::new();
-        for _ in 0..3 {
-            silent.push(TcpListener::bind("127.0.0.1:0").await.unwrap());
-        }
-        let endpoint = |node: &TcpListener| format!("http://{}", node.local_addr().unwrap());
-        let endpoints: Vec<String> = silent.iter().map(endpoint).collect();
-        let (dialer, minute) = (Dialer::default(), Duration::from_secs(60));
-        let called = future::join_all(silent.iter().map(TcpListener::accept));
-        tokio::select! {
-            answer = ask_any(&endpoints, &dialer, 60 * minute) => panic!("{answer:?}"),
-            called = tokio::time::timeout(minute, called) => assert_eq!(called.unwrap().len(), 3),
-        }
     }
 }

@@ -15,10 +15,11 @@ use atoll_store::region::NotChanged;
 use atoll_store::{Catalog, Command};
 use futures_util::future;
 
-use super::removal::ask_any;
-use super::{ALIVE_WITHIN, MembersRefused, changing};
-use crate::link::declared::Declared;
+use super::{MembersRefused, changing};
 use crate::node::LocalRegion;
+use crate::peers::ALIVE_WITHIN;
+use crate::peers::declared::Declared;
+use crate::remote::ask_any;
 use atoll_node_raft::write_error::WriteError;
 
 /// For one region's answer. One that is to join may not have started: whoever declares waits that long.

@@ -10,8 +10,9 @@ use atoll_api::http::{Status, StatusWithChores};
 use atoll_client::NodeClient;
 use atoll_core::{MemberState, RegionName};
 
-use super::{fetch, regions_statuses};
+use super::regions_statuses;
 use crate::node::LocalRegion;
+use crate::remote::fetch;
 
 const SLOW_TIMEOUT: Duration = Duration::from_secs(10);
 

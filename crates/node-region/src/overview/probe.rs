@@ -10,8 +10,9 @@ use tokio::time::Instant;
 use atoll_api::http::{LinkList, LinkState};
 use atoll_core::RegionName;
 
-use super::{REST_WITHIN, STATUS_WITHIN, fetch};
+use super::{REST_WITHIN, STATUS_WITHIN};
 use crate::node::LocalRegion;
+use crate::remote::fetch;
 
 /// Released CLIs wait five seconds for the whole overview.
 const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(3);

@@ -14,10 +14,10 @@ use atoll_client::{Dialer, NodeClient};
 use atoll_core::RegionName;
 use atoll_store::damage::{self, SetAside, Spare};
 
-use super::message::{Peer, ReportPb, Request, Wants};
 use crate::introduction;
 use crate::node::LocalRegion;
 use crate::readings;
+use crate::state_rpc::{Peer, ReportPb, Request, Wants};
 use atoll_node_host::chores;
 use atoll_node_host::config::NodeConfig;
 

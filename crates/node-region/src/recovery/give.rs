@@ -11,33 +11,16 @@ use atoll_store::StoreError;
 use atoll_store::copy::{self, Question};
 use atoll_store::engine::{Engine, Read};
 
-use super::message::{ReportPb, Request, Wants};
-use crate::link::declared::Declared;
-use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
+use crate::members::visitors::{OpenTo, Visitor};
 use crate::node::LocalRegion;
+use crate::peers::declared::Declared;
+use crate::state_rpc::{NotGiven, ReportPb, Request, Wants};
 
 /// A checkpoint is kept for so long after the last question.
 const KEPT_FOR: Duration = Duration::from_secs(300);
 
 /// For members to be heard, and to take what a region had when it was asked.
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(10);
-
-/// Why a request is not answered.
-#[derive(Debug, thiserror::Error)]
-pub enum NotGiven {
-    #[error("the request cannot be read")]
-    Unreadable,
-    #[error("the request is from another store, or its region does not match its certificate")]
-    Foreign,
-    #[error(transparent)]
-    TurnedAway(#[from] TurnedAway),
-    #[error("this node is not the region's leader")]
-    NotLeading,
-    #[error("{0}")]
-    NotNow(&'static str),
-    #[error("the state could not be read: {0}")]
-    Storage(String),
-}
 
 /// The checkpoints that regions copy, one for each.
 #[derive(Default)]

@@ -6,8 +6,8 @@ use atoll_core::{Level, RegionName};
 use atoll_store::Upkeep;
 use atoll_store::copy::{self, Head};
 
-use super::message::{Peer, Wants};
 use crate::node::LocalRegion;
+use crate::state_rpc::{Peer, Wants};
 
 /// How often a source is asked for one chunk before another one is tried, which compares all keys again.
 const ATTEMPTS: u32 = 3;

@@ -8,21 +8,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Route;
+use crate::peers::board::Link;
 
 const REFRESH_AFTER: Duration = Duration::from_secs(2);
 const EXPIRES_AFTER: Duration = Duration::from_secs(5);
 const SEARCH_INTERVAL: Duration = Duration::from_millis(100);
 /// Searches overlap, so that one that waits for a black hole does not hide a repaired connection.
 const OVERLAP_AFTER: Duration = Duration::from_secs(1);
-
-/// The replication link from the target, which this node dials just as it dials requests.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Link {
-    Up,
-    Down,
-    /// The topology has no such link, or this node is a follower.
-    Absent,
-}
 
 #[derive(Clone, Default)]
 pub(super) struct RouteState {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use atoll_api::http::{MajorityStatus, StatusWithChores};
 
 use crate::node::LocalRegion;
-use crate::overview::fetch;
+use crate::remote::fetch;
 
 const LEADER_TIMEOUT: Duration = Duration::from_millis(500);
 

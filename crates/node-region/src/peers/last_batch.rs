@@ -12,11 +12,11 @@ const BYTES_MAX: usize = 1 << 20;
 
 /// Its entries, and its frame.
 #[derive(Default)]
-pub(super) struct LastBatch(Mutex<(Bytes, Bytes)>);
+pub(crate) struct LastBatch(Mutex<(Bytes, Bytes)>);
 
 impl LastBatch {
     /// The frame of a message. A batch's frame depends on its entries alone.
-    pub(super) fn encode(&self, encoder: &mut Encoder, message: &Downstream) -> Bytes {
+    pub(crate) fn encode(&self, encoder: &mut Encoder, message: &Downstream) -> Bytes {
         let shared = COMPRESS_FROM_BYTES..=BYTES_MAX;
         let entries = match message {
             Downstream::Batch(batch) if shared.contains(&batch.entries.len()) => &batch.entries,

@@ -10,8 +10,16 @@ use atoll_api::http::{Connectivity, LinkRole, LinkState, LinkStatus, fault};
 use atoll_core::RegionName;
 use atoll_replication::healing::{Pull, Role};
 
-use crate::relay::Link;
 use atoll_node_host::telemetry::OriginLag;
+
+/// The replication link from the target, which this node dials just as it dials requests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Link {
+    Up,
+    Down,
+    /// The topology has no such link, or this node is a follower.
+    Absent,
+}
 
 /// What a link is doing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

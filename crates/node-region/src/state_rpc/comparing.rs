@@ -12,33 +12,33 @@ pub use atoll_node_raft::suspects::Range;
 #[derive(Clone, PartialEq, Message)]
 pub struct Question {
     #[prost(message, required, tag = "1")]
-    pub(super) range: Range,
+    pub(crate) range: Range,
     /// The answer has at least these entries.
     #[prost(message, required, tag = "2")]
-    pub(super) vector: pb::Vector,
+    pub(crate) vector: pb::Vector,
     /// Or else only their digest.
     #[prost(bool, tag = "3")]
-    pub(super) wants_records: bool,
+    pub(crate) wants_records: bool,
     /// There is no answer unless these are the same entries there.
     #[prost(message, repeated, tag = "4")]
-    pub(super) stamps: Vec<Stamp>,
+    pub(crate) stamps: Vec<Stamp>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Answer {
+pub(crate) struct Answer {
     /// They may end before the range does.
     #[prost(message, required, tag = "1")]
-    pub(super) records: Records,
+    pub(crate) records: Records,
     #[prost(bytes = "bytes", tag = "2")]
-    pub(super) digest: Bytes,
+    pub(crate) digest: Bytes,
     /// What the answer has cost.
     #[prost(uint64, tag = "3")]
-    pub(super) work_micros: u64,
+    pub(crate) work_micros: u64,
     /// How many nodes may be asking this one: its followers, and one of another region.
     #[prost(uint32, tag = "4")]
-    pub(super) askers: u32,
+    pub(crate) askers: u32,
     #[prost(string, tag = "5")]
-    pub(super) node: String,
+    pub(crate) node: String,
     #[prost(fixed64, tag = "6")]
-    pub(super) replica: u64,
+    pub(crate) replica: u64,
 }

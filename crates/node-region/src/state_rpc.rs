@@ -1,5 +1,7 @@
 //! `POST /internal/v1/state`: what a region asks another one's leader, and the call.
 
+pub mod comparing;
+
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
@@ -12,7 +14,7 @@ use atoll_core::RegionName;
 use atoll_core::wire::pb;
 use atoll_store::copy::{self, Question};
 
-use crate::comparing::message as comparing;
+use crate::members::visitors::TurnedAway;
 use crate::node::LocalRegion;
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
@@ -24,16 +26,16 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(120);
 #[derive(Clone, PartialEq, Message)]
 pub struct Request {
     #[prost(fixed64, tag = "1")]
-    pub(super) store: u64,
+    pub(crate) store: u64,
     #[prost(string, tag = "2")]
-    pub(super) region: String,
+    pub(crate) region: String,
     #[prost(fixed64, tag = "3")]
-    pub(super) replica: u64,
+    pub(crate) replica: u64,
     #[prost(oneof = "Wants", tags = "4, 5, 6, 7, 8, 9")]
-    pub(super) wants: Option<Wants>,
+    pub(crate) wants: Option<Wants>,
     /// As in [`crate::members::visitors::Visitor`].
     #[prost(bool, tag = "15")]
-    pub(super) is_paused: bool,
+    pub(crate) is_paused: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -52,20 +54,37 @@ pub(crate) enum Wants {
     /// The leader is to judge these slots.
     #[prost(message, tag = "8")]
     Look(comparing::Range),
-    /// A [`SidePb`](crate::members::two_stores::SidePb).
+    /// A [`SidePb`](crate::two_stores::SidePb).
     #[prost(message, tag = "9")]
     Side(()),
 }
 
 /// As [`atoll_replication::recovery::Report`].
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct ReportPb {
+pub(crate) struct ReportPb {
     #[prost(bool, tag = "1")]
-    pub(super) is_removed: bool,
+    pub(crate) is_removed: bool,
     #[prost(message, required, tag = "2")]
-    pub(super) applied: pb::Vector,
+    pub(crate) applied: pb::Vector,
     #[prost(message, required, tag = "3")]
-    pub(super) gone: pb::Vector,
+    pub(crate) gone: pb::Vector,
+}
+
+/// Why a request is not answered.
+#[derive(Debug, thiserror::Error)]
+pub enum NotGiven {
+    #[error("the request cannot be read")]
+    Unreadable,
+    #[error("the request is from another store, or its region does not match its certificate")]
+    Foreign,
+    #[error(transparent)]
+    TurnedAway(#[from] TurnedAway),
+    #[error("this node is not the region's leader")]
+    NotLeading,
+    #[error("{0}")]
+    NotNow(&'static str),
+    #[error("the state could not be read: {0}")]
+    Storage(String),
 }
 
 /// Another region. The node that answered last is asked first.
@@ -105,7 +124,7 @@ impl Peer {
         .await
     }
 
-    pub(super) async fn send<M: Message + Default>(
+    pub(crate) async fn send<M: Message + Default>(
         &mut self,
         request: &Request,
     ) -> Result<M, String> {

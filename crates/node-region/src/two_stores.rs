@@ -16,8 +16,7 @@ use atoll_replication::sides::{Side, Weight};
 use atoll_store::{Catalog, query};
 
 use crate::node::LocalRegion;
-use crate::recovery::give::NotGiven;
-use crate::recovery::message::{Peer, Wants};
+use crate::state_rpc::{NotGiven, Peer, Wants};
 use atoll_node_host::chores;
 
 const ASKED_EVERY: Duration = Duration::from_secs(1);
