@@ -100,12 +100,12 @@ pub enum Precondition {
 }
 
 impl Intent {
-    /// An intent on the key of this slot, without a precondition, context or expiry.
+    /// An intent without a precondition, context or expiry.
     #[must_use]
-    pub fn for_key(root: &SlotName, action: Action) -> Intent {
+    pub fn new(collection: CollectionName, key: Key, action: Action) -> Intent {
         Intent {
-            collection: root.collection.clone(),
-            key: root.key.clone(),
+            collection,
+            key,
             action,
             precondition: None,
             context: None,
@@ -114,18 +114,16 @@ impl Intent {
         }
     }
 
+    /// An intent on the key of this slot.
+    #[must_use]
+    pub fn for_key(root: &SlotName, action: Action) -> Intent {
+        Intent::new(root.collection.clone(), root.key.clone(), action)
+    }
+
     /// An intent that concerns a collection, and none of its keys in particular.
     #[must_use]
     pub fn for_collection(collection: CollectionName, action: Action) -> Intent {
-        Intent {
-            collection,
-            key: "any".parse().expect("it is a key"),
-            action,
-            precondition: None,
-            context: None,
-            expiry: None,
-            parsed: Parsed::default(),
-        }
+        Intent::new(collection, "any".parse().expect("it is a key"), action)
     }
 
     /// About how many bytes it takes in the log.

@@ -372,17 +372,7 @@ impl World {
             let key = key.unwrap_or_else(|| self.any_key());
             intents.push(self.any_intent(client, key));
         }
-        let mut request = Request {
-            intents,
-            trace: None,
-            idempotency: None,
-            generates_key: false,
-            is_away: false,
-            keeps_stock: false,
-            deletes_expired: false,
-            derived: None,
-            merged: Vec::new(),
-        };
+        let mut request = Request::new(intents);
         self.name_sometimes(client, &mut request);
         request
     }

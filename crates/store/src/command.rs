@@ -110,7 +110,7 @@ pub enum Command {
 }
 
 /// One atomic write of a client.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Request {
     /// What it changes: all or nothing.
     pub intents: Vec<Intent>,
@@ -133,6 +133,15 @@ pub struct Request {
 }
 
 impl Request {
+    /// A request with no trace, idempotency key or other option.
+    #[must_use]
+    pub fn new(intents: Vec<Intent>) -> Request {
+        Request {
+            intents,
+            ..Request::default()
+        }
+    }
+
     /// Whether it only asks a region to transfer escrow shares, or to distribute the pool.
     #[must_use]
     pub fn is_share(&self) -> bool {

@@ -70,6 +70,8 @@ pub struct Region {
 
 /// A group being applied.
 struct Work<'a> {
+    /// The region before the group.
+    region: &'a Region,
     tx: Transaction<'a>,
     /// The state before the group, for commands that stand alone.
     read: &'a dyn Read,
@@ -269,25 +271,7 @@ impl Region {
             .iter()
             .any(|command| command.borrow().stands_alone());
         let read: &dyn Read = if is_upkeep { read } else { &hot };
-        let mut work = Work {
-            tx: Transaction::new(read, 0),
-            read,
-            direct: Batch::new(),
-            retained: Arc::clone(&self.retained),
-            recovery: Arc::clone(&self.recovery),
-            next: self.applied.clone(),
-            catalog: Arc::clone(&self.catalog),
-            identity: &self.identity,
-            group: Group::default(),
-            drafts_as: None,
-            sweeps: tentative::Sweeps::Final,
-        };
-        work.tx.drops = Arc::clone(&self.catalog.dropped.drops);
-        work.tx.decoded_max = self.decoded_max;
-        work.tx.damage().is_tolerated = self.is_alone;
-        if work.catalog.level >= Level::SEVENTH {
-            work.tx.add_checksums();
-        }
+        let mut work = Work::new(self, read);
         work.group
             .arrivals
             .reserve(commands.iter().map(|c| c.borrow().entries()).sum());
@@ -361,26 +345,36 @@ impl Region {
 }
 
 impl<'a> Work<'a> {
-    /// The work of a command that stands alone, to be thrown away.
-    fn scratch(&mut self, origin: ReplicaId) -> Work<'a> {
-        let mut tx = Transaction::new(self.read, 0);
-        tx.drops = Arc::clone(&self.tx.drops);
-        tx.decoded_max = self.tx.decoded_max;
-        tx.damage().is_tolerated = self.tx.damage().is_tolerated;
-        tx.add_checksums();
-        Work {
-            tx,
-            read: self.read,
+    fn new(region: &'a Region, read: &'a dyn Read) -> Work<'a> {
+        let mut work = Work {
+            region,
+            tx: Transaction::new(read, 0),
+            read,
             direct: Batch::new(),
-            next: self.next.clone(),
-            catalog: Arc::clone(&self.catalog),
-            retained: Arc::clone(&self.retained),
-            recovery: Arc::clone(&self.recovery),
-            identity: self.identity,
+            retained: Arc::clone(&region.retained),
+            recovery: Arc::clone(&region.recovery),
+            next: region.applied.clone(),
+            catalog: Arc::clone(&region.catalog),
+            identity: &region.identity,
             group: Group::default(),
-            drafts_as: Some(origin),
+            drafts_as: None,
             sweeps: tentative::Sweeps::Final,
+        };
+        work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
+        work.tx.decoded_max = region.decoded_max;
+        work.tx.damage().is_tolerated = region.is_alone;
+        if work.catalog.level >= Level::SEVENTH {
+            work.tx.add_checksums();
         }
+        work
+    }
+
+    /// A draft that is thrown away. It starts from the state before the group, so the command must stand alone.
+    fn scratch(&self, origin: ReplicaId) -> Work<'a> {
+        let mut work = Work::new(self.region, self.read);
+        work.tx.add_checksums();
+        work.drafts_as = Some(origin);
+        work
     }
 
     fn apply(&mut self, command: &Command) -> Result<Outcome, StoreError> {

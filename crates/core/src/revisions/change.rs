@@ -10,7 +10,7 @@ use super::rev::Rev;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::extent::Extent;
 use crate::ids::{CollectionName, Key};
-use crate::intent::{Action, Intent, Parsed};
+use crate::intent::{Action, Intent};
 use crate::level::Level;
 use crate::path::Path;
 use crate::piece;
@@ -123,15 +123,7 @@ impl Change {
     #[must_use]
     pub fn intent(self, collection: CollectionName, key: Key) -> Intent {
         let action = Action::Ops(ChangePb { change: Some(self) }.encode_to_vec().into());
-        Intent {
-            collection,
-            key,
-            action,
-            precondition: None,
-            expiry: None,
-            context: None,
-            parsed: Parsed::default(),
-        }
+        Intent::new(collection, key, action)
     }
 }
 

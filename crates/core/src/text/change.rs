@@ -7,7 +7,7 @@ use super::fold::Folded;
 use super::{Kind, PartPb, Text, VERSION_KEYS, typed};
 use crate::entry::{Operation, SlotWrite};
 use crate::ids::{CollectionName, Key};
-use crate::intent::{Action, Intent, Parsed, Rejection};
+use crate::intent::{Action, Intent, Rejection};
 use crate::path::Path;
 use crate::piece;
 use crate::state::ReadState;
@@ -56,16 +56,7 @@ impl Change {
     /// As a request carries it.
     #[must_use]
     pub fn intent(self, collection: CollectionName, key: Key) -> Intent {
-        let action = self.action();
-        Intent {
-            collection,
-            key,
-            action,
-            precondition: None,
-            expiry: None,
-            context: None,
-            parsed: Parsed::default(),
-        }
+        Intent::new(collection, key, self.action())
     }
 
     /// As an intent carries it.

@@ -5,7 +5,7 @@
 
 use atoll_core::counter::{Floor, Position};
 use atoll_core::idempotency::Idempotency;
-use atoll_core::intent::{Action, Intent, Parsed, Precondition};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::provenance::{Births, Keeps};
 use atoll_core::topology::{LinkedRegion, Role, Topology};
 use atoll_core::wire::{
@@ -244,13 +244,9 @@ fn any_intent() -> impl Strategy<Value = Intent> {
         prop::option::of(any_vector()),
     )
         .prop_map(|(key, action, precondition, context)| Intent {
-            collection: "pages".parse().unwrap(),
-            key,
-            action,
             precondition,
             context,
-            parsed: Parsed::default(),
-            expiry: None,
+            ..Intent::new("pages".parse().unwrap(), key, action)
         })
 }
 
@@ -792,13 +788,9 @@ fn golden_membership() -> [Entry; 4] {
 /// One intent for every action and precondition.
 fn golden_intents() -> [Intent; 4] {
     let intent = |action, precondition, context| Intent {
-        collection: "pages".parse().unwrap(),
-        key: "home".parse().unwrap(),
-        action,
         precondition,
         context,
-        parsed: Parsed::default(),
-        expiry: None,
+        ..Intent::new("pages".parse().unwrap(), "home".parse().unwrap(), action)
     };
     [
         intent(

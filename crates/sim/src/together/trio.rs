@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use atoll_core::intent::{Action, Intent, Parsed, Rejection};
+use atoll_core::intent::{Action, Intent, Rejection};
 use atoll_core::state::SlotName;
 use atoll_core::text::Notice;
 use atoll_core::view::Answer;
@@ -167,7 +167,7 @@ impl Trio {
             place,
             Request {
                 merged,
-                ..request(intents)
+                ..Request::new(intents)
             },
         )
     }
@@ -411,36 +411,17 @@ impl Trio {
     }
 }
 
-/// A request that says nothing else.
-pub(super) fn request(intents: Vec<Intent>) -> Request {
-    Request {
-        intents,
-        trace: None,
-        idempotency: None,
-        generates_key: false,
-        is_away: false,
-        keeps_stock: false,
-        deletes_expired: false,
-        derived: None,
-        merged: Vec::new(),
-    }
-}
-
 /// An intent without conditions.
 pub(super) fn intent(
     collection: &CollectionName,
     key: &str,
     action: Action,
 ) -> Result<Intent, Violation> {
-    Ok(Intent {
-        collection: collection.clone(),
-        key: key.parse().map_err(Violation::broken)?,
+    Ok(Intent::new(
+        collection.clone(),
+        key.parse().map_err(Violation::broken)?,
         action,
-        precondition: None,
-        context: None,
-        parsed: Parsed::default(),
-        expiry: None,
-    })
+    ))
 }
 
 pub(super) fn equal<T: PartialEq + std::fmt::Debug>(

@@ -6,7 +6,7 @@ use crate::records::checks::{
     survives_damage, times, values, vectors,
 };
 use atoll_core::collection::Rules;
-use atoll_core::intent::{Parsed, Precondition};
+use atoll_core::intent::Precondition;
 use atoll_core::topology::{LinkedRegion, Role, Topology};
 use atoll_core::{DataType, MemberState, Policy, UpdateDelete, Value, intent::Action};
 use proptest::prelude::*;
@@ -39,27 +39,12 @@ fn vector() -> VersionVector {
 
 fn write(action: Action, precondition: Option<Precondition>) -> Command {
     let intent = Intent {
-        collection: "c".parse().unwrap(),
-        key: "k".parse().unwrap(),
-        action,
         precondition,
-        context: None,
-        parsed: Parsed::default(),
-        expiry: None,
+        ..Intent::new("c".parse().unwrap(), "k".parse().unwrap(), action)
     };
     Command::Write {
         now: now(),
-        requests: vec![Request {
-            intents: vec![intent],
-            trace: None,
-            idempotency: None,
-            generates_key: false,
-            is_away: false,
-            keeps_stock: false,
-            deletes_expired: false,
-            derived: None,
-            merged: Vec::new(),
-        }],
+        requests: vec![Request::new(vec![intent])],
     }
 }
 
@@ -319,13 +304,9 @@ fn intents() -> impl Strategy<Value = Intent> {
         prop::option::of(vectors()),
     )
         .prop_map(|(collection, key, action, precondition, context)| Intent {
-            collection,
-            key,
-            action,
             precondition,
             context,
-            parsed: Parsed::default(),
-            expiry: None,
+            ..Intent::new(collection, key, action)
         })
 }
 
@@ -337,15 +318,9 @@ fn commands() -> impl Strategy<Value = Command> {
         prop::option::of(key),
     )
         .prop_map(|(intents, (trace, span), idempotency)| Request {
-            intents,
             trace: TraceContext::new(trace, span),
             idempotency,
-            generates_key: false,
-            is_away: false,
-            keeps_stock: false,
-            deletes_expired: false,
-            derived: None,
-            merged: Vec::new(),
+            ..Request::new(intents)
         });
     let requests = prop::collection::vec(request, 0..3);
     let frames = prop::collection::vec(bytes().prop_map_into::<EntryFrame>(), 0..3);

@@ -1,6 +1,6 @@
 //! Preconditions and refusals: a write that is refused changes nothing.
 
-use atoll_core::intent::{Action, Intent, Parsed, Precondition, Rejection};
+use atoll_core::intent::{Action, Intent, Precondition, Rejection};
 use atoll_core::view::fingerprint;
 use atoll_core::{DataType, Level, Policy, Timestamp, UpdateDelete, Value};
 
@@ -8,13 +8,8 @@ use crate::support::history::{World, key, spec};
 
 fn intent(action: Action, precondition: Option<Precondition>) -> Intent {
     Intent {
-        collection: "c".parse().unwrap(),
-        key: key("k"),
-        action,
         precondition,
-        context: None,
-        parsed: Parsed::default(),
-        expiry: None,
+        ..Intent::new("c".parse().unwrap(), key("k"), action)
     }
 }
 

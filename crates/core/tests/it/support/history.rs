@@ -6,7 +6,7 @@
 use std::rc::Rc;
 
 use atoll_core::collection::{Regions, Rules};
-use atoll_core::intent::{Action, Intent, Parsed, Precondition, Rejection};
+use atoll_core::intent::{Action, Intent, Precondition, Rejection};
 use atoll_core::view::Lens;
 use atoll_core::{
     CollectionSpec, DataType, Entry, Key, Level, Policy, Timestamp, UpdateDelete, Value,
@@ -469,13 +469,8 @@ impl World {
             level: self.replicas[by].level,
         };
         let intent = |(key, action): &(Key, Action)| Intent {
-            collection: self.spec.name.clone(),
-            key: key.clone(),
-            action: action.clone(),
-            precondition: None,
             context: context.clone(),
-            parsed: Parsed::default(),
-            expiry: None,
+            ..Intent::new(self.spec.name.clone(), key.clone(), action.clone())
         };
         let mut intents: Vec<Intent> = changes.iter().map(intent).collect();
         if let Some(last) = intents.last_mut() {

@@ -17,7 +17,7 @@ use atoll_store::engine::Family;
 use atoll_store::query;
 use atoll_store::region::Outcome;
 
-use super::super::trio::{REGIONS, Trio, equal, intent, request};
+use super::super::trio::{REGIONS, Trio, equal, intent};
 use super::{Workload, plain};
 use crate::Violation;
 use crate::intents;
@@ -74,7 +74,7 @@ impl Drafts {
         let action = Action::Drop {
             stays_declared: false,
         };
-        let mut request = request(vec![intent(&self.specs[0].name, KEY, action)?]);
+        let mut request = Request::new(vec![intent(&self.specs[0].name, KEY, action)?]);
         request.idempotency = key.parse().ok();
         let written = store.send(place, request)?.ok().filter(|one| !one.repeats);
         if let Some((dot, _)) = written.and_then(|one| one.entry) {

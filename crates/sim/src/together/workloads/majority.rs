@@ -9,7 +9,7 @@ use atoll_dice::Dice;
 use atoll_store::region::{Fate, Proposed};
 use atoll_store::{Request, query};
 
-use super::super::trio::{REGIONS, Trio, equal, intent, request};
+use super::super::trio::{REGIONS, Trio, equal, intent};
 use super::agreeing::{agree, agree_on_all, leader, propose, stand};
 use super::{Workload, plain};
 use crate::Violation;
@@ -93,7 +93,7 @@ impl Bank {
             });
         }
         self.told.push(None);
-        Ok(request(intents))
+        Ok(Request::new(intents))
     }
 
     fn send_transfers(&mut self, store: &mut Trio, from: usize) -> Result<(), Violation> {
@@ -123,7 +123,7 @@ impl Bank {
         }];
         if store.write(place, intents.clone())?.is_err() {
             let place = leader(store, place).unwrap_or(place);
-            propose(store, place, vec![request(intents)])?;
+            propose(store, place, vec![Request::new(intents)])?;
         }
         Ok(())
     }

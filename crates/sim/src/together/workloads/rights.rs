@@ -8,7 +8,7 @@ use atoll_core::{DataType, Level};
 use atoll_dice::Dice;
 use atoll_store::{Request, query};
 
-use super::super::trio::{Away, REGIONS, Trio, equal, intent, request};
+use super::super::trio::{Away, REGIONS, Trio, equal, intent};
 use super::agreeing::{agree, agree_on_all, leader, propose};
 use super::{Workload, plain};
 use crate::Violation;
@@ -43,7 +43,7 @@ impl Tickets {
 
     fn ops(&self, text: String) -> Result<Request, Violation> {
         let action = Action::Ops(text.into());
-        Ok(request(vec![intent(&self.spec.name, KEY, action)?]))
+        Ok(Request::new(vec![intent(&self.spec.name, KEY, action)?]))
     }
 
     /// Here, or by the leader of the majority.

@@ -1,7 +1,7 @@
 //! Commands in few words.
 
 use atoll_core::collection::Rules;
-use atoll_core::intent::{Action, Intent, Parsed, Precondition};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::{
     CollectionName, CollectionSpec, DataType, Key, Policy, Timestamp, UpdateDelete, Value,
     VersionVector,
@@ -37,15 +37,7 @@ pub(crate) fn ops(text: &str) -> Action {
 }
 
 pub(crate) fn intent(collection: &str, at: &str, action: Action) -> Intent {
-    Intent {
-        collection: name(collection),
-        key: key(at),
-        action,
-        precondition: None,
-        context: None,
-        parsed: Parsed::default(),
-        expiry: None,
-    }
+    Intent::new(name(collection), key(at), action)
 }
 
 pub(crate) fn provided(precondition: Precondition, intent: Intent) -> Intent {
@@ -63,17 +55,7 @@ pub(crate) fn having_seen(context: VersionVector, intent: Intent) -> Intent {
 }
 
 pub(crate) fn request(intents: &[Intent]) -> Request {
-    Request {
-        intents: intents.to_vec(),
-        trace: None,
-        idempotency: None,
-        generates_key: false,
-        is_away: false,
-        keeps_stock: false,
-        deletes_expired: false,
-        derived: None,
-        merged: Vec::new(),
-    }
+    Request::new(intents.to_vec())
 }
 
 pub(crate) fn spec(

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use atoll_core::intent::{Action, Intent, Parsed, Precondition};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::{Value, VersionVector};
 
 use super::{ACCOUNTS, PAGES, PEOPLE};
@@ -16,18 +16,17 @@ pub(super) fn draw(dice: &mut Dice, context: &VersionVector) -> Result<Vec<Inten
     let context = dice.one_in(8).then(|| context.clone());
     let mut intents = Vec::new();
     for _ in 0..*dice.pick(&[1, 1, 1, 2, 3]) {
+        let name = collection.parse().map_err(Violation::broken)?;
+        let key = dice.pick(&KEYS).parse().map_err(Violation::broken)?;
+        let action = if collection == PAGES {
+            Action::Put(Value::json(dice.draw().to_string()))
+        } else {
+            action(dice)
+        };
         intents.push(Intent {
-            collection: collection.parse().map_err(Violation::broken)?,
-            key: dice.pick(&KEYS).parse().map_err(Violation::broken)?,
-            action: if collection == PAGES {
-                Action::Put(Value::json(dice.draw().to_string()))
-            } else {
-                action(dice)
-            },
             precondition: dice.one_in(10).then_some(Precondition::Absent),
             context: context.clone(),
-            parsed: Parsed::default(),
-            expiry: None,
+            ..Intent::new(name, key, action)
         });
     }
     Ok(intents)
