@@ -14,8 +14,8 @@ use atoll_core::{DataType, Dot, Level, Path, Value, VersionVector};
 use atoll_dice::Dice;
 use atoll_store::command::{Command, Upkeep};
 use atoll_store::engine::Family;
-use atoll_store::query;
 use atoll_store::region::Outcome;
+use atoll_store::{Request, query};
 
 use super::super::trio::{REGIONS, Trio, equal, intent};
 use super::{Workload, plain};
