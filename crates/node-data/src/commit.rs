@@ -161,7 +161,7 @@ impl Data {
                 ..Written::default()
             }
         } else if catalog.is_held(&request) {
-            Box::pin(self.node().write_by_majority(request, within)).await?
+            Box::pin(self.node().consensus().write_by_majority(request, within)).await?
         } else if request.is_drop() {
             Box::pin(self.node().drop_collection(request)).await?
         } else if catalog.has_minimum_for(&request) {
@@ -181,7 +181,7 @@ impl Data {
         if concern == WriteConcern::Region {
             return Ok(());
         }
-        let regions = self.node().counted().regions();
+        let regions = self.node().members().counted().regions();
         if concern.regions_needed(regions) > regions {
             return Err(DataError::ImpossibleConcern { concern, regions });
         }

@@ -5,7 +5,7 @@
 use atoll_api::http::Reason;
 use atoll_core::CollectionName;
 use atoll_node_access::Proof;
-use atoll_node_region::{overview, status};
+use atoll_node_region::overview;
 
 use super::leader::LEADER_WITHIN;
 use super::{Data, DataError};
@@ -13,7 +13,7 @@ use super::{Data, DataError};
 impl Data {
     /// Whether the region is joining, rejoining or waiting for a restore.
     pub fn region_lacks_data(&self) -> bool {
-        self.node().published.lacks_data() || self.node().awaits_restore()
+        self.node().raft().published.lacks_data() || self.node().raft().awaits_restore()
     }
 
     /// Whether the region may lack a collection or key only because of a join or restore.
@@ -23,13 +23,13 @@ impl Data {
 
     /// Whether this node has yet to apply what its Raft log, or its region, had at startup.
     pub fn is_replaying(&self) -> bool {
-        !self.node().group.is_whole()
+        !self.node().raft().group.is_whole()
     }
 
     /// Returns a retryable error unless this node can tell that something does not exist.
     pub fn check_complete(&self) -> Result<(), DataError> {
         // Read first, because the entry that announces the region can also start its join.
-        let has_state = status::has_its_state(self.node());
+        let has_state = self.node().raft().has_its_state();
         self.check_whole()?;
         has_state.then_some(()).ok_or(DataError::Lagging)
     }
@@ -47,13 +47,13 @@ impl Data {
 
     /// Returns a retryable error while this node could admit a caller that it rejected before it restarted.
     pub fn check_access_replayed(&self) -> Result<(), DataError> {
-        let is_replayed = self.node().group.has_replayed_access();
+        let is_replayed = self.node().raft().group.has_replayed_access();
         is_replayed.then_some(()).ok_or(DataError::Lagging)
     }
 
     /// The same, but first gives a node that has just started the time to find a leader.
     pub async fn wait_for_access_replay(&self) -> Result<(), DataError> {
-        let group = &self.node().group;
+        let group = &self.node().raft().group;
         group
             .wait_for_access_replay(group.began() + LEADER_WITHIN)
             .await;
@@ -62,7 +62,7 @@ impl Data {
 
     /// Whether this node may ignore credentials only because it has yet to replay or receive the entry that requires them.
     pub fn may_ignore_credentials(&self) -> bool {
-        (!status::has_its_state(self.node()) || self.region_lacks_data())
+        (!self.node().raft().has_its_state() || self.region_lacks_data())
             && !self.access().is_closed()
     }
 

@@ -82,7 +82,7 @@ impl Data {
             keys: asked.iter().map(root).collect(),
         };
         noted.creating.keys().extend_from_slice(&noted.keys);
-        others.remove(&self.node().identity.region);
+        others.remove(&self.node().identity().region);
         let mut question = Write {
             within: write.within,
             ..Write::of(asked)

@@ -21,7 +21,7 @@ const APPLIED_WITHIN: Duration = Duration::from_millis(500);
 impl Data {
     /// Waits until this node has every write that the region acknowledged before the call.
     pub async fn catch_up(&self) -> Result<(), DataError> {
-        let group = &self.node().group;
+        let group = &self.node().raft().group;
         let until = Instant::now() + LEADER_WITHIN;
         loop {
             let Some(leader) = self.other_leader(until).await? else {
@@ -49,7 +49,7 @@ impl Data {
 
     /// The leader's answer to a follower that asks for the read index.
     pub async fn serve_read_index(&self) -> Result<Bytes, DataError> {
-        let index = self.node().group.read_index().await;
+        let index = self.node().raft().group.read_index().await;
         index
             .map(message::encode_read_index)
             .map_err(|_| DataError::NoLeader)
@@ -60,7 +60,7 @@ impl Data {
         &self,
         known: &Arc<Catalog>,
     ) -> Result<Option<Arc<Catalog>>, DataError> {
-        if !self.node().group.has_taken_over() {
+        if !self.node().raft().group.has_taken_over() {
             Box::pin(self.catch_up()).await?;
         }
         let current = self.node().catalog();

@@ -76,8 +76,8 @@ impl Data {
             });
         let now_ms = self.bulk_delete_time_ms();
         // A single region also lists keys that it considers expired. They do not count as deleted.
-        let trusted_ms = self.node().clock.estimate().discardable_ms();
-        let counted_ms = trusted_ms.min(self.node().expiry_time());
+        let trusted_ms = self.node().host().clock.estimate().discardable_ms();
+        let counted_ms = trusted_ms.min(self.node().time().expiry_time());
         let listed = self.list_as_of(
             now_ms,
             collection.clone(),

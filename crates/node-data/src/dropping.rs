@@ -55,7 +55,7 @@ impl Data {
             self.catch_up_with_consensus(collection, Some(write.within))
                 .await?;
         } else if self.node().catalog().is_meant_for_majority(collection) {
-            self.node().check_has_majority()?;
+            self.node().consensus().check_has_majority()?;
         }
         let written = self.node().drop_collection(write.request).await?;
         if has_rounds && stays_declared {

@@ -175,7 +175,7 @@ impl Feed {
         node: &LocalRegion,
         write: fn(&Change<'_>, &mut Vec<u8>),
     ) -> Option<Result<(Feed, Chunk), StoreError>> {
-        let arrivals = node.published.tail(self.next?, RECENT_BYTES)?;
+        let arrivals = node.raft().published.tail(self.next?, RECENT_BYTES)?;
         if arrivals
             .iter()
             .map(|arrival| arrival.frame.len())
@@ -186,7 +186,7 @@ impl Feed {
         }
         Budgeted::attempt(
             &**node.engine(),
-            node.surroundings.work.deadline(),
+            node.host().surroundings.work.deadline(),
             |state| {
                 let mut feed = self.clone();
                 let changes = feed.take(node, state, arrivals, write)?;

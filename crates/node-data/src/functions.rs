@@ -102,13 +102,8 @@ pub fn check(setting: Setting, specs: &[CollectionSpec]) -> Result<(), String> {
 impl Data {
     /// The same, away from the threads that serve requests.
     pub async fn check_functions(&self, specs: Vec<CollectionSpec>) -> Result<(), Rejection> {
-        let setting = self.node().config.functions;
-        let checked = self
-            .node()
-            .surroundings
-            .work
-            .run(move || check(setting, &specs))
-            .await;
+        let setting = self.node().config().functions;
+        let checked = self.work().run(move || check(setting, &specs)).await;
         checked
             .unwrap_or_else(|error| Err(error.to_string()))
             .map_err(Rejection::InvalidValue)
@@ -125,7 +120,7 @@ impl Data {
             return Ok(Ok(None));
         };
         let arguments = plan.map(|plan| plan.arguments(lens, &at.key, &at.path));
-        let merged = match (&arguments, self.node().config.functions) {
+        let merged = match (&arguments, self.node().config().functions) {
             (_, Setting::Off) => Err("this node's configuration file sets `functions: Off`".into()),
             (None, _) => Err("the common ancestor of the versions is no longer available".into()),
             (Some(None), _) => Err("a version is not JSON".into()),
@@ -147,6 +142,7 @@ impl Data {
         // A preview is no failure of the store.
         let is_declared = || {
             self.node()
+                .raft()
                 .published
                 .catalog()
                 .collections
@@ -154,7 +150,7 @@ impl Data {
                 .is_some_and(|spec| spec.rules.merge.as_ref() == Some(source))
         };
         if merged.is_err() && is_declared() {
-            self.node().metrics.merge_failed(collection.as_str());
+            self.node().metrics().merge_failed(collection.as_str());
         }
         Ok(merged)
     }
@@ -164,7 +160,7 @@ impl Data {
         &self,
         run: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, DataError> {
-        if self.node().config.functions == Setting::Off {
+        if self.node().config().functions == Setting::Off {
             return Err(Rejection::InvalidValue("cannot run the design document's function: this node's configuration file sets `functions: Off`".into()).into());
         }
         let run = async {
@@ -172,15 +168,7 @@ impl Data {
                 .acquire_owned()
                 .await
                 .ok()?;
-            Some(
-                self.node()
-                    .surroundings
-                    .work
-                    .run(move || (run(), engine))
-                    .await
-                    .ok()?
-                    .0,
-            )
+            Some(self.work().run(move || (run(), engine)).await.ok()?.0)
         };
         tokio::time::timeout(RESULT_WITHIN, run)
             .await
@@ -204,7 +192,7 @@ impl Data {
         }
         // The engine stays taken if the reader goes away.
         let run = move || (atoll_functions::merge(&source, &arguments), engine);
-        let (result, _engine) = self.node().surroundings.work.run(run).await.ok()?;
+        let (result, _engine) = self.work().run(run).await.ok()?;
         let is_final = result != Err(Failure::Time);
         let merged = result
             .map(|json| json.map(Value::json))

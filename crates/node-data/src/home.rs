@@ -20,7 +20,6 @@ use super::commit::{Receipt, Write};
 use super::leader::{CallError, pause_before_retry};
 use super::{Data, DataError, lens};
 use atoll_node_raft::write_error::WriteError;
-use atoll_node_region::relay::Relay;
 
 /// How often a write that waits for a route checks whether another region leads consensus, or its home is away.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -95,11 +94,15 @@ impl Data {
                 });
             }
             // Where most regions are, another one takes a silent leader's place.
-            let (error, may_end) = match by_majority.then(|| self.node().check_has_majority()) {
-                Some(Err(minority)) => (minority.into(), false),
-                Some(Ok(())) => (error, true),
-                None => (error, !other.is_some_and(|home| self.node().is_away(&home))),
-            };
+            let (error, may_end) =
+                match by_majority.then(|| self.node().consensus().check_has_majority()) {
+                    Some(Err(minority)) => (minority.into(), false),
+                    Some(Ok(())) => (error, true),
+                    None => (
+                        error,
+                        !other.is_some_and(|home| self.node().members().is_away(&home)),
+                    ),
+                };
             if may_end && pause_before_retry(until).await {
                 continue;
             }
@@ -116,14 +119,14 @@ impl Data {
 
     /// Precedes sending, because a write that times out without a route has certainly had no effect.
     async fn await_route(&self, leader: &RegionName, until: Instant) -> Result<(), DataError> {
-        if self.node().is_away(leader) {
+        if self.node().members().is_away(leader) {
             return Ok(());
         }
         let next_check = until.min(Instant::now() + LEADER_CHECK_INTERVAL);
-        match tokio::time::timeout_at(next_check, Relay(self.node()).has_route(leader)).await {
+        match tokio::time::timeout_at(next_check, self.node().relay().has_route(leader)).await {
             Ok(true) => return Ok(()),
             Err(_) if next_check + LEADER_CHECK_INTERVAL < until => {}
-            Ok(false) | Err(_) => self.node().metrics.write_sent(leader.as_str(), "away"),
+            Ok(false) | Err(_) => self.node().metrics().write_sent(leader.as_str(), "away"),
         }
         Err(away(leader))
     }
@@ -136,23 +139,23 @@ impl Data {
         until: Instant,
     ) -> Result<(), DataError> {
         if !request.only_checks() {
-            self.node().may_write(request)?;
+            self.node().admission().may_write(request)?;
         }
         let is_away = async {
-            while !self.node().is_away(home) {
+            while !self.node().members().is_away(home) {
                 tokio::time::sleep(LEADER_CHECK_INTERVAL).await;
             }
         };
         let has_route = tokio::select! {
             biased;
             () = is_away => false,
-            found = Relay(self.node()).has_route(home) => found,
+            found = self.node().relay().has_route(home) => found,
             () = tokio::time::sleep_until(until) => false,
         };
         if has_route {
             return Ok(());
         }
-        self.node().metrics.write_sent(home.as_str(), "away");
+        self.node().metrics().write_sent(home.as_str(), "away");
         Err(away(home))
     }
 
@@ -174,14 +177,14 @@ impl Data {
         };
         for (collection, key) in keys {
             homes.extend(placement.deciders(
-                &*node.engine,
+                &*node.raft().engine,
                 &lens(&catalog, collection)?,
                 key.as_ref(),
             )?);
         }
-        homes.remove(&node.identity.region);
+        homes.remove(&node.identity().region);
         let reached = homes.into_iter().map(|home| async move {
-            if node.is_away(&home) {
+            if node.members().is_away(&home) {
                 return Err(away(&home));
             }
             let vector = self
@@ -203,17 +206,18 @@ impl Data {
         let stable = if is_first {
             self.node().vector()
         } else {
-            query::applied(&*node.engine)?.stable.into()
+            query::applied(&*node.raft().engine)?.stable.into()
         };
         let placement = Placement {
             catalog: &self.node().catalog(),
             me: node.replica(),
             stable: &stable,
         };
-        match placement.of(&*node.engine, request)? {
+        match placement.of(&*node.raft().engine, request)? {
             Ok(home) => Ok(home),
             // A region that joins or leaves says that instead.
             Err(rejection) => Err(node
+                .admission()
                 .may_originate()
                 .err()
                 .unwrap_or(rejection.into())
@@ -227,10 +231,10 @@ impl Data {
         write: &Write,
     ) -> Result<Receipt, DataError> {
         if !write.request.only_checks() {
-            self.node().may_write(&write.request)?;
+            self.node().admission().may_write(&write.request)?;
         }
         let Sent { outcome, result } = self.send_there(home, write).await;
-        self.node().metrics.write_sent(home.as_str(), outcome);
+        self.node().metrics().write_sent(home.as_str(), outcome);
         result
     }
 
@@ -246,7 +250,7 @@ impl Data {
                 .into_iter()
                 .collect(),
         );
-        let answer = if node.is_away(home) {
+        let answer = if node.members().is_away(home) {
             Err(CallError::NotTaken)
         } else {
             self.write_at(home, &sent).await

@@ -1,4 +1,4 @@
-//! Both ends of a request to a home region. [`Relay`] carries the request.
+//! Both ends of a request to a home region. The node's `Relay` carries the request.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use atoll_core::wire::pb;
 use atoll_core::{RegionName, VersionVector};
 use atoll_node_region::overview;
 pub use atoll_node_region::relay::PATH;
-use atoll_node_region::relay::{CallPb, Failure, Payload, Relay};
+use atoll_node_region::relay::{CallPb, Failure, Payload};
 
 use super::commit::{Receipt, Write};
 use super::leader::{ANSWER_WITHIN, CallError, WAITS};
@@ -25,7 +25,10 @@ impl Data {
         write: &Write,
     ) -> Result<Result<Receipt, DataError>, CallError> {
         let (encoded, within) = (message::encode_write(write), response_timeout(write.within));
-        let sent = Relay(self.node()).write(home, encoded, write.within, within);
+        let sent = self
+            .node()
+            .relay()
+            .write(home, encoded, write.within, within);
         let answer = sent.await.map_err(|failure| match failure {
             Failure::NotDelivered => CallError::NotTaken,
             Failure::OutcomeUnknown => CallError::Unanswered,
@@ -41,7 +44,7 @@ impl Data {
         home: &RegionName,
         within: Duration,
     ) -> Option<VersionVector> {
-        pb::Vector::decode(Relay(self.node()).vector(home, within).await?)
+        pb::Vector::decode(self.node().relay().vector(home, within).await?)
             .ok()?
             .try_into()
             .ok()
@@ -79,7 +82,7 @@ impl Data {
 
     async fn forward(&self, call: CallPb) -> Result<Bytes, DataError> {
         let within_max = response_timeout(RequestTimeout::MAX.as_duration());
-        let forwarded = Relay(self.node()).forward(call, within_max).await;
+        let forwarded = self.node().relay().forward(call, within_max).await;
         forwarded.map_err(|failure| match failure {
             Failure::NotDelivered => {
                 let detail = "the relay region cannot deliver the request";

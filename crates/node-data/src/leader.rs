@@ -66,7 +66,7 @@ pub async fn pause_before_retry(until: Instant) -> bool {
 impl Data {
     /// Waits for a leader. `None`: this node leads, and has applied all that earlier leaders acknowledged.
     pub(super) async fn other_leader(&self, until: Instant) -> Result<Option<Leader>, DataError> {
-        let group = &self.node().group;
+        let group = &self.node().raft().group;
         let mut changes = group.changes();
         loop {
             if group.has_taken_over() {
@@ -97,9 +97,10 @@ impl Data {
         let node = self.node();
         let (address, envelope) = (
             &leader.node.address,
-            network::envelope(&node.identity, leader.id),
+            network::envelope(&node.raft().identity, leader.id),
         );
         let answer = node
+            .raft()
             .region_nodes
             .call(address, path, envelope, body, within);
         answer.await.map_err(|error| {

@@ -129,7 +129,10 @@ impl Data {
     pub fn new(node: Arc<LocalRegion>) -> Data {
         let shared = Shared {
             users: access::Users::new(&node),
-            write_streams: WriteStreams::new(node.region_nodes.clone(), node.identity.clone()),
+            write_streams: WriteStreams::new(
+                node.raft().region_nodes.clone(),
+                node.raft().identity.clone(),
+            ),
             node,
             reads: Semaphore::new(READS_MAX),
             followers: Arc::new(Semaphore::new(FOLLOWERS_MAX)),
@@ -169,8 +172,9 @@ impl Data {
     ) -> Result<(T, Arc<VersionVector>), DataError> {
         let node = self.node();
         match node
+            .raft()
             .published
-            .if_unchanged(|| self.check_whole().map(|()| read(&*node.engine)))
+            .if_unchanged(|| self.check_whole().map(|()| read(&*node.raft().engine)))
         {
             Some((answer, vector)) => Ok((answer??, vector)),
             None => self
@@ -187,7 +191,7 @@ impl Data {
         read: impl Fn(&dyn Read) -> Result<R, StoreError> + Send + 'static,
         show: impl FnOnce(R) -> Result<T, DataError> + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
-        let deadline = self.node().surroundings.work.deadline();
+        let deadline = self.work().deadline();
         if items <= FEW_ITEMS
             && let (Some(found), vector) =
                 self.snapshot(|all| Budgeted::attempt(all, deadline, &read).transpose())?
@@ -204,10 +208,10 @@ impl Data {
     /// Refuses while this node's state is being replaced by the leader's, and while its region joins: keys would seem absent.
     /// Also rejects reads that would pile up behind a blocked disk.
     fn check_whole(&self) -> Result<(), DataError> {
-        if self.node().group.disk().is_saturated() {
+        if self.node().raft().group.disk().is_saturated() {
             return Err(atoll_node_raft::write_error::WriteError::DiskStalled.into());
         }
-        if self.node().published.is_replacing() {
+        if self.node().raft().published.is_replacing() {
             return Err(DataError::Lagging);
         }
         if self.region_lacks_data() {
@@ -223,7 +227,7 @@ impl Data {
     ) -> Result<T, DataError> {
         let _turn = self.0.reads.acquire().await;
         let data = self.clone();
-        let run = self.node().surroundings.work.run(move || read(&data));
+        let run = self.work().run(move || read(&data));
         run.await.unwrap_or_else(|error| {
             tracing::error!(%error, "read was interrupted");
             Err(DataError::EndedEarly)

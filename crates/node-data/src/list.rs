@@ -25,7 +25,7 @@ impl Data {
         show: impl FnOnce(&Lens<'_>, Keys, Option<Key>) -> T + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
         self.list_as_of(
-            self.node().expiry_time(),
+            self.node().time().expiry_time(),
             collection,
             bounds,
             with_values,
@@ -36,7 +36,7 @@ impl Data {
 
     /// The time at which a bulk delete lists keys. Keys that only an unconfirmed clock hides would otherwise survive the delete.
     pub fn bulk_delete_time_ms(&self) -> u64 {
-        let now_ms = self.node().expiry_time();
+        let now_ms = self.node().time().expiry_time();
         self.expiry_in_doubt_since_ms()
             .map_or(now_ms, |ms| ms.min(now_ms))
     }
@@ -50,7 +50,7 @@ impl Data {
         {
             return Some(0);
         }
-        let time = self.node().clock.estimate();
+        let time = self.node().host().clock.estimate();
         (!time.is_confirmed).then_some(time.earliest_ms)
     }
 
@@ -119,7 +119,7 @@ impl Data {
             ))
             .into());
         };
-        lookup.now_ms = self.node().expiry_time();
+        lookup.now_ms = self.node().time().expiry_time();
         let (limit, with_values) = (lookup.limit, lookup.bytes_max.is_some());
         let read = move |read: &dyn Read, lens: &Lens<'_>| {
             if !lookup::is_whole(read, &index)? {

@@ -25,7 +25,7 @@ impl Data {
                     .iter()
                     .chain(contexts)
                     .all(|seen| applied.covers_all(seen));
-            (node.majority.monitor.track(), is_conclusive)
+            (node.consensus().monitor.track(), is_conclusive)
         });
         let result = Box::pin(self.commit_at_home(write)).await;
         if let Some((request, is_conclusive)) = tracked {
@@ -53,7 +53,7 @@ impl Data {
                 | DataError::Write(Rejected(Rejection::RolledBack(_)))
         );
         if cannot_commit && self.node().catalog().is_held(&write.request) {
-            self.node().majority.monitor.leader_rejected();
+            self.node().consensus().monitor.leader_rejected();
         }
     }
 

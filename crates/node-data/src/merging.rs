@@ -139,7 +139,7 @@ impl Data {
                 start,
                 limit: PREVIEW_KEYS,
                 bytes_max: PREVIEW_BYTES,
-                now_ms: data.node().expiry_time(),
+                now_ms: data.node().time().expiry_time(),
                 ..PageBounds::default()
             };
             let ((mut keys, next), _) = data.snapshot(|read| query::page(read, &lens, &bounds))?;

@@ -86,7 +86,7 @@ impl Data {
         let run = move |data: &Data, read: &dyn Read, batch: &Batch| {
             Space::stored(read, &catalog).draft(
                 &batch.scope,
-                data.node().expiry_time(),
+                data.node().time().expiry_time(),
                 |mut draft| batch.run(&mut draft),
             )
         };
@@ -152,7 +152,7 @@ impl Data {
         scope: Arc<Scope>,
         work: impl FnOnce(Trial<'_>) -> Outcome<T> + Send + 'static,
     ) -> Result<T, DataError> {
-        self.trial_as_of(|data| data.node().expiry_time(), scope, work)
+        self.trial_as_of(|data| data.node().time().expiry_time(), scope, work)
             .await
     }
 
@@ -185,7 +185,7 @@ impl Data {
 
     /// Changes when a list or sorted set may have got elements.
     pub fn pushes(&self, root: SlotName) -> watch::Receiver<()> {
-        self.node().published.pushes.subscribe(root)
+        self.node().raft().published.pushes.subscribe(root)
     }
 
     /// How many regions have an entry on disk, once there are so many or the time is over.
@@ -211,7 +211,7 @@ impl Data {
 
     /// How many regions count for a write concern.
     pub fn regions(&self) -> usize {
-        self.node().counted().regions()
+        self.node().members().counted().regions()
     }
 
     fn check_batch(&self, batch: &Batch) -> Result<(), DataError> {

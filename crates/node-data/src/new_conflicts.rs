@@ -35,7 +35,7 @@ impl Data {
                 ..wanted.clone()
             }),
             wanted,
-            noticed: self.node().published.new_conflicts(),
+            noticed: self.node().raft().published.new_conflicts(),
             waiting: Vec::new(),
             _place: self.follower()?,
         })

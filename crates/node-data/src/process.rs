@@ -30,15 +30,13 @@ impl Data {
         let node = self.node();
         Ok(Health {
             links: node.links(),
-            ledger_rows: atoll_store::query::applied(&*node.engine)?.ledger_rows,
-            open_conflicts: node
-                .open_conflicts
-                .load(std::sync::atomic::Ordering::Relaxed),
+            ledger_rows: atoll_store::query::applied(&*node.raft().engine)?.ledger_rows,
+            open_conflicts: node.open_conflicts(),
         })
     }
 
     pub fn identity(&self) -> &Identity {
-        &self.node().identity
+        &self.node().raft().identity
     }
 
     pub fn catalog(&self) -> Arc<Catalog> {
@@ -46,21 +44,24 @@ impl Data {
     }
 
     pub fn metrics(&self) -> &Metrics {
-        &self.node().metrics
+        &self.node().host().metrics
     }
 
     pub fn work(&self) -> Work {
-        self.node().surroundings.work
+        self.node().host().surroundings.work
     }
 
     /// See [`Engine::scratch`].
     pub fn scratch(&self) -> Result<Arc<dyn Engine>, OpenError> {
-        self.node().engine.scratch()
+        self.node().engine().scratch()
     }
 
     /// Changes when this node's state may have lost entries, or have got some that are older than others.
     pub fn replacements(&self) -> (ReplicaId, u64) {
-        (self.node().replica(), self.node().published.replacements())
+        (
+            self.node().replica(),
+            self.node().raft().published.replacements(),
+        )
     }
 
     /// All that this node has applied.
@@ -69,12 +70,12 @@ impl Data {
     }
 
     pub fn browser_origins(&self) -> Vec<Origin> {
-        self.node().group.levels().browser_origins()
+        self.node().raft().group.levels().browser_origins()
     }
 
     /// Whether this node may be missing its region's writes. An idle feed then ends, so that the client reconnects elsewhere.
     pub fn is_detached(&self) -> bool {
-        self.node().group.is_detached()
+        self.node().raft().group.is_detached()
     }
 
     /// Waits until a periodic check finds this node [detached](Data::is_detached).
@@ -91,31 +92,31 @@ impl Data {
 
     /// Whether this node was told to stop.
     pub fn is_leaving(&self) -> bool {
-        self.node().is_leaving()
+        self.node().host().is_leaving()
     }
 
     /// Whether its region is yet to get the data that it begins with.
     pub fn awaits_restore(&self) -> bool {
-        self.node().awaits_restore()
+        self.node().raft().awaits_restore()
     }
 
     /// Whether it is its region's only node, and so never lags.
     pub fn is_alone(&self) -> bool {
-        self.node().group.leads_alone()
+        self.node().raft().group.leads_alone()
     }
 
     /// The task ends with the node.
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        self.node().tasks.spawn_until_stopped(task);
+        self.node().host().tasks.spawn_until_stopped(task);
     }
 
     /// To messages that are never stored.
     pub fn listen(&self, channel: Bytes) -> Subscription<Bytes, Bytes> {
-        self.node().listen(channel)
+        self.node().ephemeral().listen(channel)
     }
 
     /// One of those, to the listeners of all other nodes.
     pub fn announce(&self, channel: Bytes, payload: Bytes) {
-        self.node().announce(channel, payload);
+        self.node().ephemeral().announce(channel, payload);
     }
 }

@@ -119,13 +119,14 @@ impl Data {
     }
 
     pub(super) fn hide_expired(&self, slots: &mut Slots) {
-        expiry::hide(slots, || self.node().expiry_time());
+        expiry::hide(slots, || self.node().time().expiry_time());
     }
 
     /// Has a key repaired soon that could not be read.
     fn suspect(&self, error: &DataError, collection: &CollectionName, key: &Key) {
         if matches!(error, DataError::Storage(StoreError::Record(_))) {
             self.node()
+                .raft()
                 .published
                 .suspects
                 .add(Range::below(slot_key::key_prefix(collection, key)));

@@ -82,10 +82,14 @@ impl Database {
         let node = self.data.node();
         let at_once = || {
             self.data.check_whole().map(|()| {
-                Budgeted::attempt(&*node.engine, node.surroundings.work.deadline(), &read)
+                Budgeted::attempt(
+                    &*node.raft().engine,
+                    node.host().surroundings.work.deadline(),
+                    &read,
+                )
             })
         };
-        match node.published.if_unchanged(at_once) {
+        match node.raft().published.if_unchanged(at_once) {
             Some((Ok(Some(answer)), _)) => answer?,
             _ => Box::pin(self.data.run(move |data| data.snapshot(read)?.0)).await,
         }
@@ -112,6 +116,7 @@ impl Database {
     pub fn subscribe(&self) -> watch::Receiver<()> {
         self.data
             .node()
+            .raft()
             .published
             .waiters
             .subscribe((self.collection.clone(), self.name.clone()))

@@ -16,7 +16,7 @@ use atoll_core::intent::{Intent, Refusal};
 use atoll_core::rights::{PoolStep, Rights, Share, Supply};
 use atoll_core::state::SlotName;
 use atoll_core::{Level, RegionName, types};
-use atoll_node_region::escrow::{History, holders};
+use atoll_node_region::escrow::holders;
 use atoll_store::{Request, Written, query};
 
 use self::distribution::{Job, Queue};
@@ -90,7 +90,7 @@ impl<'a> Escrow<'a> {
         request.idempotency.is_none()
             && request.intents.iter().any(adds_stock)
             && catalog.level >= Level::ESCROW_QUORUM
-            && members.any(|member| node.is_away(&member.region))
+            && members.any(|member| node.members().is_away(&member.region))
     }
 
     /// Serves another region.
@@ -100,8 +100,10 @@ impl<'a> Escrow<'a> {
             && let Some(share) = Share::of(&intent.action)
         {
             // Competing sales would pass shares back and forth. Waiting in only one direction cannot deadlock.
-            let (root, has_priority) =
-                (root_of(intent), self.0.node().identity.region < share.with);
+            let (root, has_priority) = (
+                root_of(intent),
+                self.0.node().identity().region < share.with,
+            );
             if has_priority {
                 drop(
                     self.state()
@@ -128,8 +130,8 @@ impl<'a> Escrow<'a> {
     /// Commits a transfer. Draws on the pool first if the region's share is too small.
     async fn give(self, root: &SlotName, share: &Share) -> Result<Written, DataError> {
         let node = self.0.node();
-        if self.rights(root)?.spare(&node.identity.region) < share.at_least.into() {
-            let job = match share.with == node.identity.region {
+        if self.rights(root)?.spare(&node.identity().region) < share.at_least.into() {
+            let job = match share.with == node.identity().region {
                 true => Job::Distribute(root.clone()),
                 false => Job::Settle(root.clone()),
             };
@@ -142,7 +144,7 @@ impl<'a> Escrow<'a> {
     }
 
     async fn check_history(self) -> Result<(), DataError> {
-        if History(self.0.node()).verify().await {
+        if self.0.node().escrow().verify().await {
             return Ok(());
         }
         let detail = "this region cannot verify its escrow share, because it has not reached the other regions since it started; try \
@@ -153,7 +155,7 @@ impl<'a> Escrow<'a> {
     /// A read-only region still writes transfers.
     fn can_write(self) -> bool {
         matches!(
-            self.0.node().may_originate(),
+            self.0.node().admission().may_originate(),
             Ok(()) | Err(WriteError::ReadOnly { .. })
         )
     }
@@ -182,12 +184,13 @@ impl<'a> Escrow<'a> {
 
     fn supply(self) -> Result<Supply, DataError> {
         let node = self.0.node();
-        let (catalog, holders) = (node.catalog(), holders(node)?);
+        let (catalog, holders) = (node.catalog(), holders(node.raft())?);
         let is_unreachable = |region: &&RegionName| {
-            node.is_away(region) || catalog.regions.present().all(|one| one.region != **region)
+            node.members().is_away(region)
+                || catalog.regions.present().all(|one| one.region != **region)
         };
         Ok(Supply {
-            me: node.identity.region.clone(),
+            me: node.identity().region.clone(),
             unreachable: holders.iter().filter(is_unreachable).cloned().collect(),
             holders,
             level: catalog.level,
@@ -221,7 +224,7 @@ impl<'a> Escrow<'a> {
         share: &Share,
         within: Duration,
     ) -> Option<Written> {
-        if *region == self.0.node().identity.region {
+        if *region == self.0.node().identity().region {
             return self.give(root, share).await.ok();
         }
         self.send(

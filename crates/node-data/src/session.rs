@@ -14,7 +14,7 @@ impl Data {
         if self.node().vector().covers_all(seen) {
             return Ok(());
         }
-        if self.node().published.is_recovering() {
+        if self.node().raft().published.is_recovering() {
             return Err(DataError::Recovering);
         }
         let (catalog, has) = (self.node().catalog(), self.node().vector());
@@ -27,7 +27,7 @@ impl Data {
         };
         let seen = seen.iter().filter(|(origin, _)| !is_over(*origin));
         let seen = still_counts(&catalog.regions, &seen.collect());
-        let Err(missing) = Box::pin(self.node().reach(&seen, within)).await else {
+        let Err(missing) = Box::pin(self.node().raft().reach(&seen, within)).await else {
             return Ok(());
         };
         let missing = shown_vector(&self.node().catalog().regions, &missing);

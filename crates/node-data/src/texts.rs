@@ -86,6 +86,11 @@ impl Text {
 
     /// Ends when updates may have come without a notice: too many at once, or with a whole state.
     pub fn subscribe(&self) -> Subscription<(CollectionName, Key), Notice> {
-        self.data.node().published.texts.subscribe(self.name())
+        self.data
+            .node()
+            .raft()
+            .published
+            .texts
+            .subscribe(self.name())
     }
 }

@@ -91,7 +91,7 @@ impl Data {
 
     /// Answers whether the task goes on. Where it cannot tell, all sleepers are woken and look for themselves.
     fn look_at(&self, next: u64) -> bool {
-        let arrivals = self.node().published.tail(next, CHUNK_BYTES);
+        let arrivals = self.node().raft().published.tail(next, CHUNK_BYTES);
         let mut guard = self.watching();
         let Some(watching) = guard.as_mut() else {
             return false;

@@ -45,7 +45,7 @@ impl Data {
     }
 
     pub(super) async fn write_signed(&self, write: Write) -> WriteOutcome {
-        if self.node().group.leads_alone() {
+        if self.node().raft().group.leads_alone() {
             return self.commit_in_time(write).await.into();
         }
         tokio::select! {
@@ -66,7 +66,7 @@ impl Data {
 
     /// Ends a write that a slow disk has delayed beyond its timeout. On a working disk, even a zero timeout lets a write commit.
     async fn overdue(&self, timeout: Duration) -> DataError {
-        self.node().group.disk().slow_after(timeout).await;
+        self.node().raft().group.disk().slow_after(timeout).await;
         WriteError::LeaderLost.into()
     }
 
@@ -142,7 +142,7 @@ impl Data {
 
     async fn commit_if_leading(&self, write: Write) -> Result<Receipt, DataError> {
         let until = Instant::now() + LEADER_WITHIN;
-        if !self.node().group.leads() || self.other_leader(until).await?.is_some() {
+        if !self.node().raft().group.leads() || self.other_leader(until).await?.is_some() {
             return Err(DataError::NoLeader);
         }
         self.commit_in_time(write).await

@@ -1,4 +1,4 @@
-//! What a node's process has once.
+//! What a node's process has once. [`host`] is the handle to it.
 //!
 //! - [`surroundings`]: network, disk, wall clock and threads, which a simulator replaces; [`clock`]: the time
 //! - [`tasks`] end with the node; [`chores`] are those that it needs for as long as it runs
@@ -16,6 +16,7 @@ pub mod config;
 mod disk_calls;
 pub mod disk_health;
 pub mod guarded_engine;
+pub mod host;
 pub mod limits;
 pub mod sizing;
 pub mod spare_worker;

@@ -20,7 +20,7 @@ mod writer_state;
 pub(crate) mod writing;
 
 use std::sync::atomic::AtomicBool;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use atoll_api::http::{BackupStatus, Reason};
@@ -29,15 +29,23 @@ use atoll_api::manifest::{
 };
 use atoll_archive::{Archive, Progress, Variables, Writer};
 use atoll_core::VersionVector;
+use atoll_node_host::host::Host;
 
 use self::hearing::Beats;
 use self::jobs::{Failure, Jobs};
 use self::writer_state::WriterState;
-use crate::node::LocalRegion;
+use crate::clock_check::ClockCheck;
+use crate::member_view::MemberView;
+use crate::raft_node::RaftNode;
+use crate::rollback::RollbackCheck;
 
 /// What a node keeps of backups and restores.
-#[derive(Default)]
 pub struct Backups {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
+    rollback: Arc<RollbackCheck>,
+    time: Arc<ClockCheck>,
     /// Held for as long as the store's archive is written to.
     writer: tokio::sync::Mutex<Option<Writer>>,
     written: Mutex<Option<Written>>,
@@ -45,8 +53,6 @@ pub struct Backups {
     /// Whether the weekly verification runs.
     is_verifying: AtomicBool,
     pub jobs: Jobs,
-    /// Whether the region is known to need no archive to begin with. Every request asks.
-    has_begun: AtomicBool,
     /// How far the store is with beginning from an archive.
     seeding: Mutex<Option<String>>,
 }
@@ -70,6 +76,28 @@ struct Written {
 }
 
 impl Backups {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        members: &Arc<MemberView>,
+        rollback: &Arc<RollbackCheck>,
+        time: &Arc<ClockCheck>,
+    ) -> Arc<Self> {
+        Arc::new(Backups {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            rollback: Arc::clone(rollback),
+            time: Arc::clone(time),
+            writer: tokio::sync::Mutex::default(),
+            written: Mutex::default(),
+            beats: Mutex::default(),
+            is_verifying: AtomicBool::default(),
+            jobs: Jobs::default(),
+            seeding: Mutex::default(),
+        })
+    }
+
     fn written(&self) -> MutexGuard<'_, Option<Written>> {
         self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -77,23 +105,26 @@ impl Backups {
     fn seeding(&self) -> MutexGuard<'_, Option<String>> {
         self.seeding.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-impl LocalRegion {
     pub(crate) fn backup_status(&self) -> Option<BackupStatus> {
-        let (leads, writes) = (self.group.leads(), self.own_archive().is_some());
+        let (leads, writes) = (self.raft.group.leads(), self.own_archive().is_some());
         let Some(settings) = self.backup_settings() else {
             return self.dropped_backup_status().filter(|_| leads);
         };
         let no_writer = (leads && !writes && !self.backup_policy().any_region)
             .then(|| WriterState::of(self, &settings))
             .filter(|state| *state == WriterState::Removed)
-            .map(|state| state.advice(&settings, &self.identity.region));
-        let written = self.backups.written();
+            .map(|state| state.advice(&settings, &self.raft.identity.region));
+        let written = self.written();
         let written = (written.as_ref()).filter(|written| leads && written.url == settings.to);
         let own = written.filter(|_| writes);
         let progress = own.and_then(|written| written.progress.as_ref());
-        let age = written.map(|written| self.clock.elapsed().saturating_sub(written.complete_at));
+        let age = written.map(|written| {
+            self.host
+                .clock
+                .elapsed()
+                .saturating_sub(written.complete_at)
+        });
         let problems = own.map(|own| [&own.problem, &own.warning, &own.unpruned]);
         Some(BackupStatus {
             settings,
@@ -113,7 +144,6 @@ impl LocalRegion {
     pub(crate) fn without_unarchived(&self, old: &VersionVector) -> VersionVector {
         match self.own_archive() {
             Some(_) => self
-                .backups
                 .written()
                 .as_ref()
                 .map(|written| old.meet(&written.archived))
@@ -135,6 +165,7 @@ impl LocalRegion {
 
     pub async fn open_archive(&self, url: &ArchiveUrl) -> Result<Archive, Failure> {
         let is_origin = self
+            .host
             .config
             .restore_from
             .as_ref()
@@ -153,7 +184,7 @@ impl LocalRegion {
     fn dropped_backup_status(&self) -> Option<BackupStatus> {
         let problem = "archiving has stopped, because a PUT of the region's settings omitted backup. Set backup again, or confirm the removal with `atoll settings backup=null`";
         Some(BackupStatus {
-            settings: self.group.levels().dropped_backup()?,
+            settings: self.raft.group.levels().dropped_backup()?,
             from: None,
             until: None,
             last: None,
@@ -163,31 +194,31 @@ impl LocalRegion {
     }
 
     pub fn backup_settings(&self) -> Option<BackupSettings> {
-        self.group.levels().settings().backup
+        self.raft.group.levels().settings().backup
     }
 
     fn backup_policy(&self) -> BackupPolicy {
-        self.group.levels().settings().backup_policy
+        self.raft.group.levels().settings().backup_policy
     }
 
     /// The settings, if this is the region that writes the archive.
     fn own_archive(&self) -> Option<BackupSettings> {
-        let stands_in = (self.backups.written().as_ref()).is_some_and(|written| written.stands_in);
+        let stands_in = (self.written().as_ref()).is_some_and(|written| written.stands_in);
         (self.backup_settings()).filter(|settings| stands_in || self.is_named_in(settings))
     }
 
     fn is_named_in(&self, settings: &BackupSettings) -> bool {
-        settings.region.as_str() == self.identity.region.as_str()
+        settings.region.as_str() == self.raft.identity.region.as_str()
     }
 
     /// Looks at, or changes, what is known of an archive.
     fn with_written<T>(&self, url: &ArchiveUrl, change: impl FnOnce(&mut Written) -> T) -> T {
-        let mut written = self.backups.written();
+        let mut written = self.written();
         written.take_if(|written| written.url != *url);
         change(written.get_or_insert_with(|| Written {
             url: url.clone(),
             stands_in: false,
-            complete_at: self.clock.elapsed(),
+            complete_at: self.host.clock.elapsed(),
             archived: VersionVector::new(),
             progress: None,
             last: None,

@@ -1,39 +1,67 @@
 //! Whether this node's wall clock is fit to give writes their times: it has not jumped, and other regions agree with it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use atoll_core::Timestamp;
+use atoll_node_host::host::Host;
 use atoll_replication::Now;
 
-use crate::node::LocalRegion;
+use crate::peers::Peers;
+use crate::raft_node::RaftNode;
 
 /// How long a time must hold after a jump when no other region can be reached to confirm it.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The same in a store of one region, where no write is concurrent with another.
 const PATIENCE_ALONE: Duration = Duration::from_secs(5);
 
-impl LocalRegion {
+/// Compares this node's clock with its own past and with other clocks.
+pub struct ClockCheck {
+    pub(crate) host: Arc<Host>,
+    pub(crate) raft: Arc<RaftNode>,
+    pub(crate) peers: Arc<Peers>,
+}
+
+impl ClockCheck {
+    pub(crate) fn new(host: &Arc<Host>, raft: &Arc<RaftNode>, peers: &Arc<Peers>) -> Arc<Self> {
+        Arc::new(ClockCheck {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            peers: Arc::clone(peers),
+        })
+    }
+
     /// By how many milliseconds the wall clock is ahead, when it is too far off to write.
     pub(crate) fn clock_off_by(&self) -> Option<i64> {
-        let now = self.clock.now();
+        let now = self.host.clock.now();
         self.clock_jump(now).or_else(|| self.clock_skew(now))
     }
 
     /// By how many milliseconds the wall clock has jumped ahead, while the new time is not trusted. Followers keep
     /// watch and report nothing: they give no write its time, and hear no region that could confirm theirs.
     pub(crate) fn clock_jump(&self, now: Now) -> Option<i64> {
-        self.clock.jumps().observe(now)?;
+        self.host.clock.jumps().observe(now)?;
         // A thread that was paused between its readings of the two clocks sees a jump that is none.
-        let now = self.clock.now();
+        let now = self.host.clock.now();
         let is_confirmed = !self.peers.offsets(now).is_empty() && self.clock_skew(now).is_none();
-        let members = self.published.catalog().regions.present().count();
-        let is_alone = members <= 1 && self.config.peers.is_empty();
+        let members = self.raft.catalog().regions.present().count();
+        let is_alone = members <= 1 && self.host.config.peers.is_empty();
         let patience = if is_alone { PATIENCE_ALONE } else { PATIENCE };
-        let jump = self.clock.jumps().settle(now, is_confirmed, patience);
-        jump.filter(|_| self.group.leads())
+        let jump = self.host.clock.jumps().settle(now, is_confirmed, patience);
+        jump.filter(|_| self.raft.group.leads())
     }
 
     fn clock_skew(&self, now: Now) -> Option<i64> {
-        let max = self.config.objectives.max_clock_skew.as_duration();
+        let max = self.host.config.objectives.max_clock_skew.as_duration();
         self.peers.clock_off_by(max, now)
+    }
+
+    /// The time for an entry that the store writes by itself. A wrong clock neither holds it up nor gets into the log.
+    pub fn trusted_time(&self) -> Timestamp {
+        let earliest = Timestamp::from_millis(self.host.clock.estimate().earliest_ms);
+        match self.clock_off_by() {
+            Some(_) => self.raft.published.time().min(earliest),
+            None => earliest,
+        }
     }
 }

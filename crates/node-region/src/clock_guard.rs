@@ -4,21 +4,26 @@
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use atoll_core::expiry::Expiry;
 use atoll_core::types::mixed::{Batch, Call};
 use atoll_core::{CollectionName, Dot, Slot};
+use atoll_node_host::chores;
+use atoll_node_host::host::Host;
 use atoll_node_raft::write_error::WriteError;
 use atoll_replication::Now;
 use atoll_replication::clock_floor::Estimate;
 use atoll_store::records::expiry;
 use atoll_store::{Catalog, Request, query};
 
-use crate::clock_witnesses::refresh;
-use crate::node::LocalRegion;
+use crate::admission::Admission;
+use crate::clock_check::ClockCheck;
+use crate::peers::Peers;
+use crate::raft_node::RaftNode;
 
+const REFRESH_EVERY: Duration = Duration::from_millis(250);
 const SAMPLE_WITHIN: Duration = Duration::from_secs(2);
 const POLL_EVERY: Duration = Duration::from_millis(10);
 /// Allows for the time between the check and the proposal.
@@ -26,8 +31,14 @@ const MARGIN_MAX_MS: u64 = 5000;
 const INHERITED_MAX: usize = 100_000;
 
 /// The state of a leader whose clock is unconfirmed.
-#[derive(Default)]
-pub struct ClockGuard(Mutex<State>);
+pub(crate) struct ClockGuard {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    peers: Arc<Peers>,
+    time: Arc<ClockCheck>,
+    admission: Arc<Admission>,
+    state: Mutex<State>,
+}
 
 #[derive(Default)]
 struct State {
@@ -46,12 +57,29 @@ struct Tenure {
 }
 
 impl ClockGuard {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        peers: &Arc<Peers>,
+        time: &Arc<ClockCheck>,
+        admission: &Arc<Admission>,
+    ) -> Arc<Self> {
+        Arc::new(ClockGuard {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            peers: Arc::clone(peers),
+            time: Arc::clone(time),
+            admission: Arc::clone(admission),
+            state: Mutex::default(),
+        })
+    }
+
     /// Waits for the first sample of a peer that has just connected, which keeps wrong timestamps out of the log.
-    pub(crate) async fn await_sample(&self, region: &LocalRegion) {
-        while !refresh(region).is_confirmed {
-            let now = region.clock.now();
-            if region.peers.heard_lately(now.elapsed).is_empty()
-                || !region.peers.offsets(now).is_empty()
+    pub(crate) async fn await_sample(&self) {
+        while !self.time.refresh().is_confirmed {
+            let now = self.host.clock.now();
+            if self.peers.heard_lately(now.elapsed).is_empty()
+                || !self.peers.offsets(now).is_empty()
             {
                 self.state().sample_deadline = None;
                 return;
@@ -69,37 +97,29 @@ impl ClockGuard {
     }
 
     /// Gives the clock a chance to be confirmed, then runs [`ClockGuard::check`].
-    pub(crate) async fn admit(
-        &self,
-        region: &LocalRegion,
-        request: &Request,
-    ) -> Result<(), WriteError> {
-        if !region.group.leads() {
+    pub(crate) async fn admit(&self, request: &Request) -> Result<(), WriteError> {
+        if !self.raft.group.leads() {
             return Err(WriteError::NoLeader);
         }
-        if !region.group.has_taken_over() {
-            region
+        if !self.raft.group.has_taken_over() {
+            self.raft
                 .group
                 .current()
                 .await
                 .map_err(|_| WriteError::NoLeader)?;
         }
-        self.await_sample(region).await;
-        region.may_write(request)?;
-        self.check(region, request).await
+        self.await_sample().await;
+        self.admission.may_write(request)?;
+        self.check(request).await
     }
 
     /// Fails if the request would discard a value that may not have expired.
-    pub(crate) async fn check(
-        &self,
-        region: &LocalRegion,
-        request: &Request,
-    ) -> Result<(), WriteError> {
-        if region.clock.estimate().is_confirmed {
+    pub(crate) async fn check(&self, request: &Request) -> Result<(), WriteError> {
+        if self.host.clock.estimate().is_confirmed {
             return Ok(());
         }
         let batch = Batch::of(&request.intents).unwrap_or_default();
-        if batch.as_ref().is_some_and(uses_unnamed_keys) && is_any_key_in_doubt(region).await {
+        if batch.as_ref().is_some_and(uses_unnamed_keys) && self.is_any_key_in_doubt().await {
             return Err(WriteError::ClockUnconfirmed);
         }
         let keys: Vec<_> = request
@@ -107,8 +127,8 @@ impl ClockGuard {
             .iter()
             .map(|intent| (intent.collection.clone(), intent.key.clone()))
             .collect();
-        let constrained = constrained_by(&region.catalog(), request);
-        let roots = region.read_aside(move |engine| {
+        let constrained = constrained_by(&self.raft.catalog(), request);
+        let roots = self.raft.read_aside(move |engine| {
             let may_free_values = constrained
                 .iter()
                 .any(|name| query::has_expiry(engine, name).unwrap_or(true));
@@ -124,7 +144,8 @@ impl ClockGuard {
             ))
         });
         let (expiries, may_free_values) = roots.await.map_err(|_| WriteError::Draining)?;
-        let (time, now) = region
+        let (time, now) = self
+            .host
             .clock
             .with_floor(|floor, now| (floor.estimate(now), now));
         let calls = batch.iter().flat_map(|batch| &batch.calls);
@@ -139,7 +160,10 @@ impl ClockGuard {
             .filter_map(Call::absolute_expiry_ms)
             .chain(absolute)
             .map(|at_ms| (at_ms, None));
-        let last = Dot::new(region.replica(), region.vector().get(region.replica()));
+        let last = Dot::new(
+            self.raft.replica(),
+            self.raft.vector().get(self.raft.replica()),
+        );
         let mut state = self.state();
         state.tenure.take_if(|tenure| {
             now.jump_ms_since(tenure.began) != 0 || tenure.inherited.len() > INHERITED_MAX
@@ -158,12 +182,42 @@ impl ClockGuard {
     }
 
     /// Call when writes can bypass the guard: another node leads, or the clock is confirmed.
-    pub(crate) fn reset(&self) {
+    fn reset(&self) {
         *self.state() = State::default();
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn is_any_key_in_doubt(&self) -> bool {
+        let time = self.host.clock.estimate();
+        let before_ms = time.now_ms.saturating_add(MARGIN_MAX_MS);
+        let first = self.raft.read_aside(move |engine| {
+            expiry::visit_between(engine, time.earliest_ms, before_ms, ControlFlow::Break)
+        });
+        !matches!(first.await, Ok(None))
+    }
+}
+
+pub(crate) async fn watch(inner: Arc<ClockGuard>) {
+    let mut was_corrected = false;
+    loop {
+        chores::rest(REFRESH_EVERY).await;
+        if inner.time.refresh().is_confirmed || !inner.raft.group.leads() {
+            inner.reset();
+        }
+        let error_ms = inner
+            .host
+            .clock
+            .with_floor(|floor, now| floor.estimate(now).now_ms.abs_diff(now.wall_ms));
+        if error_ms > 0 && !was_corrected {
+            tracing::warn!(
+                error_ms,
+                "the system clock differs from the confirmed time; check time synchronization"
+            );
+        }
+        was_corrected = error_ms > 0;
     }
 }
 
@@ -188,15 +242,6 @@ fn uses_unnamed_keys(batch: &Batch) -> bool {
         .calls
         .iter()
         .any(|call| call.writes() && call.reaches_all_keys())
-}
-
-async fn is_any_key_in_doubt(region: &LocalRegion) -> bool {
-    let time = region.clock.estimate();
-    let before_ms = time.now_ms.saturating_add(MARGIN_MAX_MS);
-    let first = region.read_aside(move |engine| {
-        expiry::visit_between(engine, time.earliest_ms, before_ms, ControlFlow::Break)
-    });
-    !matches!(first.await, Ok(None))
 }
 
 /// The collections in which consensus may delete expired keys that the request does not name, to satisfy a constraint.

@@ -10,10 +10,12 @@ use atoll_api::http::MemberState;
 use atoll_core::collection::Rules;
 use atoll_core::intent::Rejection;
 use atoll_core::{CollectionSpec, DataType, Policy, RegionName, UpdateDelete};
+use atoll_store::{Command, Outcome};
 
 use crate::dropping::has_the_drops;
 use crate::node::LocalRegion;
 use crate::overview::{joining, regions_statuses};
+use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
 
 /// Bounded, because a configured collection may have been dropped or removed through the API.
@@ -99,7 +101,7 @@ impl LocalRegion {
         let no_member_answers = statuses
             .iter()
             .all(|(_, status)| status.state == Some(MemberState::Joining));
-        if self.is_joiner() && catalog.collections.is_empty() && no_member_answers {
+        if self.members.is_joiner() && catalog.collections.is_empty() && no_member_answers {
             return None;
         }
         for (region, status) in statuses {
@@ -117,13 +119,55 @@ impl LocalRegion {
         });
         Some(known)
     }
+
+    /// Declares the collections, all of them.
+    ///
+    /// # Errors
+    /// [`WriteError`]; the collections are as they were then.
+    pub async fn configure(&self, collections: Vec<CollectionSpec>) -> Result<(), WriteError> {
+        let guard = self.declaring.lock().await;
+        self.configure_locked(guard, collections).await
+    }
+
+    /// The same, for a caller that has locked `declaring` to derive the collections from the catalog.
+    pub(crate) async fn configure_locked(
+        &self,
+        guard: tokio::sync::MutexGuard<'_, ()>,
+        collections: Vec<CollectionSpec>,
+    ) -> Result<(), WriteError> {
+        if self.raft.awaits_restore() {
+            return Err(Rejection::Joining.into());
+        }
+        collections
+            .iter()
+            .try_for_each(|spec| self.check_knows(spec))?;
+        let command = Proposal::new(Command::Configure { collections });
+        let outcome = Box::pin(self.raft.group.propose_as_leader(&command)).await?;
+        drop(guard);
+        if self.catalog().level >= atoll_core::Level::AGREED_RULES
+            && self.rollback.is_sure_of_its_past()
+        {
+            // Writes that follow then find the new rules declared. After a failure, the background task declares them.
+            let _ = Box::pin(crate::rules::declare(self)).await;
+        }
+        match outcome {
+            Outcome::Configured(Err(problem)) => Err(Rejection::TypeMismatch(problem).into()),
+            Outcome::Configured(Ok(()))
+            | Outcome::Unfinished
+            | Outcome::Done
+            | Outcome::Written(_)
+            | Outcome::Proposed(_)
+            | Outcome::Changed(_)
+            | Outcome::Merged(_) => Ok(()),
+        }
+    }
 }
 
 /// Completes a joining region's collections before the region starts to serve. Collections with rules can be declared only after
 /// the feature level has replicated, which may be the last step of the join.
 pub(crate) async fn await_declarations(node: &LocalRegion) {
     let began = Instant::now();
-    let Ok(Some(configured)) = node.config.declared_collections() else {
+    let Ok(Some(configured)) = node.host.config.declared_collections() else {
         return Box::pin(copy_declarations(node, began)).await;
     };
     let specs: Vec<CollectionSpec> = configured.into_iter().map(Into::into).collect();
@@ -170,7 +214,9 @@ async fn copy_declarations(node: &LocalRegion, began: Instant) {
 }
 
 fn may_wait(node: &LocalRegion, began: Instant) -> bool {
-    began.elapsed() < RESPONSE_WITHIN && node.group.leads() && !joining::sources(node).is_empty()
+    began.elapsed() < RESPONSE_WITHIN
+        && node.raft.group.leads()
+        && !joining::sources(node).is_empty()
 }
 
 fn other_type(spec: &CollectionSpec, elsewhere: &Elsewhere) -> Option<(DataType, RegionName)> {

@@ -22,11 +22,13 @@ use atoll_store::engine::Read;
 use atoll_store::records::difference::{self, Difference};
 use atoll_store::{Catalog, StoreError};
 
-use crate::node::LocalRegion;
+use crate::member_view::MemberView;
+use crate::raft_node::RaftNode;
+use crate::rollback::RollbackCheck;
 use crate::state_rpc::comparing::{Answer, Question, Range};
 use crate::state_rpc::{NotGiven, Peer, Wants};
-use crate::status;
 use atoll_node_host::chores;
+use atoll_node_host::host::Host;
 
 /// Between two rounds, and after a question that nobody has answered.
 const REST: Duration = Duration::from_secs(10);
@@ -34,9 +36,14 @@ const REST: Duration = Duration::from_secs(10);
 const REACHED_WITHIN: Duration = Duration::from_secs(5);
 const DAY_MS: u64 = 86_400_000;
 
-/// What this node has found.
-#[derive(Default)]
-pub struct Comparing(Mutex<Found>);
+/// Anti-entropy: finds and repairs slots that differ between nodes.
+pub struct Comparing {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
+    rollback: Arc<RollbackCheck>,
+    found: Mutex<Found>,
+}
 
 #[derive(Default)]
 struct Found {
@@ -49,12 +56,27 @@ struct Found {
 }
 
 impl Comparing {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        members: &Arc<MemberView>,
+        rollback: &Arc<RollbackCheck>,
+    ) -> Arc<Self> {
+        Arc::new(Comparing {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            rollback: Arc::clone(rollback),
+            found: Mutex::default(),
+        })
+    }
+
     fn found(&self) -> MutexGuard<'_, Found> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.found.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-pub(crate) async fn walk(inner: Arc<LocalRegion>) {
+pub(crate) async fn walk(inner: Arc<Comparing>) {
     let (mut from, mut began, mut peer, mut failures) = (Bytes::new(), Duration::ZERO, None, 0);
     let mut pause = REST;
     loop {
@@ -64,7 +86,7 @@ pub(crate) async fn walk(inner: Arc<LocalRegion>) {
             continue;
         }
         if from.is_empty() {
-            began = inner.clock.elapsed();
+            began = inner.host.clock.elapsed();
         }
         inner.count_repaired().await;
         let other = inner.other_side(failures);
@@ -72,14 +94,14 @@ pub(crate) async fn walk(inner: Arc<LocalRegion>) {
             peer = other.map(|(region, addresses)| {
                 (
                     (region.clone(), addresses.clone()),
-                    Peer::at(inner.dialer_to(&region), region, addresses),
+                    Peer::at(inner.host.dialer_to(&region), region, addresses),
                 )
             });
         }
         match Box::pin(inner.compare(from.clone(), peer.as_mut().map(|(_, peer)| peer))).await {
             Ok((to, rest)) if to < compare::END => (from, pause) = (to, rest),
             Ok((_, rest)) => {
-                inner.comparing.found().round_began = began;
+                inner.found().round_began = began;
                 (from, pause, failures) = (Bytes::new(), rest.max(REST), 0);
             }
             Err(why) => {
@@ -98,16 +120,17 @@ fn with_data(catalog: &Catalog) -> Vec<&Member> {
         .collect()
 }
 
-impl LocalRegion {
+impl Comparing {
     pub(crate) fn compared_status(&self) -> Option<ComparedStatus> {
         let (is_at_level, leads, now_ms) = (
-            self.published.catalog().level >= Level::COMPARING,
-            self.group.leads(),
-            self.clock.wall_ms(),
+            self.raft.catalog().level >= Level::COMPARING,
+            self.raft.group.leads(),
+            self.host.clock.wall_ms(),
         );
-        let found = self.comparing.found();
+        let found = self.found();
         is_at_level.then(|| ComparedStatus {
             oldest_seconds: self
+                .host
                 .clock
                 .elapsed()
                 .saturating_sub(found.round_began)
@@ -123,44 +146,48 @@ impl LocalRegion {
 
     /// Those that the region has repaired, and those that are open.
     pub async fn differences(&self) -> Result<(Vec<Difference>, Vec<Difference>), String> {
-        let repaired = self.read_aside(|engine| difference::read(engine)).await?;
-        Ok((
-            repaired,
-            self.comparing.found().open.values().cloned().collect(),
-        ))
+        let repaired = self
+            .raft
+            .read_aside(|engine| difference::read(engine))
+            .await?;
+        Ok((repaired, self.found().open.values().cloned().collect()))
     }
 
     async fn count_repaired(&self) {
-        if let Ok(times) = self.read_aside(|engine| difference::times(engine)).await {
-            self.comparing.found().repaired_ms = times;
+        if let Ok(times) = self
+            .raft
+            .read_aside(|engine| difference::times(engine))
+            .await
+        {
+            self.found().repaired_ms = times;
         }
     }
 
     /// Whether this node's slots are a function of its vector.
     fn can_compare(&self) -> bool {
-        let catalog = self.published.catalog();
+        let catalog = self.raft.catalog();
         catalog.level >= Level::COMPARING
             && matches!(
-                catalog.regions.state(self.replica()),
+                catalog.regions.state(self.raft.replica()),
                 Some(MemberState::Active | MemberState::Draining)
             )
-            && status::has_its_state(self)
-            && !self.published.is_replacing()
-            && !self.published.is_recovering()
-            && self.rolled_back().is_none()
+            && self.raft.has_its_state()
+            && !self.raft.published.is_replacing()
+            && !self.raft.published.is_recovering()
+            && self.rollback.rolled_back().is_none()
     }
 
     /// Whom this node asks, after so many others have not answered; `None` in a store of one region that it leads.
     fn other_side(&self, failures: usize) -> Option<(RegionName, Vec<String>)> {
-        if let Some(leader) = self.group.followed() {
-            return Some((self.identity.region.clone(), vec![leader.node.address]));
+        if let Some(leader) = self.raft.group.followed() {
+            return Some((self.raft.identity.region.clone(), vec![leader.node.address]));
         }
-        let (catalog, me) = (self.published.catalog(), self.replica());
+        let (catalog, me) = (self.raft.catalog(), self.raft.replica());
         let mut members = with_data(&catalog);
         let place = members.iter().position(|member| member.replica == me)?;
         members.remove(place);
         let next = members.get((place + failures) % members.len().max(1))?;
-        Some((next.region.clone(), self.addresses_of(&next.region)))
+        Some((next.region.clone(), self.members.addresses_of(&next.region)))
     }
 
     /// Compares the next slots. Answers with where they end, and how long to rest.
@@ -179,7 +206,7 @@ impl LocalRegion {
         };
         let Some(peer) = peer.filter(|_| !mine.is_damaged()) else {
             if mine.is_damaged() {
-                self.published.suspects.add(range(&mine));
+                self.raft.published.suspects.add(range(&mine));
             }
             return Ok((mine.to().clone(), comparing::pause(read, Duration::ZERO, 1)));
         };
@@ -187,9 +214,9 @@ impl LocalRegion {
             range: range(&mine),
             vector: mine.vector().into(),
             wants_records: false,
-            stamps: self.stamps_for(mine.vector()),
+            stamps: self.rollback.stamps_for(mine.vector()),
         };
-        let answer: Answer = peer.ask(self, Wants::Compare(question)).await?;
+        let answer: Answer = peer.ask(&self.members, Wants::Compare(question)).await?;
         let theirs = self.reach_vector(answer.records.vector).await?;
         mine.cut(&answer.records.to);
         let compared = range(&mine);
@@ -197,7 +224,7 @@ impl LocalRegion {
             .timed(move |log| mine.advance(log, &theirs).map(|()| mine.digest()))
             .await?;
         if digest.to_be_bytes() != answer.digest[..] {
-            self.published.suspects.add(compared.clone());
+            self.raft.published.suspects.add(compared.clone());
         }
         Ok((
             compared.to,
@@ -217,13 +244,17 @@ impl LocalRegion {
             wants_records,
             stamps,
         } = question;
-        let incarnation = self.published.incarnation();
+        let incarnation = self.raft.published.incarnation();
         if !self.can_compare() || self.reach_vector(vector).await.is_err() {
             return Err(NotGiven::NotNow("this node's data is incomplete"));
         }
-        let catalog = self.published.catalog();
-        let is_forked =
-            |member: &Member| matches!(self.past_of(member.replica, &stamps), Past::Forked(_));
+        let catalog = self.raft.catalog();
+        let is_forked = |member: &Member| {
+            matches!(
+                self.rollback.past_of(member.replica, &stamps),
+                Past::Forked(_)
+            )
+        };
         if catalog.regions.present().any(is_forked) {
             return Err(NotGiven::NotNow(
                 "a region has accepted writes on a stale data directory",
@@ -240,28 +271,34 @@ impl LocalRegion {
             })
         });
         let ((records, digest), work) = read.await.map_err(NotGiven::Storage)?;
-        if !self.can_compare() || self.published.incarnation() != incarnation {
+        if !self.can_compare() || self.raft.published.incarnation() != incarnation {
             return Err(NotGiven::NotNow(
                 "this node's state was replaced during the comparison",
             ));
         }
         let (work_micros, askers) = (
             work.as_micros().try_into().unwrap_or(u64::MAX),
-            self.group.standings().len().try_into().unwrap_or(u32::MAX),
+            self.raft
+                .group
+                .standings()
+                .len()
+                .try_into()
+                .unwrap_or(u32::MAX),
         );
         Ok(copy::seal(&Answer {
             records,
             digest,
             work_micros,
             askers,
-            node: self.me.name.clone(),
+            node: self.raft.me.name.clone(),
             replica: incarnation.replica.0,
         }))
     }
 
     async fn reach_vector(&self, vector: pb::Vector) -> Result<VersionVector, String> {
         let vector = VersionVector::try_from(vector).map_err(|e| e.to_string())?;
-        self.reach(&vector, REACHED_WITHIN)
+        self.raft
+            .reach(&vector, REACHED_WITHIN)
             .await
             .map_err(|_| "timed out waiting for the other node's log entries")?;
         Ok(vector)
@@ -274,7 +311,7 @@ impl LocalRegion {
     ) -> Result<(T, Duration), String> {
         let began = Instant::now();
         Ok((
-            self.read_aside(|engine| engine.snapshot(read)).await?,
+            self.raft.read_aside(|engine| engine.snapshot(read)).await?,
             began.elapsed(),
         ))
     }

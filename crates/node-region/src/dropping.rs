@@ -27,7 +27,7 @@ pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
         let record = inner.catalog().dropped.clone();
-        if record.clearing.is_some() || inner.published.is_recovering() {
+        if record.clearing.is_some() || inner.raft.published.is_recovering() {
             continue;
         }
         let is_new = |name: &&CollectionName| {
@@ -38,7 +38,7 @@ pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
         if names.is_empty() {
             continue;
         }
-        let engine = Arc::clone(&inner.engine);
+        let engine = Arc::clone(&inner.raft.engine);
         let work = move || {
             engine.flush()?;
             for prefix in names.iter().map(slot_key::collection_prefix) {
@@ -54,7 +54,7 @@ pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
             }
             engine.flush()
         };
-        if let Ok(Err(error)) = inner.surroundings.work.run(work).await {
+        if let Ok(Err(error)) = inner.host.surroundings.work.run(work).await {
             tracing::warn!(%error, "cannot reclaim the disk space of a dropped collection");
             chores::failed(error);
         }
@@ -65,16 +65,16 @@ pub(crate) async fn reclaim(inner: Arc<LocalRegion>) {
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     let (mut known, mut has_joined) = (
         Arc::clone(&inner.catalog().dropped.drops),
-        inner.is_joiner(),
+        inner.members.is_joiner(),
     );
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
         joining::track_collections(&inner).await;
         let (catalog, me) = (inner.catalog(), inner.replica());
-        let is_joining = inner.published.lacks_data();
+        let is_joining = inner.raft.published.lacks_data();
         has_joined |= is_joining || joining::lacks_collections(&inner);
         let is_announced = catalog.regions.state(me).is_some();
-        if !inner.group.leads() || inner.published.is_recovering() || !is_announced {
+        if !inner.raft.group.leads() || inner.raft.published.is_recovering() || !is_announced {
             continue;
         }
         let is_late = |name: &CollectionName| {
@@ -94,7 +94,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
             drops.any(|one| one.dot.replica != me && !is_known(one.dot))
         };
         // The operator declares only what has an object. A region with a file has what that says.
-        let takes_all = has_joined && inner.config.collections.is_none();
+        let takes_all = has_joined && inner.host.config.collections.is_none();
         let mut asks_again = false;
         if takes_all || catalog.dropped.drops.0.keys().any(is_late) {
             let taken = inner.declare_as_others(|name| takes_all || is_late(name));
@@ -110,8 +110,8 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
             known = Arc::clone(&catalog.dropped.drops);
         }
         let mut goes_on = catalog.dropped.clearing.is_some();
-        while goes_on && inner.group.leads() {
-            let step = inner.propose_upkeep(Upkeep::ClearDropped).await;
+        while goes_on && inner.raft.group.leads() {
+            let step = inner.raft.propose_upkeep(Upkeep::ClearDropped).await;
             goes_on = step.inspect_err(|why| chores::failed(why)).unwrap_or(false);
         }
     }
@@ -121,10 +121,11 @@ impl LocalRegion {
     /// Commits a request to drop a collection in this region, without cross-region consensus.
     pub async fn drop_collection(&self, request: Request) -> Result<Written, WriteError> {
         self.check_level(Level::DROPS, "collection drops")?;
-        self.ask_for_the_past().await;
-        self.may_originate_if(|| self.has_reserve())?;
-        self.check_announced()?;
-        let now = self.clock.timestamp();
+        self.rollback.ask_for_the_past().await;
+        self.admission
+            .may_originate_if(|| self.raft.has_reserve())?;
+        self.raft.check_announced()?;
+        let now = self.host.clock.timestamp();
         let proposal = Proposal::new(match request.as_drop() {
             Some(dropping) if self.catalog().level < Level::DROP_REQUESTS => {
                 Command::Upkeep(Upkeep::Drop { now, dropping })
@@ -134,7 +135,7 @@ impl LocalRegion {
                 requests: vec![request],
             },
         });
-        match Box::pin(self.group.propose_as_leader(&proposal)).await? {
+        match Box::pin(self.raft.group.propose_as_leader(&proposal)).await? {
             Outcome::Written(mut written) if written.len() == 1 => Ok(written.remove(0)?),
             other => Err(WriteError::Failed(format!(
                 "unexpected result of a collection drop: {other:?}"

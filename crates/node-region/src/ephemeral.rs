@@ -12,8 +12,9 @@ use atoll_core::ReplicaId;
 use atoll_replication::ephemeral::{Message, Queue, Recent, Taken};
 use atoll_replication::source::Source;
 
-use crate::node::LocalRegion;
+use crate::raft_node::RaftNode;
 use atoll_node_host::chores;
+use atoll_node_host::host::Host;
 use atoll_node_host::subscribers::{Subscribers, Subscription};
 use atoll_node_raft::network;
 
@@ -22,8 +23,10 @@ pub const PATH: &str = "/internal/v1/raft/ephemeral";
 const EXCHANGED_EVERY: Duration = Duration::from_millis(50);
 const ANSWERED_WITHIN: Duration = Duration::from_secs(1);
 
-#[derive(Default)]
+/// The recent messages, and this node's listeners.
 pub struct Ephemeral {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
     sender: OnceLock<u64>,
     recent: Mutex<Recent>,
     news: watch::Sender<()>,
@@ -42,6 +45,18 @@ struct Exchange {
 }
 
 impl Ephemeral {
+    pub(crate) fn new(host: &Arc<Host>, raft: &Arc<RaftNode>) -> Arc<Self> {
+        Arc::new(Ephemeral {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            sender: OnceLock::default(),
+            recent: Mutex::default(),
+            news: watch::Sender::default(),
+            listeners: Subscribers::default(),
+            has_listener: Notify::default(),
+        })
+    }
+
     /// Changes with each new message.
     pub(crate) fn news(&self) -> watch::Receiver<()> {
         self.news.subscribe()
@@ -54,23 +69,17 @@ impl Ephemeral {
     fn sender(&self) -> u64 {
         *self.sender.get_or_init(rand::random)
     }
-}
 
-impl LocalRegion {
     /// What other nodes announce on a channel.
     pub fn listen(&self, channel: Bytes) -> Subscription<Bytes, Bytes> {
-        let subscription = self.ephemeral.listeners.subscribe(channel);
-        self.ephemeral.has_listener.notify_one();
+        let subscription = self.listeners.subscribe(channel);
+        self.has_listener.notify_one();
         subscription
     }
 
     /// Tells those who listen on other nodes. A follower sends only while it has a listener itself.
     pub fn announce(&self, channel: Bytes, payload: Bytes) {
-        let (origin, sender, mut recent) = (
-            self.replica().0,
-            self.ephemeral.sender(),
-            self.ephemeral.recent(),
-        );
+        let (origin, sender, mut recent) = (self.raft.replica().0, self.sender(), self.recent());
         let message = Message {
             origin,
             sender,
@@ -83,48 +92,48 @@ impl LocalRegion {
                 message,
                 from: None,
             },
-            self.clock.elapsed(),
+            self.host.clock.elapsed(),
         );
         drop(recent);
-        self.metrics.ephemeral("sent", 1);
-        self.ephemeral.news.send_replace(());
+        self.host.metrics.ephemeral("sent", 1);
+        self.news.send_replace(());
     }
 
     /// Takes what came from another region, or from a node of this one.
     pub(crate) fn take_ephemeral(&self, messages: &[Message], from: Option<ReplicaId>) {
         let mut new = 0;
         for message in messages {
-            if self.ephemeral.recent().take(
+            if self.recent().take(
                 Taken {
                     message: message.clone(),
                     from,
                 },
-                self.clock.elapsed(),
+                self.host.clock.elapsed(),
             ) {
-                self.ephemeral
-                    .listeners
+                self.listeners
                     .send(&message.channel, message.payload.clone());
                 new += 1;
             }
         }
-        self.metrics.ephemeral("received", new);
-        self.metrics
+        self.host.metrics.ephemeral("received", new);
+        self.host
+            .metrics
             .ephemeral("duplicate", messages.len() as u64 - new);
         if new > 0 {
-            self.ephemeral.news.send_replace(());
+            self.news.send_replace(());
         }
     }
 
     /// Gives a link the messages from `position` on.
     pub(crate) fn pass_on_ephemeral(&self, source: &mut Source, position: &mut u64) {
-        let dropped = source.pass_on(&self.ephemeral.recent(), position);
-        self.metrics.ephemeral("dropped", dropped);
+        let dropped = source.pass_on(&self.recent(), position);
+        self.host.metrics.ephemeral("dropped", dropped);
     }
 
     /// The leader's answer to a follower; `None` when the call cannot be read.
     pub fn serve_exchange(&self, call: Bytes) -> Option<Bytes> {
         let Exchange { messages, position } = Exchange::decode(call).ok()?;
-        let mut position = position.unwrap_or_else(|| self.ephemeral.recent().end());
+        let mut position = position.unwrap_or_else(|| self.recent().end());
         self.take_ephemeral(&messages, None);
         let follower = messages.first().map(|message| message.sender);
         let messages = self.gather(&mut position, |sender| Some(sender) != follower);
@@ -140,36 +149,34 @@ impl LocalRegion {
 
     fn gather(&self, position: &mut u64, is_wanted: impl Fn(u64) -> bool) -> Vec<Message> {
         let mut queue = Queue::default();
-        let dropped = self
-            .ephemeral
-            .recent()
-            .pass_on(position, &mut queue, |taken| {
-                is_wanted(taken.message.sender)
-            });
-        self.metrics.ephemeral("dropped", dropped);
+        let dropped = self.recent().pass_on(position, &mut queue, |taken| {
+            is_wanted(taken.message.sender)
+        });
+        self.host.metrics.ephemeral("dropped", dropped);
         queue.take()
     }
 }
 
 /// The follower's part.
-pub(crate) async fn exchange(node: Arc<LocalRegion>) {
+pub(crate) async fn exchange(ephemeral: Arc<Ephemeral>) {
     let (mut sent, mut received) = (0, None);
     loop {
-        if node.ephemeral.listeners.is_empty() {
-            (sent, received) = (node.ephemeral.recent().end(), None);
-            node.ephemeral.has_listener.notified().await;
+        if ephemeral.listeners.is_empty() {
+            (sent, received) = (ephemeral.recent().end(), None);
+            ephemeral.has_listener.notified().await;
         }
-        if let Some(leader) = node.group.followed() {
-            let messages = node.gather(&mut sent, |sender| sender == node.ephemeral.sender());
+        if let Some(leader) = ephemeral.raft.group.followed() {
+            let messages = ephemeral.gather(&mut sent, |sender| sender == ephemeral.sender());
             let position = received
                 .take()
                 .filter(|(of, _)| *of == leader)
                 .and_then(|(_, position)| position);
             let (call, envelope) = (
                 Exchange { messages, position }.encode_to_vec(),
-                network::envelope(&node.identity, leader.id),
+                network::envelope(&ephemeral.raft.identity, leader.id),
             );
-            let answer = node
+            let answer = ephemeral
+                .raft
                 .region_nodes
                 .call(
                     &leader.node.address,
@@ -180,11 +187,11 @@ pub(crate) async fn exchange(node: Arc<LocalRegion>) {
                 )
                 .await;
             if let Some(answer) = answer.ok().and_then(|answer| Exchange::decode(answer).ok()) {
-                node.take_ephemeral(&answer.messages, None);
+                ephemeral.take_ephemeral(&answer.messages, None);
                 received = Some((leader, answer.position));
             }
         } else {
-            sent = node.ephemeral.recent().end();
+            sent = ephemeral.recent().end();
         }
         chores::rest(EXCHANGED_EVERY).await;
     }

@@ -17,20 +17,39 @@ use atoll_core::{Level, RegionName};
 use atoll_node_host::chores;
 use atoll_store::{StoreError, query};
 
-use crate::node::LocalRegion;
+use crate::member_view::MemberView;
+use crate::raft_node::RaftNode;
 use crate::remote::fetch;
+use crate::rollback::RollbackCheck;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 
-#[derive(Default)]
+/// Whether this node's history is verified, and the results of the last scan.
 pub struct EscrowState {
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
+    rollback: Arc<RollbackCheck>,
     /// Whether this process has caught up with a node of its region whose history was verified.
     is_vouched_for: AtomicBool,
     stock: Mutex<Vec<StockStatus>>,
 }
 
 impl EscrowState {
+    pub(crate) fn new(
+        raft: &Arc<RaftNode>,
+        members: &Arc<MemberView>,
+        rollback: &Arc<RollbackCheck>,
+    ) -> Arc<Self> {
+        Arc::new(EscrowState {
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            rollback: Arc::clone(rollback),
+            is_vouched_for: AtomicBool::default(),
+            stock: Mutex::default(),
+        })
+    }
+
     /// Replaces the results of the scan.
     pub fn publish(&self, stock: Vec<StockStatus>) {
         *self.stock.lock().unwrap_or_else(PoisonError::into_inner) = stock;
@@ -42,98 +61,95 @@ impl EscrowState {
             .unwrap_or_else(PoisonError::into_inner)
             .clone()
     }
-}
 
-/// Checks that a node has every entry that its region ever wrote.
-#[derive(Clone, Copy)]
-pub struct History<'a>(pub &'a LocalRegion);
-
-impl History<'_> {
-    /// A new leader first waits briefly for another region.
-    pub async fn verify(self) -> bool {
-        self.0.ask_for_the_past().await;
+    /// Checks that this node has every entry that its region ever wrote. A new leader first waits briefly for another region.
+    pub async fn verify(&self) -> bool {
+        self.rollback.ask_for_the_past().await;
         self.is_verified()
     }
 
-    fn is_verified(self) -> bool {
-        let node = self.0;
+    fn is_verified(&self) -> bool {
         let is_adopted = || {
-            node.escrow.is_vouched_for.load(Ordering::Relaxed)
-                && !node.may_have_forked()
-                && node.check_rollback().is_ok()
+            self.is_vouched_for.load(Ordering::Relaxed)
+                && !self.rollback.may_have_forked()
+                && self.rollback.check_rollback().is_ok()
         };
-        node.counted().is_whole() && (node.is_sure_of_its_past() || is_adopted())
+        self.members.counted().is_whole() && (self.rollback.is_sure_of_its_past() || is_adopted())
     }
 
-    async fn adopt_from(self, address: String) -> Option<()> {
-        let (node, replica) = (self.0, self.0.replica());
-        let other: StatusWithChores =
-            fetch(&node.region_nodes, &address, "/v1/status", POLL_TIMEOUT)
-                .await
-                .ok()?;
+    async fn adopt_from(&self, address: String) -> Option<()> {
+        let replica = self.raft.replica();
+        let other: StatusWithChores = fetch(
+            &self.raft.region_nodes,
+            &address,
+            "/v1/status",
+            POLL_TIMEOUT,
+        )
+        .await
+        .ok()?;
         let sequence = other
             .escrow?
             .verified_sequence
             .filter(|_| other.status.replica == replica.to_string())?;
         let vector = [(replica, sequence)].into_iter().collect();
-        node.reach(&vector, POLL_TIMEOUT).await.ok()?;
-        node.escrow.is_vouched_for.store(true, Ordering::Relaxed);
+        self.raft.reach(&vector, POLL_TIMEOUT).await.ok()?;
+        self.is_vouched_for.store(true, Ordering::Relaxed);
         Some(())
+    }
+
+    pub(crate) fn status(&self) -> Option<EscrowStatus> {
+        has_counters(&self.raft).then(|| {
+            let is_verified = self.raft.group.is_whole() && self.is_verified();
+            let mut status = EscrowStatus::default();
+            status.verified_sequence =
+                is_verified.then(|| self.raft.vector().get(self.raft.replica()));
+            status.stock = self.stock();
+            status
+        })
     }
 }
 
 /// Polls the region's other nodes for as long as this node's history is unverified.
-pub(crate) async fn adopt_verification(node: Arc<LocalRegion>) {
-    let history = History(&node);
+pub(crate) async fn adopt_verification(escrow: Arc<EscrowState>) {
     loop {
         chores::rest(POLL_INTERVAL).await;
-        if has_counters(&node) && !history.is_verified() {
-            let mut others = node.group.standings();
-            others.retain(|other| other.id != node.group.me);
+        if has_counters(&escrow.raft) && !escrow.is_verified() {
+            let mut others = escrow.raft.group.standings();
+            others.retain(|other| other.id != escrow.raft.group.me);
             let polls = Vec::from_iter(
                 others
                     .iter()
-                    .map(|other| history.adopt_from(node.group.address_of(&other.member))),
+                    .map(|other| escrow.adopt_from(escrow.raft.group.address_of(&other.member))),
             );
             join_all(polls).await;
         }
     }
 }
 
-pub(crate) fn status(node: &LocalRegion) -> Option<EscrowStatus> {
-    has_counters(node).then(|| {
-        let is_verified = node.group.is_whole() && History(node).is_verified();
-        let mut status = EscrowStatus::default();
-        status.verified_sequence = is_verified.then(|| node.vector().get(node.replica()));
-        status.stock = node.escrow.stock();
-        status
-    })
-}
-
 /// The regions that may hold shares now.
-pub fn holders(node: &LocalRegion) -> Result<Holders, StoreError> {
-    let (catalog, retained) = (node.catalog(), node.published.retained());
+pub fn holders(raft: &RaftNode) -> Result<Holders, StoreError> {
+    let (catalog, retained) = (raft.catalog(), raft.published.retained());
     let awaited = Awaited {
         known: &retained.known_to_removed,
         members: &catalog.regions,
     };
     Ok(Holders::new(
         &awaited,
-        &query::applied(&*node.engine)?.stable,
+        &query::applied(&*raft.engine)?.stable,
     ))
 }
 
 /// The region that can still take the pool alone. That region must activate [`Level::ESCROW_QUORUM`] itself, because it could otherwise
 /// sell an increment that a quorum also sells.
-pub(crate) fn sole_distributor(node: &LocalRegion) -> Option<RegionName> {
-    if !(Level::MAJORITY..Level::ESCROW_QUORUM).contains(&node.catalog().level) {
+pub(crate) fn sole_distributor(raft: &RaftNode) -> Option<RegionName> {
+    if !(Level::MAJORITY..Level::ESCROW_QUORUM).contains(&raft.catalog().level) {
         return None;
     }
-    holders(node).ok()?.iter().next().cloned()
+    holders(raft).ok()?.iter().next().cloned()
 }
 
-pub(crate) fn has_counters(node: &LocalRegion) -> bool {
-    node.catalog()
+pub(crate) fn has_counters(raft: &RaftNode) -> bool {
+    raft.catalog()
         .collections
         .values()
         .any(|spec| spec.rules.has_minimum)

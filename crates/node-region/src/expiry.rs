@@ -48,17 +48,17 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
 
 impl Sweeper {
     async fn advance(&mut self, inner: &LocalRegion) -> Result<(), String> {
-        let keeps_some = !inner.published.retained().known_to_removed.is_empty();
+        let keeps_some = !inner.raft.published.retained().known_to_removed.is_empty();
         let every = if keeps_some {
             RESCAN_KEPT_EVERY
         } else {
             RESCAN_EVERY
         };
-        if inner.clock.elapsed() >= self.rescanned_at + every {
-            (self.places, self.rescanned_at) = (BTreeMap::new(), inner.clock.elapsed());
+        if inner.host.clock.elapsed() >= self.rescanned_at + every {
+            (self.places, self.rescanned_at) = (BTreeMap::new(), inner.host.clock.elapsed());
         }
         if let Some((barrier, before)) = self.barrier {
-            if !query::applied(&*inner.engine)
+            if !query::applied(&*inner.raft.engine)
                 .map_err(|e| e.to_string())?
                 .stable
                 .covers(barrier)
@@ -72,8 +72,9 @@ impl Sweeper {
             {
                 let last = due.last().map(|last| compare::after(last));
                 if !inner
+                    .raft
                     .propose_upkeep(Upkeep::Expire {
-                        now: inner.trusted_time(),
+                        now: inner.time.trusted_time(),
                         due,
                     })
                     .await
@@ -84,13 +85,14 @@ impl Sweeper {
             }
             self.barrier = None;
         }
-        let (now, me) = (inner.trusted_time(), inner.replica());
+        let (now, me) = (inner.time.trusted_time(), inner.replica());
         let before = now.millis().saturating_sub(
-            GRACE_MS_MIN.max(4 * inner.config.objectives.max_clock_skew.as_millis()),
+            GRACE_MS_MIN.max(4 * inner.host.config.objectives.max_clock_skew.as_millis()),
         );
         if self.next_due(inner, before).await?.is_some() {
-            let last = inner.published.vector().get(me);
+            let last = inner.vector().get(me);
             inner
+                .raft
                 .propose_upkeep(Upkeep::Expire {
                     now,
                     due: Vec::new(),
@@ -108,7 +110,7 @@ impl Sweeper {
         inner: &LocalRegion,
         before: u64,
     ) -> Result<Option<(ReplicaId, Vec<Bytes>)>, String> {
-        let (catalog, me) = (inner.published.catalog(), inner.replica());
+        let (catalog, me) = (inner.catalog(), inner.replica());
         let vector = inner.vector();
         let decided = vector.iter().map(|(origin, _)| origin);
         let origins = catalog
@@ -126,6 +128,7 @@ impl Sweeper {
             })
             .collect();
         inner
+            .raft
             .read_aside(move |engine| {
                 for (origin, from) in places {
                     let due = expiry::due(engine, Expires { at: before, origin }, &from)?;
@@ -140,29 +143,11 @@ impl Sweeper {
 }
 
 impl LocalRegion {
-    /// The time by which readers find a key expired. A wrong clock expires nothing.
-    pub fn expiry_time(&self) -> u64 {
-        let Some(ahead_ms) = self.clock_off_by() else {
-            return self.clock.estimate().now_ms;
-        };
-        let time = crate::clock_witnesses::refresh(self);
-        if time.is_confirmed {
-            // The floor drifts with a clock that runs too fast.
-            time.now_ms.min(
-                self.clock
-                    .wall_ms()
-                    .saturating_add_signed(ahead_ms.saturating_neg()),
-            )
-        } else {
-            time.earliest_ms
-        }
-    }
-
     fn may_sweep(&self) -> bool {
-        self.published.catalog().level >= Level::EXPIRY
-            && self.group.leads()
-            && !self.published.is_recovering()
-            && self.clock_off_by().is_none()
-            && self.is_sure_of_its_past()
+        self.catalog().level >= Level::EXPIRY
+            && self.raft.group.leads()
+            && !self.raft.published.is_recovering()
+            && self.time.clock_off_by().is_none()
+            && self.rollback.is_sure_of_its_past()
     }
 }

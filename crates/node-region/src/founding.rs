@@ -23,10 +23,10 @@ impl LocalRegion {
     /// Before its announcement: whether all that answers of the store begins with this version, or is at its level.
     /// An error leaves that unknown, so the region must not announce itself yet.
     pub(crate) async fn founds_at_the_newest_level(&self) -> Result<bool, NotCurrent> {
-        if !self.published.vector().is_empty() {
+        if !self.vector().is_empty() {
             return Ok(false);
         }
-        let asked = self.configured_peers().map(|region| {
+        let asked = self.host.configured_peers().map(|region| {
             tokio::time::timeout(FOUNDERS_HEARD_WITHIN, self.allows_the_newest(region))
         });
         let all_allow = join_all(asked)
@@ -37,7 +37,7 @@ impl LocalRegion {
             return Ok(false);
         }
         // With their confirmation, a majority of this region's nodes say which level they know.
-        let group = &self.group;
+        let group = &self.raft.group;
         confirm_leadership(|| group.current(), || group.leads() && group.can_commit()).await?;
         Ok(group.offer().is_new && group.follower_below(Level::NEWEST).is_none())
     }
@@ -46,7 +46,7 @@ impl LocalRegion {
     async fn allows_the_newest(&self, region: RegionName) -> bool {
         let client = self.client_to(&region);
         loop {
-            for address in self.addresses_of(&region) {
+            for address in self.members.addresses_of(&region) {
                 let fetch =
                     async |path: &str| client.fetch(&address, path, FOUNDERS_HEARD_WITHIN).await;
                 if let Ok(status) = fetch("/v1/status").await {

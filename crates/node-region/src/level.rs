@@ -19,10 +19,10 @@ const LOOKED_AT_EVERY: Duration = Duration::from_millis(100);
 
 /// Runs until the store has the greatest level that this program knows.
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
-    if inner.published.catalog().level >= Level::NEWEST {
+    if inner.catalog().level >= Level::NEWEST {
         return;
     }
-    while inner.published.catalog().level < Level::NEWEST {
+    while inner.catalog().level < Level::NEWEST {
         inner.raise_level_if_due().await;
         chores::rest(LOOKED_AT_EVERY).await;
     }
@@ -45,14 +45,13 @@ impl LocalRegion {
     /// # Errors
     /// [`WriteError::Failed`] when they cannot be written to the disk; they are as they were then.
     pub fn set_settings(&self, settings: &RegionSettings) -> Result<(), WriteError> {
-        self.group
+        self.raft
+            .group
             .levels()
             .set(settings, atoll_node_raft::levels::Dropping::Meant)
             .map_err(WriteError::Failed)
     }
-}
 
-impl LocalRegion {
     /// Refuses a collection that some node could not follow. Every version applies the entries of the newer types, so only
     /// this region's nodes have to know one.
     pub(crate) fn check_knows(&self, spec: &CollectionSpec) -> Result<(), Rejection> {
@@ -63,11 +62,10 @@ impl LocalRegion {
         if spec.rules.is_dropped_with_object || spec.rules.keeps_deleted_content {
             return self.check_level(spec.level(), &format!("the rules of {}", spec.name));
         }
-        if self.published.catalog().level_of_nodes() >= level {
+        if self.catalog().level_of_nodes() >= level {
             return Ok(());
         }
-        match self
-            .group
+        match self.raft.group
             .offers()
             .into_iter()
             .find(|(_, offer)| offer.level < level)
@@ -89,9 +87,11 @@ impl LocalRegion {
     pub async fn raise_level_if_due(&self) {
         self.note_offers();
         if let Some(Next::Raise(level)) = self.next_level()
-            && match escrow::sole_distributor(self).filter(|region| is_active(self, region)) {
-                Some(region) => region == self.identity.region,
-                None => self.standing(|standing| standing.raises_the_level()),
+            && match escrow::sole_distributor(&self.raft).filter(|region| is_active(self, region)) {
+                Some(region) => region == self.raft.identity.region,
+                None => self
+                    .members
+                    .standing(|standing| standing.raises_the_level()),
             }
             && let Err(error) = self.propose_level(level).await
         {
@@ -100,7 +100,7 @@ impl LocalRegion {
     }
 
     pub(crate) fn level_status(&self) -> LevelStatus {
-        let now = self.published.catalog().level;
+        let now = self.catalog().level;
         let (waiting_for, left) = match self.next_level() {
             Some(Next::WaitFor(names)) => (names, None),
             Some(Next::Window(left)) => (Vec::new(), Some(left)),
@@ -112,15 +112,15 @@ impl LocalRegion {
             next: (now < Level::NEWEST).then_some(Level::NEWEST.0),
             waiting_for,
             seconds_left: left.map(|left| left.as_secs_f64()),
-            rollback_window: self.group.levels().settings().rollback_window,
+            rollback_window: self.raft.group.levels().settings().rollback_window,
         }
     }
 
     fn note_offers(&self) {
         let rows = self.peers.knowledge().hearing();
-        self.peers.offers().note(&rows, self.clock.elapsed());
+        self.peers.offers().note(&rows, self.host.clock.elapsed());
         if !self.peers.offers().are_all_new() {
-            self.group.levels().store_is_not_new();
+            self.raft.group.levels().store_is_not_new();
         }
     }
 
@@ -133,10 +133,10 @@ impl LocalRegion {
 
     /// `None` at the newest level, and where it is not known.
     fn next_level(&self) -> Option<Next<String>> {
-        let level = Some(self.published.catalog().level).filter(|now| *now < Level::NEWEST)?;
+        let level = Some(self.catalog().level).filter(|now| *now < Level::NEWEST)?;
         let mut offers = self.all_offers()?;
-        if escrow::has_counters(self)
-            && let Some(region) = escrow::sole_distributor(self)
+        if escrow::has_counters(&self.raft)
+            && let Some(region) = escrow::sole_distributor(&self.raft)
             && !is_active(self, &region)
         {
             offers.retain(|(name, _)| name != region.as_str());
@@ -147,12 +147,14 @@ impl LocalRegion {
 
     /// Only a leader that has its state hears everybody.
     fn all_offers(&self) -> Option<Vec<(String, Offer)>> {
-        if !self.group.leads() || !self.group.is_whole() {
+        if !self.raft.group.leads() || !self.raft.group.is_whole() {
             return None;
         }
-        let now = self.clock.elapsed();
-        let regions = self.standing(|standing| standing.offers(&self.peers.offers(), now));
-        let mut offers = self.group.offers();
+        let now = self.host.clock.elapsed();
+        let regions = self
+            .members
+            .standing(|standing| standing.offers(&self.peers.offers(), now));
+        let mut offers = self.raft.group.offers();
         offers.extend(
             regions
                 .iter()
@@ -162,10 +164,10 @@ impl LocalRegion {
     }
 
     async fn propose_level(&self, level: Level) -> Result<(), WriteError> {
-        self.ask_for_the_past().await;
-        self.check_rollback()?;
-        let now = self.trusted_time();
+        self.rollback.ask_for_the_past().await;
+        self.rollback.check_rollback()?;
+        let now = self.time.trusted_time();
         let proposal = Proposal::new(Command::Level { now, level });
-        self.group.propose_as_leader(&proposal).await.map(drop)
+        self.raft.group.propose_as_leader(&proposal).await.map(drop)
     }
 }

@@ -1,9 +1,11 @@
-//! A node's part of its region. [`node`] has its state, and [`upkeep`] lists its chores.
+//! A node's part of its region. [`node`] builds its components, and [`upkeep`] lists its chores.
 //!
+//! - `raft_node`: the Raft group and its state; `member_view`, `peers`: what is known about other regions
+//! - `admission`: whether the region may write; `remote`, `state_rpc`: requests to other nodes
 //! - `link`: pulling from and serving other regions; `ephemeral`: messages that are never stored
 //! - `relay`: requests to another region, directly or through others
 //! - `nodes`, `introduction`: nodes that come and go; `on_leading`, `founding`: what a new leader does first
-//! - `members`: regions that join and leave, and the topology; `collections`: their types; `concern`: which of them count
+//! - `members`: regions that join and leave, and the topology; `collections`: their types; `two_stores`: split brain
 //! - `retention`: truncates the log; `recovery`: copies the state, and returns what only one region had; `rollback`: old copies
 //! - `backup`: writes the archive, and begins with one; `comparing`: finds and repairs what differs
 //! - `expiry`, `rules`, `revisions`: their upkeep; `pacing`: bounds what attachments take of memory
@@ -16,13 +18,13 @@
     reason = "what is public here is for the other crates of a node"
 )]
 
+pub mod admission;
 pub mod backup;
-mod clock_check;
-pub mod clock_guard;
+pub mod clock_check;
+mod clock_guard;
 mod clock_witnesses;
 mod collections;
 pub mod comparing;
-mod concern;
 mod dropping;
 pub mod ephemeral;
 pub mod escrow;
@@ -33,6 +35,7 @@ pub mod introduction;
 mod level;
 pub mod link;
 pub mod majority;
+pub mod member_view;
 pub mod members;
 pub mod node;
 pub mod nodes;
@@ -40,16 +43,16 @@ mod on_leading;
 pub mod overview;
 mod pacing;
 pub mod peers;
-mod readings;
+pub mod raft_node;
 pub mod recovery;
 pub mod relay;
 mod remote;
 mod retention;
 mod revisions;
-pub mod rollback;
+mod rollback;
 mod rules;
 pub mod state_rpc;
 pub mod status;
 pub mod two_stores;
 pub mod upkeep;
-pub mod wellbeing;
+mod wellbeing;

@@ -18,8 +18,14 @@ use atoll_store::{Catalog, Command, Outcome, Request, Upkeep, Written};
 
 pub use self::monitor::{Monitor, Tracked};
 use self::queue::{Answer, Queue};
-use crate::node::LocalRegion;
+use crate::admission::Admission;
+use crate::clock_check::ClockCheck;
+use crate::clock_guard::ClockGuard;
+use crate::member_view::MemberView;
+use crate::raft_node::RaftNode;
+use crate::rollback::RollbackCheck;
 use atoll_node_host::chores;
+use atoll_node_host::host::Host;
 use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
 
@@ -28,9 +34,15 @@ const UNUSED_LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// Keeps failure detection out of most rounds of a busy leader.
 const OBSERVE_EVERY: Duration = Duration::from_millis(25);
 
-/// The state that requests share with the driver.
-#[derive(Default)]
-pub struct Requests {
+/// This node's part in cross-region consensus, which requests share with the driver.
+pub struct Consensus {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
+    rollback: Arc<RollbackCheck>,
+    time: Arc<ClockCheck>,
+    admission: Arc<Admission>,
+    clock_guard: Arc<ClockGuard>,
     /// What this region decides as the leader.
     queue: Queue,
     /// What this region's clients wait for, wherever it is decided.
@@ -61,15 +73,18 @@ struct UnderWay {
     began: Instant,
 }
 
-pub(crate) async fn drive(inner: Arc<LocalRegion>) {
-    let (mut progress, mut revision) = (inner.published.progress(), inner.peers.revision());
+pub(crate) async fn drive(inner: Arc<Consensus>) {
+    let (mut progress, mut revision) = (
+        inner.raft.published.progress(),
+        inner.members.peers.revision(),
+    );
     let mut driver = Driver::default();
     loop {
         progress.mark_unchanged();
         revision.mark_unchanged();
         let next = driver.advance(&inner).await.unwrap_or_else(|error| {
             chores::failed(&error);
-            inner.majority.queue.refuse_all(&not_now());
+            inner.queue.refuse_all(&not_now());
             Next::OnWrites(LOOKED_AT_EVERY)
         });
         match next {
@@ -83,24 +98,27 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
             Next::OnWrites(pause) => tokio::select! {
                 biased;
                 () = chores::rest(pause) => {}
-                () = inner.majority.queue.added() => {}
+                () = inner.queue.added() => {}
             },
         }
     }
 }
 
 impl Driver {
-    async fn advance(&mut self, inner: &LocalRegion) -> Result<Next, WriteError> {
+    async fn advance(&mut self, inner: &Consensus) -> Result<Next, WriteError> {
         // Before the round under way is looked at: whatever has ended by this catalog is answered then.
-        let (catalog, me) = (inner.catalog(), inner.replica());
+        let (catalog, me) = (inner.raft.catalog(), inner.raft.replica());
         self.answer(inner);
         if !inner.may_agree(&catalog).await {
             self.detector = None;
-            inner.majority.monitor.publish(Health::default());
-            inner.majority.queue.refuse_all(&not_now());
+            inner.monitor.publish(Health::default());
+            inner.queue.refuse_all(&not_now());
             return Ok(Next::OnWrites(UNUSED_LOOKED_AT_EVERY));
         }
-        let (now, accepts_writes) = (inner.trusted_time(), inner.may_originate().is_ok());
+        let (now, accepts_writes) = (
+            inner.time.trusted_time(),
+            inner.admission.may_originate().is_ok(),
+        );
         let failover = match self.observe(inner, &catalog, accepts_writes) {
             Action::Continue(failover) => failover,
             Action::Probe(term) => return self.probe(inner, Upkeep::Vote { now, term }).await,
@@ -115,10 +133,13 @@ impl Driver {
             claims: &catalog.claims,
             // A leader with a full disk still proposes the deletes and drops that free it.
             accepts_writes: accepts_writes
-                || inner.may_originate_if(|| inner.has_reserve()).is_ok(),
+                || inner
+                    .admission
+                    .may_originate_if(|| inner.raft.has_reserve())
+                    .is_ok(),
             failover,
             is_reachable: &|replica| inner.hears(&catalog, replica),
-            has_safely: &|voter, dot| inner.peers.knowledge().has_safely(voter, dot),
+            has_safely: &|voter, dot| inner.members.peers.knowledge().has_safely(voter, dot),
         });
         let statement = match step {
             Step::Vote(term) => Upkeep::Vote { now, term },
@@ -130,20 +151,20 @@ impl Driver {
             Step::Propose { changes_scope } => return self.propose(inner, changes_scope).await,
             Step::Wait => return Ok(Next::OnNews),
             Step::Follow => {
-                inner.majority.queue.refuse_all(&not_now());
+                inner.queue.refuse_all(&not_now());
                 return Ok(Next::OnWrites(LOOKED_AT_EVERY));
             }
         };
         inner.say(statement).await
     }
 
-    fn observe(&mut self, inner: &LocalRegion, catalog: &Catalog, accepts_writes: bool) -> Action {
-        let (now, monitor) = (inner.clock.elapsed(), &inner.majority.monitor);
+    fn observe(&mut self, inner: &Consensus, catalog: &Catalog, accepts_writes: bool) -> Action {
+        let (now, monitor) = (inner.host.clock.elapsed(), &inner.monitor);
         if now < self.observe_at {
             return Action::Continue(Failover::Hold);
         }
         self.observe_at = now + OBSERVE_EVERY;
-        let failover_after = inner.config.failover_after.as_duration();
+        let failover_after = inner.host.config.failover_after.as_duration();
         let detector = self
             .detector
             .get_or_insert_with(|| Detector::new(failover_after));
@@ -155,7 +176,7 @@ impl Driver {
             agreement: &catalog.agreement,
             members: &catalog.regions,
             claims: &catalog.claims,
-            knowledge: &inner.peers.knowledge(),
+            knowledge: &inner.members.peers.knowledge(),
             reachable: &reachable,
             accepts_writes,
             requests,
@@ -164,22 +185,22 @@ impl Driver {
         action
     }
 
-    async fn probe(&mut self, inner: &LocalRegion, vote: Upkeep) -> Result<Next, WriteError> {
-        let (began, me) = (inner.clock.elapsed(), inner.replica());
+    async fn probe(&mut self, inner: &Consensus, vote: Upkeep) -> Result<Next, WriteError> {
+        let (began, me) = (inner.host.clock.elapsed(), inner.raft.replica());
         let next = inner.say(vote).await?;
         if let (Next::AtOnce, Some(detector)) = (&next, &mut self.detector) {
-            detector.probe_committed(Dot::new(me, inner.vector().get(me)), began);
+            detector.probe_committed(Dot::new(me, inner.raft.vector().get(me)), began);
         }
         Ok(next)
     }
 
     /// Proposes the writes that wait; without any, only if the scope is due to change.
-    async fn propose(&mut self, inner: &LocalRegion, is_due: bool) -> Result<Next, WriteError> {
+    async fn propose(&mut self, inner: &Consensus, is_due: bool) -> Result<Next, WriteError> {
         let (mut requests, mut answers) = (Vec::new(), Vec::new());
-        let queued: Vec<_> = inner.majority.queue.take().collect();
+        let queued: Vec<_> = inner.queue.take().collect();
         // Only now is the state known that the round will be drafted on.
         for (request, answer) in queued {
-            if let Err(error) = inner.clock_guard.check(inner, &request).await {
+            if let Err(error) = inner.clock_guard.check(&request).await {
                 let _ = answer.send(Err(error));
             } else {
                 requests.push(request);
@@ -189,11 +210,11 @@ impl Driver {
         if requests.is_empty() && !is_due {
             return Ok(Next::OnWrites(LOOKED_AT_EVERY));
         }
-        let (now, began) = (inner.clock.timestamp(), Instant::now());
+        let (now, began) = (inner.host.clock.timestamp(), Instant::now());
         let command = Proposal::new(Command::Upkeep(Upkeep::Propose { now, requests }));
-        let error = match Box::pin(inner.group.propose_as_leader(&command)).await {
+        let error = match Box::pin(inner.raft.group.propose_as_leader(&command)).await {
             Ok(Outcome::Proposed(proposed)) => {
-                inner.peers.flush();
+                inner.members.peers.flush();
                 self.under_way = Some(UnderWay {
                     proposed,
                     answers,
@@ -211,24 +232,24 @@ impl Driver {
     }
 
     /// Tells the clients of the round under way what has become of it, also if another leader has decided that.
-    fn answer(&mut self, inner: &LocalRegion) {
+    fn answer(&mut self, inner: &Consensus) {
         let Some(round) = &self.under_way else {
             return;
         };
-        let mut pending = inner.catalog().agreement.pending.clone().into_iter();
-        let fate = if inner.published.is_recovering() || inner.published.is_replacing() {
+        let mut pending = inner.raft.catalog().agreement.pending.clone().into_iter();
+        let fate = if inner.raft.published.is_recovering() || inner.raft.published.is_replacing() {
             Fate::Unknown
         } else if pending.any(|one| one.dot == round.proposed.dot) {
             Fate::Pending
         } else {
-            let fate = inner.engine.snapshot(|read| round.proposed.fate(read));
+            let fate = inner.raft.engine.snapshot(|read| round.proposed.fate(read));
             fate.unwrap_or(Fate::Unknown)
         };
         let Some(round) = self.under_way.take_if(|_| fate != Fate::Pending) else {
             return;
         };
         if fate == Fate::Decided {
-            inner.metrics.round_decided(round.began.elapsed());
+            inner.host.metrics.round_decided(round.began.elapsed());
         }
         let mut written = round.proposed.written.into_iter();
         for answer in round.answers {
@@ -241,7 +262,29 @@ impl Driver {
     }
 }
 
-impl LocalRegion {
+impl Consensus {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        members: &Arc<MemberView>,
+        rollback: &Arc<RollbackCheck>,
+        time: &Arc<ClockCheck>,
+        admission: &Arc<Admission>,
+        clock_guard: &Arc<ClockGuard>,
+    ) -> Arc<Self> {
+        Arc::new(Consensus {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            rollback: Arc::clone(rollback),
+            time: Arc::clone(time),
+            admission: Arc::clone(admission),
+            clock_guard: Arc::clone(clock_guard),
+            queue: Queue::default(),
+            monitor: Monitor::default(),
+        })
+    }
+
     /// Has a write decided in a round of this region's.
     ///
     /// # Errors
@@ -251,20 +294,20 @@ impl LocalRegion {
         request: Request,
         within: Duration,
     ) -> Result<Written, WriteError> {
-        if !self.clock.estimate().is_confirmed {
-            let sample = Box::pin(self.clock_guard.await_sample(self));
+        if !self.host.clock.estimate().is_confirmed {
+            let sample = Box::pin(self.clock_guard.await_sample());
             tokio::time::timeout(within, sample)
                 .await
                 .map_err(|_| not_now())?;
         }
-        self.may_write(&request)?;
+        self.admission.may_write(&request)?;
         self.check_has_majority()?;
         // A rejected request can move to the next leader. A queued one could only time out.
-        if !self.group.can_commit() {
+        if !self.raft.group.can_commit() {
             return Err(not_now());
         }
-        let most = self.config.limits.pending_writes;
-        self.majority.queue.write(request, most, within).await
+        let most = self.host.config.limits.pending_writes;
+        self.queue.write(request, most, within).await
     }
 
     /// Refuses while this region hears too few others.
@@ -272,44 +315,44 @@ impl LocalRegion {
     /// # Errors
     /// `HomeAway`, with their names.
     pub fn check_has_majority(&self) -> Result<(), Rejection> {
-        let catalog = self.catalog();
+        let catalog = self.raft.catalog();
         if self.has_majority(&catalog) {
             return Ok(());
         }
         Err(Refusal::HomeAway.because(format!(
             "region {} cannot reach a majority of the regions without {}; try again later, or use another region",
-            self.identity.region,
+            self.raft.identity.region,
             self.missing_voters(&catalog).join(" and ")
         )))
     }
 
     /// Whether this region may rely on what its log says of its own votes and rights. It may run on an old copy, and at the
     /// beginning another region may take itself for the first one.
-    pub async fn knows_its_past(&self) -> bool {
-        self.ask_for_the_past().await;
-        self.counted().is_whole() && self.is_sure_of_its_past()
+    async fn knows_its_past(&self) -> bool {
+        self.rollback.ask_for_the_past().await;
+        self.members.counted().is_whole() && self.rollback.is_sure_of_its_past()
     }
 
     async fn may_agree(&self, catalog: &Catalog) -> bool {
         catalog
             .agreement
-            .involves(self.replica(), &catalog.regions, &catalog.claims)
-            && self.group.leads()
-            && !self.published.is_recovering()
+            .involves(self.raft.replica(), &catalog.regions, &catalog.claims)
+            && self.raft.group.leads()
+            && !self.raft.published.is_recovering()
             && self.knows_its_past().await
     }
 
     fn hears(&self, catalog: &Catalog, replica: ReplicaId) -> bool {
         let member = catalog.regions.member(replica);
-        member.is_some_and(|member| !member.is_retired() && !self.is_away(&member.region))
+        member.is_some_and(|member| !member.is_retired() && !self.members.is_away(&member.region))
     }
 
     /// Commits a statement, and has links send it at once.
     async fn say(&self, upkeep: Upkeep) -> Result<Next, WriteError> {
-        let own = || self.vector().get(self.replica());
+        let own = || self.raft.vector().get(self.raft.replica());
         let before = own();
-        self.propose_upkeep(upkeep).await?;
-        self.peers.flush();
+        self.raft.propose_upkeep(upkeep).await?;
+        self.members.peers.flush();
         Ok(match own() > before {
             true => Next::AtOnce,
             false => Next::OnWrites(LOOKED_AT_EVERY),

@@ -7,9 +7,8 @@
 pub(crate) mod letting_go;
 pub(crate) mod removal;
 pub mod topology;
-pub mod visitors;
 
-use std::sync::{Arc, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_api::http::{
@@ -18,7 +17,6 @@ use atoll_api::http::{
 use atoll_core::member::{ChangeRefused, Member, Regions};
 use atoll_core::topology::TopologyRefused;
 use atoll_core::{Dot, MemberState, RegionName, ReplicaId, VersionVector};
-use atoll_replication::membership::{self, Standing};
 use atoll_store::region::NotChanged;
 use atoll_store::{Catalog, Command, Outcome};
 
@@ -113,66 +111,34 @@ impl From<ChangeRefused> for MembersRefused {
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
-        if !inner.group.leads() {
+        if !inner.raft.group.leads() {
             continue;
         }
         let me = inner.replica();
         let Some(next) = inner
+            .members
             .next_state()
-            .filter(|_| !inner.published.is_recovering())
+            .filter(|_| !inner.raft.published.is_recovering())
         else {
             continue;
         };
         let is_joining = || inner.catalog().regions.state(me) == Some(MemberState::Joining);
         if is_joining() {
             Box::pin(crate::collections::await_declarations(&inner)).await;
-            if !is_joining() || !inner.group.leads() || inner.published.is_recovering() {
+            if !is_joining() || !inner.raft.group.leads() || inner.raft.published.is_recovering() {
                 continue;
             }
         }
         match inner.change_member(me, next, 0).await {
-            Ok(_) => tracing::info!(region = %inner.identity.region, state = next.name(), "member"),
+            Ok(_) => {
+                tracing::info!(region = %inner.raft.identity.region, state = next.name(), "member");
+            }
             Err(refused) => chores::failed(refused),
         }
     }
 }
 
 impl LocalRegion {
-    /// The other regions in the node's file.
-    pub(crate) fn configured_peers(&self) -> impl Iterator<Item = RegionName> {
-        let peers = self.config.peers.iter();
-        peers.filter_map(|peer| peer.region.parse().ok())
-    }
-
-    /// Asks something of how members stand, as this node knows them.
-    pub(crate) fn standing<T>(&self, ask: impl FnOnce(&Standing<'_>) -> T) -> T {
-        let (catalog, applied) = (self.published.catalog(), self.published.vector());
-        let knowledge = self.peers.knowledge();
-        let configured = Vec::from_iter(self.configured_peers());
-        ask(&Standing {
-            me: self.replica(),
-            level: catalog.level,
-            configured: &configured,
-            declared_topology: catalog.declared_topology.as_ref(),
-            members: &catalog.regions,
-            applied: &applied,
-            knowledge: &knowledge,
-        })
-    }
-
-    /// The state to which this region may go on by itself.
-    pub(crate) fn next_state(&self) -> Option<MemberState> {
-        let lag_max = self.config.objectives.max_lag.as_duration();
-        let now = self.clock.elapsed();
-        let mut joining = self.joining();
-        self.standing(|standing| standing.next(&mut joining, lag_max, now))
-    }
-
-    pub(crate) fn joining(&self) -> MutexGuard<'_, membership::Joining> {
-        let joining = self.joining.lock();
-        joining.unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Proposes a change of a member, decided upon the catalog as it is.
     pub(crate) async fn change_member(
         &self,
@@ -180,20 +146,16 @@ impl LocalRegion {
         state: MemberState,
         last: u64,
     ) -> Result<Dot, MembersRefused> {
-        let change = self
-            .published
-            .catalog()
-            .regions
-            .change(replica, state, last)?;
-        let now = self.clock.timestamp();
+        let change = self.catalog().regions.change(replica, state, last)?;
+        let now = self.host.clock.timestamp();
         self.propose_change(Command::Member { now, change }).await
     }
 
     pub(crate) async fn propose_change(&self, command: Command) -> Result<Dot, MembersRefused> {
-        self.ask_for_the_past().await;
-        self.check_rollback()?;
-        self.check_announced()?;
-        match self.group.propose(Proposal::new(command)).await? {
+        self.rollback.ask_for_the_past().await;
+        self.rollback.check_rollback()?;
+        self.raft.check_announced()?;
+        match self.raft.group.propose(Proposal::new(command)).await? {
             Outcome::Changed(result) => Ok(result?),
             Outcome::Written(_)
             | Outcome::Merged(_)
@@ -208,15 +170,20 @@ impl LocalRegion {
 
     /// While this region joins: how far it is.
     pub(crate) fn join_progress(&self) -> Option<JoinProgress> {
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         if catalog.regions.state(self.replica()) != Some(MemberState::Joining) {
             return None;
         }
-        let applied = self.published.vector();
-        let (known, unaware) = self.standing(|s| (s.known_elsewhere(), s.unaware()));
+        let applied = self.vector();
+        let (known, unaware) = self
+            .members
+            .standing(|s| (s.known_elsewhere(), s.unaware()));
         let known = known.unwrap_or_default();
         let missing = known.ahead_of(&applied);
-        let pace = self.joining().pace(self.clock.elapsed(), &applied);
+        let pace = self
+            .members
+            .joining()
+            .pace(self.host.clock.elapsed(), &applied);
         #[allow(clippy::cast_precision_loss, reason = "an estimate")]
         let seconds_left = pace.map(|pace| missing as f64 / pace);
         let shown = |replica| self.origin_shown(&catalog.regions, replica);
@@ -234,7 +201,7 @@ impl LocalRegion {
         reason = "the method itself is not general over the standing's lifetime"
     )]
     fn known_elsewhere(&self) -> Option<VersionVector> {
-        self.standing(|standing| standing.known_elsewhere())
+        self.members.standing(|standing| standing.known_elsewhere())
     }
 
     /// How people see a replica id, also before its announcement is applied here.
@@ -249,17 +216,18 @@ impl LocalRegion {
 
     /// What this region, or another one as last heard of, has durably.
     fn durable_at(&self, replica: ReplicaId) -> VersionVector {
-        self.standing(|standing| standing.durable(replica))
+        self.members.standing(|standing| standing.durable(replica))
     }
 
     /// The highest sequence of a replica id that anyone was heard to have.
     pub(crate) fn announced(&self, replica: ReplicaId) -> u64 {
-        self.standing(|standing| standing.announced(replica))
+        self.members
+            .standing(|standing| standing.announced(replica))
     }
 
     /// Who, of those that stay, was not heard to have all that a region wrote.
     pub(crate) fn drain_progress(&self, catalog: &Catalog, leaver: ReplicaId) -> DrainProgress {
-        let drain = self.standing(|standing| standing.drain(leaver));
+        let drain = self.members.standing(|standing| standing.drain(leaver));
         let wait = |(replica, missing)| DrainWait {
             region: catalog.regions.shown(replica),
             missing,
@@ -277,7 +245,7 @@ impl LocalRegion {
         match declared {
             Some(declared) if !declared.endpoints.is_empty() => declared.endpoints.clone(),
             Some(_) | None => {
-                let peers = self.config.peers.iter();
+                let peers = self.host.config.peers.iter();
                 peers
                     .filter(|peer| peer.region == region.as_str())
                     .flat_map(atoll_node_host::config::PeerConfig::addresses)
@@ -288,17 +256,17 @@ impl LocalRegion {
 
     /// All members as this node knows them.
     pub fn member_list(&self) -> MemberList {
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         let members = catalog.regions.members();
         MemberList {
-            store: self.identity.store.to_string(),
-            region: self.identity.region.to_string(),
+            store: self.raft.identity.store.to_string(),
+            region: self.raft.identity.region.to_string(),
             replica: self.replica().to_string(),
             revision: catalog
                 .declared_topology
                 .as_ref()
                 .map_or(0, |agreed| agreed.declared_topology.revision),
-            leaderless_seconds: self.leaderless_seconds(),
+            leaderless_seconds: self.wellbeing.leaderless_seconds(),
             members: members
                 .map(|member| self.member_status(&catalog, member))
                 .collect(),
@@ -310,9 +278,9 @@ impl LocalRegion {
         let is_me = replica == self.replica();
         let vector = self.durable_at(replica);
         let mut known = self.known_elsewhere().unwrap_or_default();
-        known.merge(&self.published.vector());
+        known.merge(&self.vector());
         let shown = |(r, seq)| (catalog.regions.shown(r), seq);
-        let ago = |at| self.clock.elapsed().saturating_sub(at).as_secs_f64();
+        let ago = |at| self.host.clock.elapsed().saturating_sub(at).as_secs_f64();
         MemberStatus {
             name: catalog.regions.shown(replica),
             region: member.region.to_string(),
@@ -324,7 +292,7 @@ impl LocalRegion {
                 known.ahead_of(&vector)
             },
             vector: vector.iter().map(shown).collect(),
-            held: self.published.vector().get(replica),
+            held: self.vector().get(replica),
             announced: self.announced(replica),
             heard_seconds_ago: self.peers.heard_at(replica).map(ago),
             endpoints: self.endpoints(catalog, &member.region),
@@ -332,13 +300,13 @@ impl LocalRegion {
             drain: (member.state == MemberState::Draining)
                 .then(|| self.drain_progress(catalog, replica)),
             last: member.is_retired().then_some(member.last),
-            let_go: self.is_let_go(catalog, member),
+            let_go: self.members.is_let_go(catalog, member),
         }
     }
 
     /// The member that people mean by a name: `eu~1` and `eu~2` exactly, `eu` its latest life.
     pub(crate) fn member_named(&self, name: &str) -> Result<Member, MembersRefused> {
-        let regions = &self.published.catalog().regions;
+        let regions = &self.catalog().regions;
         // A first life is shown without a number.
         let first = name.strip_suffix("~1").unwrap_or(name);
         let mut members = regions.members();
@@ -352,7 +320,7 @@ impl LocalRegion {
     /// Lets a region leave.
     pub async fn drain(&self, name: &str) -> Result<MemberStatus, MembersRefused> {
         let member = self.member_named(name)?;
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         let shown = catalog.regions.shown(member.replica);
         let idle = || changing(&catalog).map_or(Ok(()), |who| Err(MembersRefused::UnderWay(who)));
         if member.state == MemberState::Joining {
@@ -371,7 +339,7 @@ impl LocalRegion {
                 })?;
         }
         self.check_leads(&catalog, &member, &shown).await?;
-        let now = self.clock.timestamp();
+        let now = self.host.clock.timestamp();
         self.propose_change(Command::Member { now, change }).await?;
         Ok(self.status_of(member.replica))
     }
@@ -393,11 +361,11 @@ impl LocalRegion {
     }
 
     fn status_of(&self, replica: ReplicaId) -> MemberStatus {
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         let known = catalog.regions.member(replica).cloned();
         let member = known.unwrap_or_else(|| Member {
             replica,
-            region: self.identity.region.clone(),
+            region: self.raft.identity.region.clone(),
             state: MemberState::Active,
             revision: 0,
             last: 0,

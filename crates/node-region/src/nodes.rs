@@ -71,14 +71,14 @@ impl LocalRegion {
     /// The region's nodes, as this one knows them.
     #[must_use]
     pub fn nodes(&self) -> Vec<NodeStatus> {
-        let standings = self.group.standings().into_iter();
+        let standings = self.raft.group.standings().into_iter();
         standings.map(|standing| self.shown(standing)).collect()
     }
 
     /// The same, and whether they are being changed.
     pub fn node_list(&self) -> NodeList {
         let texts = |ids: BTreeSet<u64>| ids.iter().map(ToString::to_string).collect();
-        let changing = self.group.changing();
+        let changing = self.raft.group.changing();
         NodeList {
             nodes: self.nodes(),
             changing: changing.map(|changing| NodesChanging {
@@ -97,10 +97,10 @@ impl LocalRegion {
             id,
             member,
             ..
-        } = introduction::introduce(&self.region_nodes, address)
+        } = introduction::introduce(&self.raft.region_nodes, address)
             .await
             .map_err(NotChanged::Invalid)?;
-        let identity = &self.identity;
+        let identity = &self.raft.identity;
         let is_ours = store == identity.store.to_string() && region == identity.region.to_string();
         let is_of_this_life = replica.is_none_or(|r| r == identity.replica.to_string());
         if !is_ours || !is_of_this_life {
@@ -124,7 +124,7 @@ impl LocalRegion {
     /// Removes a node, which may be gone already: by its name, or by its id.
     pub async fn remove_node(&self, called: &str) -> Result<(), NotChanged> {
         let turn = self.turn().await?;
-        let standings = self.group.standings();
+        let standings = self.raft.group.standings();
         let leaver = self.meant(called, &standings).await?;
         if voting(&standings) == BTreeSet::from([leaver.id]) {
             return Err(NotChanged::Invalid(format!(
@@ -134,12 +134,12 @@ impl LocalRegion {
         if leaver.part != Part::Learner {
             self.majority_without(leaver, &standings).await?;
         }
-        if leaver.id == self.group.me && !self.group.hand_over().await {
+        if leaver.id == self.raft.group.me && !self.raft.group.hand_over().await {
             return Err(NotChanged::Invalid(format!(
                 "{called} is the region's leader, and no other node can take over; start another node first"
             )));
         }
-        if !self.group.leads() {
+        if !self.raft.group.leads() {
             return Err(NotChanged::Refused(WriteError::NoLeader)); // handed over: the new leader does it
         }
         tracing::info!(node = %leaver.member, id = leaver.id, "node is leaving the region");
@@ -160,7 +160,7 @@ impl LocalRegion {
         let stays = |s: &&Standing| s.part != Part::Learner && s.id != leaver.id;
         let began = Instant::now();
         loop {
-            let hears = |s: &&Standing| self.group.hears(s.id);
+            let hears = |s: &&Standing| self.raft.group.hears(s.id);
             let (here, silent): (Vec<_>, Vec<_>) = standings.iter().filter(stays).partition(hears);
             if here.len() > silent.len() {
                 return Ok(());
@@ -178,25 +178,28 @@ impl LocalRegion {
             tokio::time::sleep(LOOK_EVERY).await;
         }
     }
-}
 
-impl LocalRegion {
     async fn lead_in(&self, applicant: &Applicant) -> Result<(), NotChanged> {
         let next = |is_introduced| {
-            let hears = |id| self.group.hears(id);
-            let next = choice::next(applicant, is_introduced, &self.group.standings(), hears)?;
+            let hears = |id| self.raft.group.hears(id);
+            let next = choice::next(
+                applicant,
+                is_introduced,
+                &self.raft.group.standings(),
+                hears,
+            )?;
             let wants_vote = matches!(next, Next::Wait | Next::Vote(_));
-            if wants_vote && self.group.levels().is_too_old(applicant.id) {
+            if wants_vote && self.raft.group.levels().is_too_old(applicant.id) {
                 return Err(NotChanged::Invalid(format!(
                     "{} runs a version that does not support feature level {} of this store; upgrade that node",
                     applicant.member.name,
-                    self.published.catalog().level.0
+                    self.catalog().level.0
                 )));
             }
             Ok(next)
         };
         let mut is_introduced = false;
-        while self.group.leads() {
+        while self.raft.group.leads() {
             match next(is_introduced)? {
                 Next::Done => return Ok(()),
                 Next::Wait => {
@@ -244,30 +247,7 @@ impl LocalRegion {
 
     /// Whether this very node answers where it was: a new one may, in its place.
     async fn is_there(&self, node: &Standing) -> bool {
-        node.id == self.group.me || self.id_at(node).await == Some(node.id)
-    }
-
-    /// The node that answers where this one was.
-    async fn id_at(&self, node: &Standing) -> Option<u64> {
-        let address = self.group.address_of(&node.member);
-        let who = introduction::introduce(&self.region_nodes, &address).await;
-        Some(who.ok()?.id)
-    }
-
-    /// Nodes with a vote in whose place new ones answer: their data is gone.
-    pub(crate) async fn emptied_nodes(&self) -> Vec<String> {
-        let standings = self.group.standings();
-        let others = standings
-            .iter()
-            .filter(|s| s.part != Part::Learner && s.id != self.group.me);
-        let asked = others.map(async |node| {
-            let is_new = self.id_at(node).await.is_some_and(|id| id != node.id);
-            is_new.then(|| node.member.name.clone())
-        });
-        let asked = future::join_all(asked).await;
-        let mut emptied: Vec<String> = asked.into_iter().flatten().collect();
-        emptied.sort();
-        emptied
+        node.id == self.raft.group.me || self.raft.id_at(node).await == Some(node.id)
     }
 
     fn shown(&self, standing: Standing) -> NodeStatus {
@@ -279,8 +259,8 @@ impl LocalRegion {
         } = standing;
         let silent = self.silent(id, part);
         // Regions of one had nodes without name and address.
-        let is_me = id == self.group.me;
-        let member = if is_me { self.me.clone() } else { member };
+        let is_me = id == self.raft.group.me;
+        let member = if is_me { self.raft.me.clone() } else { member };
         NodeStatus {
             name: member.name,
             address: member.address,
@@ -297,25 +277,25 @@ impl LocalRegion {
 
     /// For how long this node, when it leads, has not heard of another one; `None` while it does.
     fn silent(&self, id: u64, part: Part) -> Option<Duration> {
-        let leads = self.group.leads() && !self.group.is_cut_off();
-        if id == self.group.me || !leads || part == Part::Leader || self.group.hears(id) {
+        let leads = self.raft.group.leads() && !self.raft.group.is_cut_off();
+        if id == self.raft.group.me || !leads || part == Part::Leader || self.raft.group.hears(id) {
             return None;
         }
         // A new leader has heard of nobody before it led.
         let led = self.rollback.led_for();
-        let heard = self.group.heard(id).map_or(led, |ago| ago.min(led));
+        let heard = self.raft.group.heard(id).map_or(led, |ago| ago.min(led));
         (heard > HEARD_WITHIN).then_some(heard)
     }
 
     /// What a node says of itself to those that ask.
     pub fn introduction(&self) -> Introduction {
         Introduction {
-            store: self.identity.store.to_string(),
-            region: self.identity.region.to_string(),
-            replica: Some(self.identity.replica.to_string()),
-            id: self.group.me,
-            member: self.me.clone(),
-            lacks_data: !self.group.is_whole() || self.damaged_file().is_some(),
+            store: self.raft.identity.store.to_string(),
+            region: self.raft.identity.region.to_string(),
+            replica: Some(self.raft.identity.replica.to_string()),
+            id: self.raft.group.me,
+            member: self.raft.me.clone(),
+            lacks_data: !self.raft.group.is_whole() || self.raft.damaged_file().is_some(),
         }
     }
 }
@@ -324,8 +304,8 @@ impl LocalRegion {
 /// address. What this node knows itself does not count unless it leads: one that was removed never hears of it.
 pub(crate) async fn join(inner: Arc<LocalRegion>, others: Vec<String>) {
     let applicant = Applicant {
-        id: inner.group.me,
-        member: inner.me.clone(),
+        id: inner.raft.group.me,
+        member: inner.raft.me.clone(),
     };
     let Ok(body) = serde_json::to_vec(&applicant).map(Bytes::from) else {
         return;
@@ -333,13 +313,13 @@ pub(crate) async fn join(inner: Arc<LocalRegion>, others: Vec<String>) {
     let mut addresses = others.iter().cycle();
     let mut asked_last = None;
     loop {
-        let standings = inner.group.standings();
+        let standings = inner.raft.group.standings();
         let mine = standings.iter().find(|s| s.id == applicant.id);
         if mine.is_some_and(|s| s.part == Part::Leader && s.member == applicant.member) {
             return;
         }
         // A learner is not told when its leader is replaced before it was admitted, so others are asked in between.
-        let leader = inner.group.leader().map(|(_, member)| member.address);
+        let leader = inner.raft.group.leader().map(|(_, member)| member.address);
         let is_worth_asking =
             |leader: &String| others.is_empty() || asked_last.as_ref() != Some(leader);
         let leader = leader.filter(is_worth_asking);
@@ -348,6 +328,7 @@ pub(crate) async fn join(inner: Arc<LocalRegion>, others: Vec<String>) {
         };
         let headers = HeaderMap::new();
         let asked = inner
+            .raft
             .region_nodes
             .call(&address, JOIN_PATH, headers, body.clone(), JOIN_WITHIN)
             .await;

@@ -1,41 +1,36 @@
 //! What a node tells the region's log when it comes to lead: once in the region's life that it is there, and the
 //! collections of its file.
 
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use atoll_api::http::{MemberList, MemberStatus};
 use atoll_core::{CollectionName, CollectionSpec, Level};
 use atoll_store::{Catalog, Command};
-use futures_util::stream::FuturesUnordered;
-use futures_util::{StreamExt, future};
+use futures_util::future;
 
 use crate::node::LocalRegion;
-use crate::remote::{ANSWER_WITHIN, ask_any};
 use atoll_node_raft::Proposal;
-use atoll_node_raft::write_error::WriteError;
 
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 /// Tells the log what a leader has to tell it, each time this node comes to lead. `told` is what the node had found
 /// when it started, if it has led since then and told it all.
 pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
-    let mut leadership = node.group.leadership();
+    let mut leadership = node.raft.group.leadership();
     let mut led = told.is_some();
     let mut found = match told {
         Some(found) => found,
         None => {
-            node.group.applied_what_it_found().await;
+            node.raft.group.applied_what_it_found().await;
             node.catalog()
         }
     };
     loop {
         let leads = *leadership.borrow_and_update();
         if leads && !led {
-            tracing::info!(node = %node.me.name, "this node is now the region's leader");
-            let awaited_restore = node.awaits_restore();
-            let Some(joins) = Box::pin(node.begin()).await else {
+            tracing::info!(node = %node.raft.me.name, "this node is now the region's leader");
+            let awaited_restore = node.raft.awaits_restore();
+            let Some(joins) = Box::pin(node.backups.begin()).await else {
                 continue;
             };
             if awaited_restore {
@@ -44,9 +39,9 @@ pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
             if let Err(why) = node.tell_the_log(joins, &found).await {
                 tracing::warn!(%why, "cannot commit the configured collections");
                 // A leader can regain its quorum or its disk without a new election.
-                if node.check_announced().is_err() || !node.group.can_commit() {
+                if node.raft.check_announced().is_err() || !node.raft.group.can_commit() {
                     tokio::time::sleep(ASK_AGAIN_AFTER).await;
-                    while node.group.leads() && !node.group.can_commit() {
+                    while node.raft.group.leads() && !node.raft.group.can_commit() {
                         tokio::time::sleep(ASK_AGAIN_AFTER).await;
                     }
                     continue;
@@ -61,14 +56,6 @@ pub(crate) async fn lead(node: Arc<LocalRegion>, told: Option<Arc<Catalog>>) {
 }
 
 impl LocalRegion {
-    /// Rejects an entry that would precede the announcement. Only a region's first entry can announce it, or start its join.
-    pub(crate) fn check_announced(&self) -> Result<(), WriteError> {
-        if self.vector().get(self.replica()) > 0 {
-            return Ok(());
-        }
-        Err(WriteError::NoLeader)
-    }
-
     /// Announces the replica id, once in its life, and the collections as configured. Those of the file count while
     /// the catalog is as this node had `found` it: whatever was declared since is newer.
     pub async fn tell_the_log(
@@ -80,7 +67,7 @@ impl LocalRegion {
             && Box::pin(self.founds_at_the_newest_level())
                 .await
                 .map_err(|e| e.to_string())?;
-        let now = self.clock.timestamp();
+        let now = self.host.clock.timestamp();
         let announce = Proposal::new(if joins {
             Command::Join { now }
         } else {
@@ -94,11 +81,12 @@ impl LocalRegion {
         let proposals = [Some(&announce), founds.then_some(&level)]
             .into_iter()
             .flatten();
-        let proposed = future::try_join_all(proposals.map(|one| self.group.propose_as_leader(one)));
+        let proposed =
+            future::try_join_all(proposals.map(|one| self.raft.group.propose_as_leader(one)));
         proposed.await.map_err(|e| e.to_string())?;
         // A retry can put the announcement after the level, which then has no effect.
         if founds && self.catalog().level < Level::NEWEST {
-            let repeated = Box::pin(self.group.propose_as_leader(&level));
+            let repeated = Box::pin(self.raft.group.propose_as_leader(&level));
             repeated.await.map_err(|e| e.to_string())?;
         }
         if !self.declare_as_configured(joins, found).await? {
@@ -106,14 +94,14 @@ impl LocalRegion {
                 "the configured collections will be declared once their types are known and the feature level supports their rules"
             );
             let later = self.clone().declare_when_told(joins, found.clone());
-            self.tasks.spawn_until_stopped(later);
+            self.host.tasks.spawn_until_stopped(later);
         }
         Ok(())
     }
 
     /// `false` when this region joins, and no member has told it the store's types; or when a collection waits for older nodes.
     async fn declare_as_configured(&self, joins: bool, found: &Catalog) -> Result<bool, String> {
-        let Some(declared) = self.config.declared_collections()? else {
+        let Some(declared) = self.host.config.declared_collections()? else {
             return Ok(true);
         };
         let mut specs: Vec<CollectionSpec> = declared.into_iter().map(Into::into).collect();
@@ -152,7 +140,7 @@ impl LocalRegion {
 
     /// Asks again for as long as this node leads; the next leader begins anew.
     async fn declare_when_told(self: Arc<Self>, joins: bool, found: Catalog) {
-        while self.group.leads() {
+        while self.raft.group.leads() {
             match self.declare_as_configured(joins, &found).await {
                 Ok(true) => return,
                 Ok(false) => {}
@@ -202,58 +190,6 @@ fn is_on_the_way(catalog: &Catalog, found: &Catalog, configured: &[CollectionSpe
             .collections
             .keys()
             .all(|name| configured.iter().any(|spec| spec.name == *name))
-}
-
-impl LocalRegion {
-    /// Whether this region joins a store that is there when it announces itself: its file says so, or others know it
-    /// from before its data was lost. It must not write then before it has seen what they have: values that it had
-    /// deleted would come back.
-    pub async fn joins(&self) -> bool {
-        let is_new = self.published.vector().get(self.replica()) == 0;
-        self.is_joiner()
-            || is_new && (self.published.is_salvaging() || self.had_a_former_life().await)
-    }
-
-    /// Whether its file says that it joins, or the log does.
-    pub(crate) fn is_joiner(&self) -> bool {
-        let state = self.published.catalog().regions.state(self.replica());
-        self.config.join || state == Some(atoll_core::MemberState::Joining)
-    }
-
-    /// Asks all other regions. Those that do not answer in time keep nobody from founding a store.
-    async fn had_a_former_life(&self) -> bool {
-        let asked = self.config.peers.iter().filter_map(|peer| {
-            let dialer = self.dialer_to(&peer.region.parse().ok()?);
-            let ask = async move { ask_any(&peer.addresses(), &dialer, ANSWER_WITHIN).await };
-            Some(ask)
-        });
-        let asked: FuturesUnordered<_> = asked.collect();
-        let mut answers = pin!(asked.filter_map(future::ready));
-        while let Some(list) = answers.next().await {
-            if let Some(life) = self.former_life(&list) {
-                let (region, known_by) = (&self.identity.region, &list.region);
-                let number = if life.name == life.region { "~1" } else { "" };
-                tracing::warn!(
-                    %region,
-                    known_by,
-                    "this region previously existed with other data and is rejoining. Writes are rejected until the old \
-                     incarnation is retired: run `atoll region remove {}{number} --force` against another region",
-                    life.name
-                );
-                return true;
-            }
-        }
-        false
-    }
-
-    fn former_life<'a>(&self, list: &'a MemberList) -> Option<&'a MemberStatus> {
-        let (store, me) = (self.identity.store.to_string(), self.replica().to_string());
-        let is_it = |member: &&MemberStatus| {
-            member.region == self.identity.region.as_str() && member.replica != me
-        };
-        let mut members = list.members.iter();
-        members.rfind(is_it).filter(|_| list.store == store)
-    }
 }
 
 #[cfg(test)]

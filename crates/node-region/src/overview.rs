@@ -23,7 +23,6 @@ pub use self::joining::lacks_collections;
 use self::probe::{is_link_up, probe};
 use crate::node::LocalRegion;
 use crate::peers::board::Link;
-use crate::relay::Relay;
 use crate::remote::fetch;
 
 /// What was found counts for so long.
@@ -71,14 +70,17 @@ impl LocalRegion {
 
     /// With the chores that keep failing there.
     async fn ask(&self, region: &RegionName) -> (RegionOverview, Vec<Finding>) {
-        let is_own = *region == self.identity.region;
+        let is_own = *region == self.raft.identity.region;
         let addresses = other_nodes(self, region);
         let client = self.client_to(region);
         let ask = |within| statuses(&client, &addresses, within);
         let (mut answers, is_unresponsive) =
             Box::pin(probe(ask, || is_link_up(self, region))).await;
         if is_own {
-            answers.insert(0, (self.me.address.clone(), Ok(self.status_with_chores())));
+            answers.insert(
+                0,
+                (self.raft.me.address.clone(), Ok(self.status_with_chores())),
+            );
         }
         let said = answers.iter().flat_map(|(_, answer)| answer);
         let failing = said
@@ -100,8 +102,9 @@ impl LocalRegion {
         let Some(server) = asked.answering() else {
             return (asked.0, failing);
         };
-        if is_own && server == self.me.address {
-            if let (Some((_, leader)), false) = (self.group.leader(), self.group.leads()) {
+        if is_own && server == self.raft.me.address {
+            if let (Some((_, leader)), false) = (self.raft.group.leader(), self.raft.group.leads())
+            {
                 // It was asked, and is not the one who speaks.
                 let silent = format!("the leader of {region}, {leader}, does not respond");
                 asked.0.error.get_or_insert(silent);
@@ -123,13 +126,13 @@ impl LocalRegion {
 
 /// The addresses of a region's nodes, except this node.
 fn other_nodes(node: &LocalRegion, region: &RegionName) -> Vec<String> {
-    if *region != node.identity.region {
-        return node.addresses_of(region);
+    if *region != node.raft.identity.region {
+        return node.members.addresses_of(region);
     }
-    let standings = node.group.standings().into_iter();
-    let others = standings.filter(|standing| standing.id != node.group.me);
+    let standings = node.raft.group.standings().into_iter();
+    let others = standings.filter(|standing| standing.id != node.raft.group.me);
     others
-        .map(|standing| node.group.address_of(&standing.member))
+        .map(|standing| node.raft.group.address_of(&standing.member))
         .collect()
 }
 
@@ -140,7 +143,7 @@ pub async fn node_statuses(
     within: Duration,
 ) -> Vec<StatusWithChores> {
     let responses = statuses(&node.client_to(region), &other_nodes(node, region), within).await;
-    let own = (*region == node.identity.region).then(|| node.status_with_chores());
+    let own = (*region == node.raft.identity.region).then(|| node.status_with_chores());
     responses
         .into_iter()
         .filter_map(|(_, status)| status.ok())
@@ -155,10 +158,10 @@ async fn ask_by_any_route(
 ) -> (RegionOverview, Vec<Finding>) {
     let direct = Box::pin(node.ask(region)).await;
     let is_unreachable = direct.0.status.is_none() && direct.0.fault.is_none();
-    if !is_unreachable || node.is_away(region) || node.board.link_from(region) == Link::Up {
+    if !is_unreachable || node.members.is_away(region) || node.board.link_from(region) == Link::Up {
         return direct;
     }
-    let relayed = Relay(node).overview(region, RELAYED_WITHIN).await;
+    let relayed = node.relay.overview(region, RELAYED_WITHIN).await;
     relayed
         .and_then(|body| serde_json::from_slice(&body).ok())
         .unwrap_or(direct)
@@ -166,7 +169,7 @@ async fn ask_by_any_route(
 
 /// This region's part of the overview, for a region that asks through a relay.
 pub async fn encode_own(node: &LocalRegion) -> Option<Bytes> {
-    let own = node.ask(&node.identity.region).await;
+    let own = node.ask(&node.raft.identity.region).await;
     serde_json::to_vec(&own).ok().map(Bytes::from)
 }
 
@@ -180,11 +183,11 @@ pub(crate) async fn regions_statuses(inner: &LocalRegion) -> Vec<(RegionName, St
     let regions = inner.regions_to_ask();
     let others = regions
         .iter()
-        .filter(|region| **region != inner.identity.region);
+        .filter(|region| **region != inner.raft.identity.region);
     let asked = others.map(async |region| {
         let answers = statuses(
             &inner.client_to(region),
-            &inner.addresses_of(region),
+            &inner.members.addresses_of(region),
             STATUS_WITHIN,
         )
         .await;
@@ -203,7 +206,7 @@ pub(crate) async fn regions_statuses(inner: &LocalRegion) -> Vec<(RegionName, St
 impl LocalRegion {
     /// Those that are declared, in that order; then other members, and those that have not come yet, by name.
     fn regions_to_ask(&self) -> Vec<RegionName> {
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         let mut regions = Vec::new();
         let members = catalog
             .regions
@@ -216,8 +219,11 @@ impl LocalRegion {
         let declared = declared_topology.map(|region| region.name.clone());
         let was_member = |region: &RegionName| catalog.regions.replica(region).is_some();
         // One that was removed may stand in the file still.
-        let configured = self.configured_peers().filter(|region| !was_member(region));
-        let own = std::iter::once(self.identity.region.clone());
+        let configured = self
+            .host
+            .configured_peers()
+            .filter(|region| !was_member(region));
+        let own = std::iter::once(self.raft.identity.region.clone());
         let mut others: Vec<RegionName> = members.chain(own).chain(configured).collect();
         others.sort();
         for region in declared.chain(others) {
@@ -229,14 +235,14 @@ impl LocalRegion {
     }
 
     pub(crate) fn client_to(&self, region: &RegionName) -> NodeClient {
-        if *region == self.identity.region {
-            return self.region_nodes.clone();
+        if *region == self.raft.identity.region {
+            return self.raft.region_nodes.clone();
         }
         let clients = self.asking.regions.lock();
         let mut clients = clients.unwrap_or_else(PoisonError::into_inner);
         let client = clients
             .entry(region.clone())
-            .or_insert_with(|| NodeClient::new(self.dialer_to(region), STATUS_WITHIN));
+            .or_insert_with(|| NodeClient::new(self.host.dialer_to(region), STATUS_WITHIN));
         client.clone()
     }
 }

@@ -16,14 +16,16 @@ const SHARE_OF_BUFFERS: usize = 5;
 impl LocalRegion {
     /// Waits while a flush is due.
     pub async fn room_for_chunks(&self) {
-        self.published
+        self.raft
+            .published
             .chunks
             .until(|chunks| chunks < self.chunks_max())
             .await;
     }
 
     fn chunks_max(&self) -> usize {
-        self.config
+        self.host
+            .config
             .memory
             .buffer_bytes
             .unwrap_or(sizing::LEAST_BYTES)
@@ -34,11 +36,17 @@ impl LocalRegion {
 
 /// Runs on every node.
 pub(crate) async fn flush_chunks(inner: Arc<LocalRegion>) {
-    let buffered = &inner.published.chunks;
+    let buffered = &inner.raft.published.chunks;
     loop {
         let chunks = buffered.until(|chunks| chunks >= inner.chunks_max()).await;
-        let engine = Arc::clone(&inner.engine);
-        if let Ok(Err(error)) = inner.surroundings.work.run(move || engine.flush()).await {
+        let engine = Arc::clone(&inner.raft.engine);
+        if let Ok(Err(error)) = inner
+            .host
+            .surroundings
+            .work
+            .run(move || engine.flush())
+            .await
+        {
             tracing::warn!(%error, "the chunks of an attachment were not flushed");
         }
         buffered.flushed(chunks);

@@ -20,19 +20,35 @@ use atoll_core::{Level, MemberState, RegionName, ReplicaId, VersionVector};
 use atoll_replication::recovery::{Cause, Report};
 use atoll_store::{Catalog, Upkeep, query};
 
-use crate::node::LocalRegion;
+use crate::clock_check::ClockCheck;
+use crate::member_view::MemberView;
+use crate::raft_node::RaftNode;
+use crate::rollback::RollbackCheck;
 use crate::state_rpc::{Peer, ReportPb, Wants};
+use crate::two_stores::OtherStores;
 use atoll_node_host::chores;
+use atoll_node_host::host::Host;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 /// A region that gets nothing of what its peers have for so long asks them why.
 const DOUBTED_EVERY: Duration = Duration::from_secs(1);
 
-pub(crate) async fn drive(inner: Arc<LocalRegion>) {
+/// Rejoins the store by state transfer. The progress is in the Raft log, so any leader can continue.
+pub(crate) struct Recovery {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
+    rollback: Arc<RollbackCheck>,
+    time: Arc<ClockCheck>,
+    other_stores: Arc<OtherStores>,
+}
+
+pub(crate) async fn drive(inner: Arc<Recovery>) {
     let (mut doubt, mut last) = (Doubt::default(), Ok(()));
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
-        if !inner.group.leads() || !inner.group.is_whole() || inner.awaits_restore() {
+        if !inner.raft.group.leads() || !inner.raft.group.is_whole() || inner.raft.awaits_restore()
+        {
             continue;
         }
         let done = Box::pin(inner.recover(&mut doubt)).await;
@@ -53,18 +69,36 @@ struct Doubt {
     theirs: VersionVector,
 }
 
-impl LocalRegion {
+impl Recovery {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        members: &Arc<MemberView>,
+        rollback: &Arc<RollbackCheck>,
+        time: &Arc<ClockCheck>,
+        other_stores: &Arc<OtherStores>,
+    ) -> Arc<Self> {
+        Arc::new(Recovery {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            rollback: Arc::clone(rollback),
+            time: Arc::clone(time),
+            other_stores: Arc::clone(other_stores),
+        })
+    }
+
     pub(crate) fn recovery_status(&self, catalog: &Catalog) -> Option<RecoveryStatus> {
         let recovery =
-            Some(self.published.recovery()).filter(|recovery| recovery.restoring.is_none())?;
-        let (unrepaired, damage) = (self.damaged_file(), recovery.damage.as_ref());
+            Some(self.raft.published.recovery()).filter(|recovery| recovery.restoring.is_none())?;
+        let (unrepaired, damage) = (self.raft.damaged_file(), recovery.damage.as_ref());
         let phase = if unrepaired.is_some() {
             RecoveryPhase::Damaged
         } else if recovery.copying.is_some() {
             RecoveryPhase::Copying
-        } else if catalog.level >= Level::THIRD && catalog.regions.is_removed(self.replica()) {
+        } else if catalog.level >= Level::THIRD && catalog.regions.is_removed(self.raft.replica()) {
             RecoveryPhase::Removed
-        } else if self.published.is_recovering() {
+        } else if self.raft.published.is_recovering() {
             RecoveryPhase::Returning
         } else {
             (recovery.replica_id().is_some() || damage.is_some()).then_some(RecoveryPhase::Done)?
@@ -88,19 +122,20 @@ impl LocalRegion {
         if self.has_doubts(doubt) {
             self.begin_anew_if_told().await?;
         }
-        if self.published.incarnation().is_copying {
+        if self.raft.published.incarnation().is_copying {
             return self.copy_state().await;
         }
-        while self.published.recovery().is_under_way()
+        while self.raft.published.recovery().is_under_way()
             && let Some(retired) = self.may_return()
         {
             let goes_on = self
+                .raft
                 .step(Upkeep::Return {
-                    now: self.trusted_time(),
+                    now: self.time.trusted_time(),
                     retired,
                 })
                 .await?;
-            let recovery = self.published.recovery();
+            let recovery = self.raft.published.recovery();
             if !recovery.is_under_way() {
                 tracing::info!(
                     returned = recovery.returned,
@@ -116,7 +151,7 @@ impl LocalRegion {
     }
 
     fn has_doubts(&self, doubt: &mut Doubt) -> bool {
-        let (at, mine) = (self.clock.elapsed(), self.published.vector());
+        let (at, mine) = (self.host.clock.elapsed(), self.raft.vector());
         if at < doubt.at + DOUBTED_EVERY {
             return false;
         }
@@ -124,33 +159,33 @@ impl LocalRegion {
             seq > mine.get(origin) && mine.get(origin) == doubt.mine.get(origin)
         });
         let mut theirs = VersionVector::new();
-        for peer in self.peers.heard_lately(at) {
-            theirs.merge(&self.peers.durable(peer).unwrap_or_default());
+        for peer in self.members.peers.heard_lately(at) {
+            theirs.merge(&self.members.peers.durable(peer).unwrap_or_default());
         }
         *doubt = Doubt { at, mine, theirs };
-        let (me, members) = (self.replica(), &self.published.catalog().regions);
+        let (me, members) = (self.raft.replica(), &self.raft.catalog().regions);
         match members.state(me) {
             None => false,
             Some(MemberState::Retired) => members.is_removed(me),
-            Some(_) => is_stuck || self.rolled_back().is_some(),
+            Some(_) => is_stuck || self.rollback.rolled_back().is_some(),
         }
     }
 
     async fn begin_anew_if_told(&self) -> Result<(), String> {
-        let former = self.published.incarnation();
+        let former = self.raft.published.incarnation();
         for region in self.regions_to_doubt_with() {
             let Some(report) = self.report_of(region.clone()).await else {
                 continue;
             };
             // Only now: entries may have come, and left the peer's log, while it was asked.
-            self.group.current().await.map_err(|e| e.to_string())?;
-            let applied = query::applied(&*self.engine).map_err(|e| e.to_string())?;
-            let is_joining = self.published.catalog().regions.state(former.replica)
-                == Some(MemberState::Joining);
+            self.raft.group.current().await.map_err(|e| e.to_string())?;
+            let applied = query::applied(&*self.raft.engine).map_err(|e| e.to_string())?;
+            let is_joining =
+                self.raft.catalog().regions.state(former.replica) == Some(MemberState::Joining);
             let cause = report.cause(
                 &applied.vector,
                 &applied.stable,
-                self.rolled_back().is_some(),
+                self.rollback.rolled_back().is_some(),
             );
             let replica = match cause {
                 None => continue,
@@ -158,10 +193,11 @@ impl LocalRegion {
                 Some(Cause::BehindTheLog) if is_joining && applied.arrival == 1 => former.replica,
                 Some(_) => ReplicaId(rand::random::<u64>().max(1)),
             };
-            self.check_nodes_know(Level::THIRD)?;
+            self.raft.check_nodes_know(Level::THIRD)?;
             tracing::warn!(cause = cause.map(tracing::field::debug), told_by = %region, "this region is joining by copying another region's state");
-            let now = self.trusted_time();
+            let now = self.time.trusted_time();
             return self
+                .raft
                 .step(Upkeep::Anew {
                     now,
                     former: former.replica,
@@ -180,7 +216,7 @@ impl LocalRegion {
         region: RegionName,
         theirs: VersionVector,
     ) -> Result<(), String> {
-        let former = self.replica();
+        let former = self.raft.replica();
         // Once this region has begun anew, its new replica id is not removed there.
         if !self
             .report_of(region.clone())
@@ -191,12 +227,12 @@ impl LocalRegion {
         }
         tracing::warn!(%region, "this region is rejoining the regions that it had removed, by copying their state");
         let anew = Upkeep::Anew {
-            now: self.trusted_time(),
+            now: self.time.trusted_time(),
             former,
             replica: ReplicaId(rand::random::<u64>().max(1)),
             shared: Some(theirs),
         };
-        self.step(anew).await.map(drop)
+        self.raft.step(anew).await.map(drop)
     }
 
     async fn report_of(&self, region: RegionName) -> Option<Report> {
@@ -204,8 +240,8 @@ impl LocalRegion {
             is_removed,
             applied,
             gone,
-        } = Peer::new(self, region)
-            .ask(self, Wants::Report(()))
+        } = Peer::new(&self.members, region)
+            .ask(&self.members, Wants::Report(()))
             .await
             .ok()?;
         Some(Report {
@@ -217,28 +253,28 @@ impl LocalRegion {
 
     /// How many members are retired, if this region has all of theirs, and would be admitted.
     fn may_return(&self) -> Option<u64> {
-        let retired = self.standing(|standing| {
+        let retired = self.members.standing(|standing| {
             standing
                 .has_all_of_the_retired()
                 .then(|| standing.members.retired())
         })?;
-        (self.next_state() == Some(MemberState::Active)).then_some(retired)
+        (self.members.next_state() == Some(MemberState::Active)).then_some(retired)
     }
 
     /// Those that are heard, and then all others if those may not do. A region that has written on an old copy has no link. One
     /// that joins may hear only regions that join too, and wait for it. The peers of its file count: a copy may be older than they are.
     fn regions_to_doubt_with(&self) -> Vec<RegionName> {
-        let (mut regions, catalog) = (self.heard_regions(), self.published.catalog());
-        let is_rolled_back = self.rolled_back().is_some();
-        let joins = catalog.regions.state(self.replica()) == Some(MemberState::Joining);
+        let (mut regions, catalog) = (self.heard_regions(), self.raft.catalog());
+        let is_rolled_back = self.rollback.rolled_back().is_some();
+        let joins = catalog.regions.state(self.raft.replica()) == Some(MemberState::Joining);
         if is_rolled_back || (joins && !regions.is_empty()) {
             let members = catalog
                 .regions
                 .present()
                 .map(|member| member.region.clone());
-            for region in members.chain(self.configured_peers()) {
-                let may_ask = is_rolled_back || !self.board.is_paused(&region);
-                if may_ask && region != self.identity.region && !regions.contains(&region) {
+            for region in members.chain(self.host.configured_peers()) {
+                let may_ask = is_rolled_back || !self.members.board.is_paused(&region);
+                if may_ask && region != self.raft.identity.region && !regions.contains(&region) {
                     regions.push(region);
                 }
             }
@@ -247,27 +283,11 @@ impl LocalRegion {
     }
 
     fn heard_regions(&self) -> Vec<RegionName> {
-        let heard = self.peers.heard_lately(self.clock.elapsed());
-        let knowledge = self.peers.knowledge();
+        let heard = self.members.peers.heard_lately(self.host.clock.elapsed());
+        let knowledge = self.members.peers.knowledge();
         heard
             .into_iter()
             .filter_map(|peer| knowledge.region(peer).cloned())
             .collect()
-    }
-
-    pub(crate) fn check_nodes_know(&self, level: Level) -> Result<(), String> {
-        self.group.follower_below(level).map_or(Ok(()), |node| {
-            Err(format!(
-                "the version on {node} does not support feature level {level}; upgrade that node"
-            ))
-        })
-    }
-
-    /// Commits a step, unless the disk is full. Answers whether the same again would do more.
-    pub(crate) async fn step(&self, upkeep: Upkeep) -> Result<bool, String> {
-        if let Some(full) = self.full_disk() {
-            return Err(full);
-        }
-        self.propose_upkeep(upkeep).await.map_err(|e| e.to_string())
     }
 }

@@ -20,12 +20,14 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use atoll_client::NodeClient;
 use atoll_core::RegionName;
+use atoll_node_host::host::Host;
 
 use self::hop::Hop;
 pub use self::message::{CallPb, Payload};
 use self::state::RouteState;
-use crate::members::visitors::{OpenTo, TurnedAway, Visitor};
-use crate::node::LocalRegion;
+use crate::member_view::MemberView;
+use crate::member_view::visitors::{OpenTo, TurnedAway, Visitor};
+use crate::raft_node::RaftNode;
 
 pub const PATH: &str = "/internal/v1/writes";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -49,12 +51,13 @@ pub enum Failure {
 }
 
 /// Sends and forwards a node's requests to other regions.
-#[derive(Clone, Copy)]
-pub struct Relay<'a>(pub &'a LocalRegion);
-
-/// A node's connections and routes, by region.
-#[derive(Default)]
-pub struct Routes(Mutex<BTreeMap<RegionName, Arc<Remote>>>);
+pub struct Relay {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
+    /// Connections and routes, by region.
+    remotes: Mutex<BTreeMap<RegionName, Arc<Remote>>>,
+}
 
 struct Remote {
     client: NodeClient,
@@ -63,15 +66,28 @@ struct Remote {
     state: watch::Sender<RouteState>,
 }
 
-impl Relay<'_> {
+impl Relay {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        members: &Arc<MemberView>,
+    ) -> Arc<Self> {
+        Arc::new(Relay {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            remotes: Mutex::default(),
+        })
+    }
+
     /// Waits for a route to `target`, or until a new search has found none.
-    pub async fn has_route(self, target: &RegionName) -> bool {
+    pub async fn has_route(&self, target: &RegionName) -> bool {
         self.route(target).await.is_some()
     }
 
     /// Sends an encoded write once. Waits `route_within` for a route, and then `within` for the response.
     pub async fn write(
-        self,
+        &self,
         target: &RegionName,
         write: Bytes,
         route_within: Duration,
@@ -84,13 +100,13 @@ impl Relay<'_> {
     }
 
     /// The encoded version vector of all writes that `target` has acknowledged.
-    pub async fn vector(self, target: &RegionName, within: Duration) -> Option<Bytes> {
+    pub async fn vector(&self, target: &RegionName, within: Duration) -> Option<Bytes> {
         let read = self.read(target, Payload::Vector, within);
         timeout(within, read).await.ok()?
     }
 
     /// The encoded overview of a region that has not responded to a direct status request.
-    pub(crate) async fn overview(self, target: &RegionName, within: Duration) -> Option<Bytes> {
+    pub(crate) async fn overview(&self, target: &RegionName, within: Duration) -> Option<Bytes> {
         let is_direct = self.remote(target).state.borrow().route().is_empty();
         if is_direct {
             self.start_search(target);
@@ -101,7 +117,11 @@ impl Relay<'_> {
 
     /// Checks that a call has passed only through members. `certified` is the region in the sender's certificate, and overrides the
     /// name in the call.
-    pub fn admit(self, call: &mut CallPb, certified: Option<RegionName>) -> Result<(), TurnedAway> {
+    pub fn admit(
+        &self,
+        call: &mut CallPb,
+        certified: Option<RegionName>,
+    ) -> Result<(), TurnedAway> {
         if let Some(region) = certified {
             call.from = region.to_string();
         }
@@ -111,7 +131,7 @@ impl Relay<'_> {
                 replica: None,
                 is_paused,
             };
-            self.0.check_visitor(&visitor, OpenTo::Members)
+            self.members.check_visitor(&visitor, OpenTo::Members)
         };
         // Older versions do not name their region, and never ask for a relay.
         if !call.from.is_empty() || call.needs_relay() {
@@ -119,25 +139,25 @@ impl Relay<'_> {
         }
         call.passed.iter().try_for_each(|name| check(name, false))?;
         // Only the leader knows whether the next link is paused.
-        if call.needs_relay() && !self.0.group.leads() {
+        if call.needs_relay() && !self.raft.group.leads() {
             return Err(TurnedAway::NotLeading);
         }
         Ok(())
     }
 
     /// Sends an admitted call to the next region on its route, and waits at most `within_max`.
-    pub async fn forward(self, mut call: CallPb, within_max: Duration) -> Result<Bytes, Failure> {
-        let identity = &self.0.identity;
+    pub async fn forward(&self, mut call: CallPb, within_max: Duration) -> Result<Bytes, Failure> {
+        let identity = &self.raft.identity;
         let next = call
             .advance(&identity.region)
-            .filter(|next| call.store == identity.store.0 && self.members().contains(next))
+            .filter(|next| call.store == identity.store.0 && self.other_regions().contains(next))
             .ok_or(Failure::NotDelivered)?;
         let within = Duration::from_millis(call.within_ms).min(within_max);
         self.hop(&next).send(call, within).await
     }
 
     /// Sends a request without effects, and repeats it if the route fails or is replaced.
-    async fn read(self, target: &RegionName, payload: Payload, within: Duration) -> Option<Bytes> {
+    async fn read(&self, target: &RegionName, payload: Payload, within: Duration) -> Option<Bytes> {
         let mut changes = self.remote(target).state.subscribe();
         for _ in 0..READ_ATTEMPTS {
             let route = self.route(target).await?;
@@ -162,7 +182,7 @@ impl Relay<'_> {
     }
 
     async fn send(
-        self,
+        &self,
         target: &RegionName,
         route: &Route,
         payload: Payload,
@@ -179,19 +199,19 @@ impl Relay<'_> {
         let response = Box::pin(hop.send(CallPb::new(target, route, payload), within)).await;
         attempt.has_response = Some(response.is_ok());
         if let Some(via) = route.first().filter(|_| is_for_client) {
-            self.0
+            self.host
                 .metrics
                 .request_relayed(target.as_str(), via.as_str());
         }
         response
     }
 
-    async fn route(self, target: &RegionName) -> Option<Route> {
+    async fn route(&self, target: &RegionName) -> Option<Route> {
         let mut changes = self.remote(target).state.subscribe();
         let earlier_searches = changes.borrow().searches_started();
         // Ends with the first search that starts from now on, so within about `SEARCH_TIMEOUT`.
-        while !self.0.tasks.token.is_cancelled() {
-            let (link, now) = (self.0.board.link_from(target), Instant::now());
+        while !self.host.tasks.token.is_cancelled() {
+            let (link, now) = (self.members.board.link_from(target), Instant::now());
             let state = changes.borrow_and_update().clone();
             if state.is_usable(link, now) {
                 if state.needs_refresh(link, now) {
@@ -210,7 +230,7 @@ impl Relay<'_> {
     }
 
     /// Starts a search unless one has just started. The search outlives its caller, whose timeout may be too short to find a route.
-    fn start_search(self, target: &RegionName) {
+    fn start_search(&self, target: &RegionName) {
         let (remote, mut number) = (self.remote(target), None);
         remote.state.send_if_modified(|state| {
             number = state.start_search(Instant::now());
@@ -219,11 +239,11 @@ impl Relay<'_> {
         let Some(number) = number else {
             return;
         };
-        let mut relays = self.members();
+        let mut relays = self.other_regions();
         relays.retain(|region| region != target);
         let regions = relays.iter().chain([target]);
         let hops = BTreeMap::from_iter(regions.map(|region| (region.clone(), self.hop(region))));
-        let (target, tasks) = (target.clone(), self.0.tasks.clone());
+        let (target, tasks) = (target.clone(), self.host.tasks.clone());
         let probe = move |region: &RegionName, route: &Route| {
             let call = CallPb::new(region, route, Payload::Vector);
             let (result, received) = oneshot::channel();
@@ -235,7 +255,7 @@ impl Relay<'_> {
             }
             async move { received.await.unwrap_or(false) }
         };
-        self.0.tasks.spawn_until_stopped(async move {
+        self.host.tasks.spawn_until_stopped(async move {
             let previous = remote.state.borrow().route().clone();
             let search = search::find(&target, &relays, &previous, probe);
             let found = timeout(SEARCH_TIMEOUT, search).await.ok().flatten();
@@ -249,29 +269,24 @@ impl Relay<'_> {
     }
 
     /// The other regions that have not retired.
-    fn members(self) -> Vec<RegionName> {
-        let catalog = self.0.catalog();
+    fn other_regions(&self) -> Vec<RegionName> {
+        let catalog = self.raft.catalog();
         let regions = catalog.regions.present().map(|member| &member.region);
         regions
-            .filter(|region| **region != self.0.identity.region)
+            .filter(|region| **region != self.raft.identity.region)
             .cloned()
             .collect()
     }
 
-    fn hop(self, region: &RegionName) -> Hop {
-        Hop::new(self.0, region, self.remote(region))
+    fn hop(&self, region: &RegionName) -> Hop {
+        Hop::new(self, region, self.remote(region))
     }
 
-    fn remote(self, region: &RegionName) -> Arc<Remote> {
-        let mut remotes = self
-            .0
-            .routes
-            .0
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+    fn remote(&self, region: &RegionName) -> Arc<Remote> {
+        let mut remotes = self.remotes.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(remotes.entry(region.clone()).or_insert_with(|| {
             Arc::new(Remote {
-                client: NodeClient::new(self.0.dialer_to(region), CONNECT_TIMEOUT),
+                client: NodeClient::new(self.host.dialer_to(region), CONNECT_TIMEOUT),
                 preferred: AtomicUsize::new(0),
                 state: watch::Sender::default(),
             })

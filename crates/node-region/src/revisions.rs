@@ -7,18 +7,19 @@ use atoll_core::{CollectionSpec, DataType};
 use atoll_store::{StoreError, Upkeep, revisions};
 
 use crate::node::LocalRegion;
-use crate::readings;
+use crate::raft_node::readings;
 use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
 
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
-        let began = inner.clock.elapsed();
+        let began = inner.host.clock.elapsed();
         let has_worked = inner.needs_upkeep().await
             && inner
+                .raft
                 .propose_upkeep(Upkeep::Revisions {
-                    now: inner.trusted_time(),
+                    now: inner.time.trusted_time(),
                 })
                 .await
                 .map_err(chores::failed)
@@ -26,6 +27,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         // It takes half of the time at most.
         chores::rest(if has_worked {
             inner
+                .host
                 .clock
                 .elapsed()
                 .saturating_sub(began)
@@ -39,15 +41,15 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
 
 impl LocalRegion {
     async fn needs_upkeep(&self) -> bool {
-        let (catalog, engine) = (self.published.catalog(), Arc::clone(&self.engine));
+        let (catalog, engine) = (self.catalog(), Arc::clone(&self.raft.engine));
         if catalog.of_revisions().next().is_none()
-            || !self.group.leads()
-            || self.published.is_recovering()
+            || !self.raft.group.leads()
+            || self.raft.published.is_recovering()
         {
             return false;
         }
-        let now = self.trusted_time();
-        let looked = self.surroundings.work.run(move || {
+        let now = self.time.trusted_time();
+        let looked = self.host.surroundings.work.run(move || {
             catalog
                 .of_revisions()
                 .any(|spec| revisions::needs_upkeep(&*engine, &spec.name, now).unwrap_or(false))
@@ -56,22 +58,23 @@ impl LocalRegion {
             return false;
         }
         // It may write an entry.
-        self.ask_for_the_past().await;
-        self.check_rollback().is_ok()
+        self.rollback.ask_for_the_past().await;
+        self.rollback.check_rollback().is_ok()
     }
 
     pub(crate) fn is_indexing(&self, spec: &CollectionSpec) -> bool {
         spec.data_type == DataType::Revisions
-            && readings::is_indexing(self, &spec.name).unwrap_or(false)
+            && readings::is_indexing(&self.raft, &spec.name).unwrap_or(false)
     }
 
     /// The documents that have several live leaves.
     pub(crate) fn count_branches(&self) -> Result<u64, StoreError> {
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         catalog
             .of_revisions()
             .map(|spec| {
-                self.engine
+                self.raft
+                    .engine
                     .snapshot(|read| revisions::conflicts::count(read, &spec.name))
             })
             .sum()

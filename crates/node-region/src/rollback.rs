@@ -14,7 +14,7 @@
 mod suspicion;
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -26,8 +26,10 @@ use atoll_replication::stamp::{self, Past, Stamp};
 use atoll_store::Command;
 
 use self::suspicion::{Evidence, Suspicion};
-use crate::node::LocalRegion;
+use crate::member_view::MemberView;
+use crate::raft_node::RaftNode;
 use atoll_node_host::chores;
+use atoll_node_host::host::Host;
 use atoll_node_raft::Proposal;
 use atoll_node_raft::write_error::WriteError;
 
@@ -36,8 +38,10 @@ const HEARS_WITHIN: Duration = Duration::from_secs(1);
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(200);
 
 /// Whether this region has all that it ever wrote, as far as known.
-#[derive(Debug, Default)]
-pub struct RollbackCheck {
+pub(crate) struct RollbackCheck {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
     was_asked_for: AtomicBool,
     /// Whether a region that gets no link, because it has forked, holds nothing of this one that it lacks.
     is_confirmed_by_stamps: AtomicBool,
@@ -51,6 +55,24 @@ pub struct RollbackCheck {
 }
 
 impl RollbackCheck {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        members: &Arc<MemberView>,
+    ) -> Arc<Self> {
+        Arc::new(RollbackCheck {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            was_asked_for: AtomicBool::default(),
+            is_confirmed_by_stamps: AtomicBool::default(),
+            leads_since: Mutex::default(),
+            found: Mutex::default(),
+            is_behind: AtomicBool::default(),
+            suspicion: Suspicion::default(),
+        })
+    }
+
     fn found(&self) -> MutexGuard<'_, Option<(ReplicaId, RolledBack)>> {
         self.found.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -74,29 +96,31 @@ impl RollbackCheck {
             .unwrap_or_else(PoisonError::into_inner);
         since.map_or(Duration::ZERO, |since| since.elapsed())
     }
-}
 
-impl LocalRegion {
     /// What was found to be missing of this region's own entries, if something was.
     pub(crate) fn rolled_back(&self) -> Option<RolledBack> {
-        let found = *self.rollback.found();
-        let found = found.and_then(|(of, found)| (of == self.replica()).then_some(found));
-        found.or_else(|| self.published.rolled_back())
+        let found = *self.found();
+        let found = found.and_then(|(of, found)| (of == self.raft.replica()).then_some(found));
+        found.or_else(|| self.raft.published.rolled_back())
     }
 
     fn suspected_rollback(&self) -> Option<Evidence> {
-        let evidence = self.rollback.suspicion.latest()?;
+        let evidence = self.suspicion.latest()?;
         self.is_valid_evidence(evidence).then_some(evidence)
     }
 
     fn is_valid_evidence(&self, evidence: Evidence) -> bool {
-        let me = self.replica();
-        evidence.is_valid(me, self.group.leading_term(), self.vector().get(me))
+        let me = self.raft.replica();
+        evidence.is_valid(
+            me,
+            self.raft.group.leading_term(),
+            self.raft.vector().get(me),
+        )
     }
 
     /// Whether incoming entries must wait. They would erase the evidence that the next leader needs if this one fails.
     pub(crate) fn has_unrecorded_rollback(&self) -> bool {
-        self.suspected_rollback().is_some() && self.published.rolled_back().is_none()
+        self.suspected_rollback().is_some() && self.raft.published.rolled_back().is_none()
     }
 
     /// Whether this region may originate entries, after all that is known of its past.
@@ -107,7 +131,7 @@ impl LocalRegion {
         if self.suspected_rollback().is_some() {
             return Err(WriteError::NoLeader);
         }
-        if self.rollback.is_behind.load(Ordering::Relaxed) {
+        if self.is_behind.load(Ordering::Relaxed) {
             let missing = self.forgotten();
             if missing > 0 {
                 return Err(WriteError::Behind { missing });
@@ -119,9 +143,9 @@ impl LocalRegion {
     /// Whether the store may write an entry of its own accord. Unlike a client's write, that can wait until it is certain
     /// that no dot is used again: until some other member was heard.
     pub(crate) fn is_sure_of_its_past(&self) -> bool {
-        let is_alone = self.published.catalog().regions.present().count() == 1;
-        let has_heard = self.peers.knowledge().hears_of_others()
-            || self.rollback.is_confirmed_by_stamps.load(Ordering::Relaxed);
+        let is_alone = self.raft.catalog().regions.present().count() == 1;
+        let has_heard = self.members.peers.knowledge().hears_of_others()
+            || self.is_confirmed_by_stamps.load(Ordering::Relaxed);
         (is_alone || has_heard)
             && self.missing_of_its_own().is_none()
             && self.forgotten() == 0
@@ -131,26 +155,24 @@ impl LocalRegion {
 
     /// Before the first write: waits a moment for a peer, if there ever were any, and for what it holds.
     pub(crate) async fn ask_for_the_past(&self) {
-        if self.rollback.was_asked_for.load(Ordering::Relaxed) || !self.group.leads() {
+        if self.was_asked_for.load(Ordering::Relaxed) || !self.raft.group.leads() {
             return;
         }
-        let catalog = self.published.catalog();
-        let me = self.replica();
+        let catalog = self.raft.catalog();
+        let me = self.raft.replica();
         if catalog.regions.present().any(|member| member.replica != me) {
-            let mut revision = self.peers.revision();
-            let testing = self.config.testing.as_ref();
+            let mut revision = self.members.peers.revision();
+            let testing = self.host.config.testing.as_ref();
             let within = testing.and_then(|testing| testing.peers_heard_within_ms);
             let within = within.map_or(HEARS_WITHIN, Duration::from_millis);
-            let left = within.saturating_sub(self.rollback.has_led(true));
-            let heard = revision.wait_for(|_| self.peers.knowledge().hears_of_others());
+            let left = within.saturating_sub(self.has_led(true));
+            let heard = revision.wait_for(|_| self.members.peers.knowledge().hears_of_others());
             let _ = Box::pin(tokio::time::timeout(left, heard)).await;
             Box::pin(self.look_back()).await;
         }
         // Another leader may have come in between, and this one again after it.
-        let is_known = self.group.leads();
-        self.rollback
-            .was_asked_for
-            .store(is_known, Ordering::Relaxed);
+        let is_known = self.raft.group.leads();
+        self.was_asked_for.store(is_known, Ordering::Relaxed);
     }
 
     /// Whether what others have of this region's dots may be other entries. Nothing becomes stable then: it would not return.
@@ -162,27 +184,25 @@ impl LocalRegion {
 
     /// The stamps of all members, for a region that has `theirs`.
     pub(crate) fn stamps_for(&self, theirs: &VersionVector) -> Vec<Stamp> {
-        let catalog = self.published.catalog();
+        let catalog = self.raft.catalog();
         let origins = catalog.regions.present().map(|member| member.replica);
-        stamp::show(origins, &self.published.vector(), theirs, |dot| {
+        stamp::show(origins, &self.raft.vector(), theirs, |dot| {
             self.time_of(dot)
         })
     }
 
     /// What another region's stamps show of an origin.
     pub(crate) fn past_of(&self, origin: ReplicaId, stamps: &[Stamp]) -> Past {
-        stamp::judge(origin, stamps, &self.published.vector(), |dot| {
-            self.time_of(dot)
-        })
+        stamp::judge(origin, stamps, &self.raft.vector(), |dot| self.time_of(dot))
     }
 
     /// Refuses a link whose ends mean different entries by the dots of either, and notes it if this region is the one.
     pub(crate) fn check_stamps(&self, peer: ReplicaId, stamps: &[Stamp]) -> Result<(), String> {
-        let term = self.group.leading_term();
+        let term = self.raft.group.leading_term();
         // A leader that is new has not applied all of its log yet.
         let (me, has_all) = (
-            self.replica(),
-            self.group.leads() && self.group.has_taken_over(),
+            self.raft.replica(),
+            self.raft.group.leads() && self.raft.group.has_taken_over(),
         );
         let past = self.past_of(me, stamps);
         let forked = match past {
@@ -191,10 +211,10 @@ impl LocalRegion {
                 Some(me)
             }
             Past::Longer(found) => {
-                if has_all && self.group.leads_alone() {
+                if has_all && self.raft.group.leads_alone() {
                     self.note_rolled_back(me, found);
                 } else if let Some(term) = term {
-                    self.rollback.suspicion.record(Evidence {
+                    self.suspicion.record(Evidence {
                         term,
                         replica: me,
                         found,
@@ -206,14 +226,12 @@ impl LocalRegion {
             Past::Shared => None,
         };
         // Entries of a retired region may have returned, in carriers with other times.
-        let catalog = self.published.catalog();
+        let catalog = self.raft.catalog();
         let has_peer_forked = !catalog.regions.is_retired(peer)
             && matches!(self.past_of(peer, stamps), Past::Forked(_));
         // It may be the only other region, and needs this one to speak for the store.
         if has_peer_forked && has_all && past == Past::Shared {
-            self.rollback
-                .is_confirmed_by_stamps
-                .store(true, Ordering::Relaxed);
+            self.is_confirmed_by_stamps.store(true, Ordering::Relaxed);
         }
         let forked = forked.or(has_peer_forked.then_some(peer));
         forked.map_or(Ok(()), |replica| {
@@ -226,22 +244,22 @@ impl LocalRegion {
 
     /// A disk that cannot be read stops the node where it applies.
     fn time_of(&self, dot: Dot) -> Option<Timestamp> {
-        self.log.time_of(dot).ok().flatten()
+        self.raft.log.time_of(dot).ok().flatten()
     }
 
     fn note_rolled_back(&self, of: ReplicaId, found: RolledBack) {
         if self.rolled_back().is_none() {
-            *self.rollback.found() = Some((of, found));
-            tracing::error!(region = %self.identity.region, "rolled back: {found}");
+            *self.found() = Some((of, found));
+            tracing::error!(region = %self.raft.identity.region, "rolled back: {found}");
         }
     }
 
     fn missing_of_its_own(&self) -> Option<(ReplicaId, RolledBack)> {
-        let knowledge = self.peers.knowledge();
+        let knowledge = self.members.peers.knowledge();
         let (me, held) = (knowledge.me(), knowledge.held_elsewhere());
         drop(knowledge);
-        let has = self.published.vector().get(me);
-        (held > has && me == self.replica()).then_some((me, RolledBack { has, held }))
+        let has = self.raft.vector().get(me);
+        (held > has && me == self.raft.replica()).then_some((me, RolledBack { has, held }))
     }
 
     /// How many entries of others are missing that this region had confirmed.
@@ -251,17 +269,17 @@ impl LocalRegion {
     )]
     fn forgotten(&self) -> u64 {
         // In this order: what is told is applied before.
-        let told = self.peers.knowledge().told().clone();
-        if self.published.vector().covers_all(&told) {
+        let told = self.members.peers.knowledge().told().clone();
+        if self.raft.vector().covers_all(&told) {
             return 0;
         }
-        self.standing(|standing| standing.forgotten())
+        self.members.standing(|standing| standing.forgotten())
     }
 
     /// A peer says what it holds. Of a region of one node all is applied: what it lacks now it has lost, even if
     /// the peer sends it back a moment later.
     pub(crate) fn compare_with_the_past(&self) {
-        if self.group.leads_alone() {
+        if self.raft.group.leads_alone() {
             self.note_what_is_missing(self.missing_of_its_own());
         }
     }
@@ -269,15 +287,15 @@ impl LocalRegion {
     /// Where all that was acknowledged is applied. `own` must have been read before that was confirmed: entries that peers
     /// report later may be those of a newer leader.
     fn note_what_is_missing(&self, own: Option<(ReplicaId, RolledBack)>) {
-        let region = &self.identity.region;
+        let region = &self.raft.identity.region;
         if let Some((of, RolledBack { held, .. })) = own {
-            let has = self.published.vector().get(of);
-            if held > has && of == self.replica() {
+            let has = self.raft.vector().get(of);
+            if held > has && of == self.raft.replica() {
                 self.note_rolled_back(of, RolledBack { has, held });
             }
         }
         let missing = self.forgotten();
-        let was_behind = self.rollback.is_behind.swap(missing > 0, Ordering::Relaxed);
+        let was_behind = self.is_behind.swap(missing > 0, Ordering::Relaxed);
         if missing > 0 && !was_behind {
             tracing::error!(%region, "{}", WriteError::Behind { missing });
         }
@@ -286,8 +304,8 @@ impl LocalRegion {
     /// Notes what this region has lost, and has the log remember it when it is its own.
     async fn look_back(&self) {
         if let Some(evidence) = self.suspected_rollback()
-            && self.group.current().await.is_ok()
-            && self.group.has_taken_over()
+            && self.raft.group.current().await.is_ok()
+            && self.raft.group.has_taken_over()
             && self.is_valid_evidence(evidence)
         {
             self.note_rolled_back(evidence.replica, evidence.found);
@@ -295,16 +313,16 @@ impl LocalRegion {
         let own = self.missing_of_its_own();
         let lacks = own.is_some() || self.forgotten() > 0;
         if !lacks {
-            self.rollback.is_behind.store(false, Ordering::Relaxed);
-        } else if self.group.current().await.is_ok() {
+            self.is_behind.store(false, Ordering::Relaxed);
+        } else if self.raft.group.current().await.is_ok() {
             // Only now: a leader that is new had not applied all of its log yet.
             self.note_what_is_missing(own);
         }
         if let Some(found) = self.rolled_back()
-            && self.published.rolled_back().is_none()
+            && self.raft.published.rolled_back().is_none()
         {
             let remember = Proposal::new(Command::RolledBack(found));
-            if let Err(error) = self.group.propose_as_leader(&remember).await {
+            if let Err(error) = self.raft.group.propose_as_leader(&remember).await {
                 tracing::warn!(%error, "cannot record this region's rollback in the log yet");
             }
         }
@@ -312,12 +330,12 @@ impl LocalRegion {
 }
 
 /// Looks again while the node runs: a peer that was away may know more than those that were asked.
-pub(crate) async fn watch(inner: std::sync::Arc<LocalRegion>) {
+pub(crate) async fn watch(inner: Arc<RollbackCheck>) {
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
-        let leads = inner.group.leads();
-        inner.rollback.has_led(leads);
-        if leads && inner.published.rolled_back().is_none() {
+        let leads = inner.raft.group.leads();
+        inner.has_led(leads);
+        if leads && inner.raft.published.rolled_back().is_none() {
             inner.look_back().await;
         }
     }

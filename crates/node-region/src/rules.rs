@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use atoll_api::manifest::Role;
 use atoll_core::intent::{Refusal, Rejection};
-use atoll_core::{CollectionSpec, Level, MemberState, RegionName};
+use atoll_core::{CollectionSpec, Level, MemberState};
 use atoll_store::Upkeep;
 
 use crate::node::LocalRegion;
@@ -18,14 +18,14 @@ const LOOKED_AT_EVERY: Duration = Duration::from_millis(250);
 
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     loop {
-        let began = inner.clock.elapsed();
+        let began = inner.host.clock.elapsed();
         // Building takes half of the time at most, and pauses for longer the busier the log is.
         let pause = match inner
             .advance_rules()
             .await
             .inspect_err(|why| chores::failed(why))
         {
-            Ok(true) => inner.clock.elapsed().saturating_sub(began),
+            Ok(true) => inner.host.clock.elapsed().saturating_sub(began),
             Ok(false) | Err(_) => LOOKED_AT_EVERY,
         };
         chores::rest(pause).await;
@@ -34,13 +34,14 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
 
 /// Commits the region's declaration, if it has changed.
 pub(crate) async fn declare(node: &LocalRegion) -> Result<(), WriteError> {
-    let is_read_only = node.role() == Role::ReadOnly;
+    let is_read_only = node.members.role() == Role::ReadOnly;
     let due = node.catalog().declaration_due(node.replica(), is_read_only);
-    if due.is_some() && !node.published.is_recovering() {
-        node.ask_for_the_past().await;
-        node.check_rollback()?;
-        let now = node.trusted_time();
-        node.propose_upkeep(Upkeep::Declare { now, is_read_only })
+    if due.is_some() && !node.raft.published.is_recovering() {
+        node.rollback.ask_for_the_past().await;
+        node.rollback.check_rollback()?;
+        let now = node.time.trusted_time();
+        node.raft
+            .propose_upkeep(Upkeep::Declare { now, is_read_only })
             .await?;
     }
     Ok(())
@@ -49,14 +50,17 @@ pub(crate) async fn declare(node: &LocalRegion) -> Result<(), WriteError> {
 impl LocalRegion {
     /// Answers whether there is more to do at once.
     async fn advance_rules(&self) -> Result<bool, WriteError> {
-        let catalog = self.published.catalog();
-        if catalog.level < Level::FOURTH || !self.group.leads() || self.published.is_recovering() {
+        let catalog = self.catalog();
+        if catalog.level < Level::FOURTH
+            || !self.raft.group.leads()
+            || self.raft.published.is_recovering()
+        {
             return Ok(false);
         }
         declare(self).await?;
         Ok(catalog.needs_indexing()
-            && self.full_disk().is_none()
-            && self.propose_upkeep(Upkeep::Index).await?)
+            && self.raft.full_disk().is_none()
+            && self.raft.propose_upkeep(Upkeep::Index).await?)
     }
 
     /// Refuses `what` until the store has reached level 4.
@@ -66,7 +70,7 @@ impl LocalRegion {
 
     /// Refuses `what` until the store has reached a level.
     pub fn check_level(&self, needed: Level, what: &str) -> Result<(), Rejection> {
-        let now = self.published.catalog().level;
+        let now = self.catalog().level;
         if now >= needed {
             return Ok(());
         }
@@ -79,33 +83,14 @@ impl LocalRegion {
         )))
     }
 
-    /// Whether no way leads to a region, as the leader sees it.
-    pub fn is_away(&self, region: &RegionName) -> bool {
-        let topology = self.board.topology();
-        // Sides do not overlap, so a third region's failed link can separate two regions that hear each other.
-        let is_linked = || {
-            let (knowledge, me) = (self.peers.knowledge(), &self.identity.region);
-            knowledge.hears(me, region) && knowledge.hears(region, me)
-        };
-        topology.is_some_and(|topology| {
-            topology
-                .sides
-                .iter()
-                .skip(1)
-                .flatten()
-                .any(|name| name == region.as_str())
-                && !is_linked()
-        })
-    }
-
     /// Refuses to begin a change of homes that could not end: the keys that move would wait for a silent member.
     pub fn check_homes_can_change(&self, specs: &[CollectionSpec]) -> Result<(), String> {
-        let (catalog, me) = (self.published.catalog(), self.replica());
+        let (catalog, me) = (self.catalog(), self.replica());
         let mut active = catalog
             .regions
             .present()
             .filter(|member| member.state == MemberState::Active);
-        let Some(silent) = active.find(|member| self.is_away(&member.region)) else {
+        let Some(silent) = active.find(|member| self.members.is_away(&member.region)) else {
             return Ok(());
         };
         for CollectionSpec { name, rules, .. } in specs {

@@ -14,8 +14,8 @@ use atoll_core::RegionName;
 use atoll_core::wire::pb;
 use atoll_store::copy::{self, Question};
 
-use crate::members::visitors::TurnedAway;
-use crate::node::LocalRegion;
+use crate::member_view::MemberView;
+use crate::member_view::visitors::TurnedAway;
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
 pub const PATH: &str = "/internal/v1/state";
@@ -33,7 +33,7 @@ pub struct Request {
     pub(crate) replica: u64,
     #[prost(oneof = "Wants", tags = "4, 5, 6, 7, 8, 9")]
     pub(crate) wants: Option<Wants>,
-    /// As in [`crate::members::visitors::Visitor`].
+    /// As in [`crate::member_view::visitors::Visitor`].
     #[prost(bool, tag = "15")]
     pub(crate) is_paused: bool,
 }
@@ -95,9 +95,9 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    pub(crate) fn new(node: &LocalRegion, region: RegionName) -> Peer {
-        let addresses = node.addresses_of(&region);
-        Peer::at(node.dialer_to(&region), region, addresses)
+    pub(crate) fn new(members: &MemberView, region: RegionName) -> Peer {
+        let addresses = members.addresses_of(&region);
+        Peer::at(members.host.dialer_to(&region), region, addresses)
     }
 
     pub(crate) fn at(dialer: Dialer, region: RegionName, addresses: Vec<String>) -> Peer {
@@ -111,15 +111,15 @@ impl Peer {
     /// Asks its nodes in turn, and a leader that one of them names.
     pub(crate) async fn ask<M: Message + Default>(
         &mut self,
-        node: &LocalRegion,
+        members: &MemberView,
         wants: Wants,
     ) -> Result<M, String> {
         self.send(&Request {
-            store: node.identity.store.0,
-            region: node.identity.region.to_string(),
-            replica: node.replica().0,
+            store: members.raft.identity.store.0,
+            region: members.raft.identity.region.to_string(),
+            replica: members.raft.replica().0,
             wants: Some(wants),
-            is_paused: node.board.is_paused(&self.region),
+            is_paused: members.board.is_paused(&self.region),
         })
         .await
     }

@@ -33,20 +33,21 @@ impl LocalRegion {
 
     /// The same, as `/v1/status` has it.
     pub fn status_with_chores(&self) -> StatusWithChores {
-        let mut status = StatusWithChores::new(self.status(), self.tasks.chores.status());
-        status.access = Some(*self.published.users.status.borrow());
-        status.escrow = crate::escrow::status(self);
-        status.majority = self.majority_status();
+        let mut status = StatusWithChores::new(self.status(), self.host.tasks.chores.status());
+        status.access = Some(*self.raft.published.users.status.borrow());
+        status.escrow = self.escrow.status();
+        status.majority = self.consensus.majority_status();
         if status.status.leads != Some(true) {
             status.majority = status.majority.map(follower::unconfirmed);
         }
-        let latency = self.group.disk().sustained_high_latency();
+        let latency = self.raft.group.disk().sustained_high_latency();
         status.slow_sync_seconds = latency.as_ref().map(Duration::as_secs_f64);
         status.restore = self
+            .raft
             .group
             .levels()
             .restore()
-            .filter(|_| !self.is_restoring());
+            .filter(|_| !self.raft.is_restoring());
         status
     }
 
@@ -59,10 +60,10 @@ impl LocalRegion {
 
 /// The status now.
 pub(crate) fn of(inner: &LocalRegion) -> Status {
-    let catalog = inner.published.catalog();
+    let catalog = inner.catalog();
     let regions = &catalog.regions;
-    let mine = inner.published.vector();
-    let now = inner.clock.elapsed();
+    let mine = inner.vector();
+    let now = inner.host.clock.elapsed();
     let me = inner.replica();
 
     let peers: Vec<PeerStatus> = regions
@@ -94,22 +95,22 @@ pub(crate) fn of(inner: &LocalRegion) -> Status {
         .map(|vector| vector.ahead_of(&mine))
         .max()
         .unwrap_or(0);
-    let all_known = inner.counted().is_whole();
+    let all_known = inner.members.counted().is_whole();
     let all_have_mine = !others().any(behind);
     Status {
-        store: inner.config.store.name.clone(),
-        region: inner.config.region.clone(),
+        store: inner.host.config.store.name.clone(),
+        region: inner.host.config.region.clone(),
         replica: me.to_string(),
         state: regions
             .state(me)
-            .or(inner.awaits_restore().then_some(MemberState::Joining))
+            .or(inner.raft.awaits_restore().then_some(MemberState::Joining))
             .map(crate::members::shown_state),
         join: inner.join_progress(),
         drain: drain(inner, &catalog),
-        role: inner.role(),
-        leads: Some(inner.group.leads() && !inner.has_lost_its_leader()),
+        role: inner.members.role(),
+        leads: Some(inner.raft.group.leads() && !inner.wellbeing.has_lost_its_leader()),
         leader: leader(inner),
-        node: inner.me.name.clone(),
+        node: inner.raft.me.name.clone(),
         vector: shown(regions, &mine),
         stable: inner.stable().map(|stable| shown(regions, &stable)),
         peers,
@@ -134,61 +135,45 @@ pub(crate) fn of(inner: &LocalRegion) -> Status {
                 .iter()
                 .map(|link| link.lag_seconds)
                 .fold(0.0, f64::max),
-            max_lag_seconds: Some(inner.config.objectives.max_lag.as_duration().as_secs_f64()),
+            max_lag_seconds: Some(
+                inner
+                    .host
+                    .config
+                    .objectives
+                    .max_lag
+                    .as_duration()
+                    .as_secs_f64(),
+            ),
             lag_entries: missing,
-            open_conflicts: inner.open_conflicts.load(Ordering::Relaxed),
+            open_conflicts: inner.open_conflicts(),
         },
         topology: inner.board.topology(),
-        tls: inner.tls.as_ref().map(NodeTls::status),
-        writes_stopped: inner.writes_stopped(),
-        disk: inner.disk_status(),
+        tls: inner.host.tls.as_ref().map(NodeTls::status),
+        writes_stopped: inner.wellbeing.writes_stopped(),
+        disk: inner.wellbeing.disk_status(),
         log: Some(inner.log_status()),
         ledger_seconds: Some(
             inner
+                .host
                 .config
                 .conflict_retention
                 .max_age
                 .as_duration()
                 .as_secs_f64(),
         ),
-        recent: Some(inner.recent()),
-        leaderless_seconds: inner.leaderless_seconds(),
-        emptied: inner.emptied(),
+        recent: Some(inner.wellbeing.recent()),
+        leaderless_seconds: inner.wellbeing.leaderless_seconds(),
+        emptied: inner.wellbeing.emptied(),
         uptime_seconds: Some(now.as_secs_f64()),
         level: Some(inner.level_status()),
-        retention: Some(inner.retention()),
-        browser_origins: Some(inner.group.levels().browser_origins()),
-        recovery: inner.recovery_status(&catalog),
-        compared: inner.compared_status(),
-        backup: inner.backup_status(),
-        restoring: inner.restoring_status(),
+        retention: Some(inner.raft.retention()),
+        browser_origins: Some(inner.raft.group.levels().browser_origins()),
+        recovery: inner.recovery.recovery_status(&catalog),
+        compared: inner.comparing.compared_status(),
+        backup: inner.backups.backup_status(),
+        restoring: inner.backups.restoring_status(),
         version: env!("CARGO_PKG_VERSION").into(),
     }
-}
-
-/// Whether this node has all that it, or its region, had when it started: what is absent then is absent.
-pub fn has_its_state(inner: &LocalRegion) -> bool {
-    inner.group.is_whole() && is_begun(inner)
-}
-
-/// Whether the region's log has what every region's begins with: its name, and the collections as configured. Once it
-/// has, it does not matter any more whether they are still declared.
-fn is_begun(inner: &LocalRegion) -> bool {
-    if inner.begun.get().is_some() {
-        return true;
-    }
-    let catalog = inner.published.catalog();
-    let is_announced = catalog.regions.name(inner.replica()).is_some();
-    let declares = inner
-        .config
-        .collections
-        .as_ref()
-        .is_some_and(|c| !c.is_empty());
-    let is_begun = is_announced && (!declares || !catalog.collections.is_empty());
-    if is_begun {
-        inner.begun.get_or_init(|| ());
-    }
-    is_begun
 }
 
 /// While this region leaves: who lacks entries of it still.
@@ -200,17 +185,18 @@ fn drain(inner: &LocalRegion, catalog: &Catalog) -> Option<DrainProgress> {
 
 /// The leader's address, while there is one.
 fn leader(inner: &LocalRegion) -> Option<String> {
-    if inner.has_lost_its_leader() {
+    if inner.wellbeing.has_lost_its_leader() {
         return None;
     }
-    if inner.group.leads() {
+    if inner.raft.group.leads() {
         return inner
+            .raft
             .group
             .disk_stalled()
             .is_none()
-            .then(|| inner.me.address.clone());
+            .then(|| inner.raft.me.address.clone());
     }
-    inner.group.leader().map(|(_, member)| member.address)
+    inner.raft.group.leader().map(|(_, member)| member.address)
 }
 
 /// Counts the ledger rows that nobody has resolved, now and then, after something arrived or was declared. Only
@@ -218,12 +204,13 @@ fn leader(inner: &LocalRegion) -> Option<String> {
 pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
     loop {
         let (arrival, catalog, began) = (
-            inner.published.arrival(),
-            inner.published.catalog(),
-            inner.clock.elapsed(),
+            inner.raft.published.arrival(),
+            inner.catalog(),
+            inner.host.clock.elapsed(),
         );
         let counting = Arc::clone(&inner);
         match inner
+            .host
             .surroundings
             .work
             .run(move || {
@@ -242,17 +229,15 @@ pub(crate) async fn count_open_conflicts(inner: Arc<LocalRegion>) {
             }
             Err(error) => tracing::warn!(%error, "open conflicts were not counted"),
         }
-        chores::rest(COUNTED_EVERY.max(9 * inner.clock.elapsed().saturating_sub(began))).await;
-        while arrival == inner.published.arrival()
-            && Arc::ptr_eq(&catalog, &inner.published.catalog())
-        {
+        chores::rest(COUNTED_EVERY.max(9 * inner.host.clock.elapsed().saturating_sub(began))).await;
+        while arrival == inner.raft.published.arrival() && Arc::ptr_eq(&catalog, &inner.catalog()) {
             tokio::time::sleep(COUNTED_EVERY / 4).await;
         }
     }
 }
 
 fn open_conflicts(inner: &LocalRegion) -> Result<u64, StoreError> {
-    let catalog = inner.published.catalog();
+    let catalog = inner.catalog();
     let keeps_several = |spec: &&CollectionSpec| {
         spec.policy == Policy::KeepSiblings || spec.update_delete == UpdateDelete::KeepBoth
     };
@@ -273,7 +258,7 @@ fn open_conflicts(inner: &LocalRegion) -> Result<u64, StoreError> {
         false
     };
     let from = Timestamp::default();
-    inner.engine.snapshot(|read| {
+    inner.raft.engine.snapshot(|read| {
         query::wanted_conflicts(read, &catalog, from, None, None, &mut count, &mut |_| true)
     })?;
     Ok(open)
@@ -282,34 +267,35 @@ fn open_conflicts(inner: &LocalRegion) -> Result<u64, StoreError> {
 /// Whether requests are welcome now.
 pub fn readiness(inner: &LocalRegion) -> Readiness {
     let join = inner.join_progress();
-    let progress = if inner.published.failed().is_some() || inner.group.disk_stalled().is_some() {
-        Progress::Failed
-    } else if inner.is_leaving() {
-        Progress::Draining
-    } else if inner.published.is_replacing() || !is_begun(inner) {
-        Progress::Starting
-    } else if !inner.group.leads() && inner.group.leader().is_none() {
-        Progress::Electing
-    } else if !inner.group.is_whole() || inner.group.has_caught_up() != Some(true) {
-        Progress::Starting
-    } else if join.is_some() {
-        Progress::Joining
-    } else {
-        Progress::Serving
-    };
+    let progress =
+        if inner.raft.published.failed().is_some() || inner.raft.group.disk_stalled().is_some() {
+            Progress::Failed
+        } else if inner.host.is_leaving() {
+            Progress::Draining
+        } else if inner.raft.published.is_replacing() || !inner.raft.is_begun() {
+            Progress::Starting
+        } else if !inner.raft.group.leads() && inner.raft.group.leader().is_none() {
+            Progress::Electing
+        } else if !inner.raft.group.is_whole() || inner.raft.group.has_caught_up() != Some(true) {
+            Progress::Starting
+        } else if join.is_some() {
+            Progress::Joining
+        } else {
+            Progress::Serving
+        };
     Readiness {
         ready: progress == Progress::Serving,
         progress,
         join,
-        writes_stopped: inner.writes_stopped(),
+        writes_stopped: inner.wellbeing.writes_stopped(),
     }
 }
 
 fn clock(inner: &LocalRegion, regions: &Regions) -> ClockStatus {
-    let now = inner.clock.now();
-    let max = inner.config.objectives.max_clock_skew.as_duration();
+    let now = inner.host.clock.now();
+    let max = inner.host.config.objectives.max_clock_skew.as_duration();
     let offsets = inner.peers.offsets(now);
-    let state = match inner.clock_off_by() {
+    let state = match inner.time.clock_off_by() {
         Some(_) => ClockState::Skewed,
         None if offsets.is_empty() => ClockState::Unknown,
         None => ClockState::Good,
@@ -319,8 +305,9 @@ fn clock(inner: &LocalRegion, regions: &Regions) -> ClockStatus {
         .into_iter()
         .map(|(replica, ms)| (regions.shown(replica), seconds(-ms)));
     let jump = inner
+        .time
         .clock_jump(now)
-        .or_else(|| crate::clock_witnesses::error_ms(inner))
+        .or_else(|| inner.time.error_ms())
         .map(|ms| (regions.shown(inner.replica()), seconds(ms)));
     ClockStatus {
         state,
@@ -334,7 +321,7 @@ fn conflicts(declared: DeclaredCollection) -> Option<ConflictsSpec> {
     (!declared.data_type.merges()).then(|| declared.conflicts.into())
 }
 
-fn seconds(ms: i64) -> f64 {
+pub(crate) fn seconds(ms: i64) -> f64 {
     let whole = std::time::Duration::from_millis(ms.unsigned_abs()).as_secs_f64();
     if ms < 0 { -whole } else { whole }
 }

@@ -15,7 +15,8 @@ use atoll_core::{Level, RegionName, ReplicaId, Timestamp, VersionVector};
 use atoll_replication::sides::{Side, Weight};
 use atoll_store::{Catalog, query};
 
-use crate::node::LocalRegion;
+use crate::member_view::MemberView;
+use crate::raft_node::RaftNode;
 use crate::state_rpc::{NotGiven, Peer, Wants};
 use atoll_node_host::chores;
 
@@ -23,8 +24,11 @@ const ASKED_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
 /// The regions that were found to be another store.
-#[derive(Default)]
-pub struct OtherStores(Mutex<BTreeMap<RegionName, Ending>>);
+pub(crate) struct OtherStores {
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
+    endings: Mutex<BTreeMap<RegionName, Ending>>,
+}
 
 /// How two stores become one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -58,8 +62,16 @@ pub(crate) struct SidePb {
 }
 
 impl OtherStores {
+    pub(crate) fn new(raft: &Arc<RaftNode>, members: &Arc<MemberView>) -> Arc<Self> {
+        Arc::new(OtherStores {
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            endings: Mutex::default(),
+        })
+    }
+
     fn all(&self) -> MutexGuard<'_, BTreeMap<RegionName, Ending>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.endings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -79,28 +91,28 @@ impl OtherStores {
     }
 }
 
-pub(crate) async fn watch(inner: Arc<LocalRegion>) {
+pub(crate) async fn watch(inner: Arc<OtherStores>) {
     loop {
         chores::rest(ASKED_EVERY).await;
-        let (catalog, me) = (inner.published.catalog(), inner.replica());
-        let let_go = inner.let_go(&catalog).filter(|_| inner.group.leads());
+        let (catalog, me) = (inner.raft.catalog(), inner.raft.replica());
+        let let_go = inner
+            .members
+            .let_go(&catalog)
+            .filter(|_| inner.raft.group.leads());
         let asked = let_go.map(|member| Box::pin(inner.ask_for_its_side(member)));
         let mut found = BTreeMap::from_iter(join_all(asked).await.into_iter().flatten());
-        found.retain(|_, _| inner.replica() == me);
-        for region in found
-            .keys()
-            .filter(|region| inner.other_stores.ending(region).is_none())
-        {
+        found.retain(|_, _| inner.raft.replica() == me);
+        for region in found.keys().filter(|region| inner.ending(region).is_none()) {
             tracing::warn!(%region, "split brain: this region and another region have removed each other");
         }
-        *inner.other_stores.all() = found;
+        *inner.all() = found;
     }
 }
 
-impl LocalRegion {
+impl OtherStores {
     /// Whether the regions that were removed here would stay if they had removed this side in turn. It keeps its log then.
     pub(crate) fn is_the_smaller_side(&self, catalog: &Catalog) -> bool {
-        Weight::of_store(&catalog.regions) < Weight::of(self.let_go(catalog))
+        Weight::of_store(&catalog.regions) < Weight::of(self.members.let_go(catalog))
     }
 
     /// The answer to a region that asks for this one's side.
@@ -115,7 +127,7 @@ impl LocalRegion {
         ))?;
         let Reverse((first_at, first)) = weight.first;
         Ok(SidePb {
-            replica: self.replica().0,
+            replica: self.raft.replica().0,
             regions: weight.regions,
             first_at: first_at.0,
             first: first.0,
@@ -127,21 +139,24 @@ impl LocalRegion {
 
     fn side_towards(&self, removed: ReplicaId) -> Option<Side> {
         let (catalog, applied) = (
-            self.published.catalog(),
-            query::applied(&*self.engine).ok()?,
+            self.raft.catalog(),
+            query::applied(&*self.raft.engine).ok()?,
         );
         let removed_by = catalog.regions.member(removed)?.removed_by?;
         Some(Side {
             weight: Weight::of_store(&catalog.regions),
             is_settled: applied.stable.covers(removed_by) && catalog.level >= Level::EIGHTH,
             applied: applied.vector,
-            gone: self.published.retained().gone.clone(),
+            gone: self.raft.published.retained().gone.clone(),
         })
     }
 
     async fn ask_for_its_side(&self, member: &Member) -> Option<(RegionName, Ending)> {
-        let mut peer = Peer::new(self, member.region.clone());
-        let asked = tokio::time::timeout(ANSWER_WITHIN, peer.ask::<SidePb>(self, Wants::Side(())));
+        let mut peer = Peer::new(&self.members, member.region.clone());
+        let asked = tokio::time::timeout(
+            ANSWER_WITHIN,
+            peer.ask::<SidePb>(&self.members, Wants::Side(())),
+        );
         let told = asked
             .await
             .ok()?

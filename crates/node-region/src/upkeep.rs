@@ -1,6 +1,6 @@
 //! The list of a node's chores.
 
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use atoll_store::Catalog;
@@ -10,8 +10,9 @@ use crate::link::inbound::Inbound;
 use crate::node::LocalRegion;
 use crate::on_leading::lead;
 use crate::{
-    backup, comparing, ephemeral, expiry, level, members, nodes, pacing, recovery, retention,
-    revisions, rollback, rules, status, wellbeing,
+    backup, clock_guard, clock_witnesses, comparing, dropping, ephemeral, escrow, expiry, level,
+    majority, members, nodes, pacing, recovery, retention, revisions, rollback, rules, status,
+    two_stores, wellbeing,
 };
 use atoll_node_host::{chores, spare_worker};
 use atoll_node_raft::proposer;
@@ -37,66 +38,90 @@ impl LocalRegion {
             others,
             set_aside,
         } = begun;
-        let (me, metrics) = (|| Arc::clone(self), Arc::clone(&self.metrics));
-        let (group, clock) = (self.group.clone(), self.clock.clone());
+        let (me, metrics) = (|| Arc::clone(self), Arc::clone(&self.host.metrics));
+        let (group, clock) = (self.raft.group.clone(), self.host.clock.clone());
         self.chore(
             "purge-raft-log",
-            purging::run(self.group.clone(), Arc::clone(&self.engine)),
+            purging::run(self.raft.group.clone(), Arc::clone(&self.raft.engine)),
         );
         self.chore("propose", proposer::run(group, clock, metrics, waiting));
-        self.chore("watch-leader", succession::run(self.group.clone()));
+        self.chore("watch-leader", succession::run(self.raft.group.clone()));
         self.chore("lead", lead(me(), told));
         if !others.is_empty() {
             self.chore("join-region", nodes::join(me(), others));
         }
         self.chore("end-node-changes", nodes::change::end_what_was_begun(me()));
         self.chore("watch-disk", watch_disk(me()));
-        self.chore("watch-syncs", stall::run(self.group.clone()));
-        if self.surroundings.has_spare_worker {
-            let (disk, stop) = (self.group.disk().clone(), self.tasks.token.clone());
-            self.tasks.spawn(spare_worker::run(disk, stop));
+        self.chore("watch-syncs", stall::run(self.raft.group.clone()));
+        if self.host.surroundings.has_spare_worker {
+            let (disk, stop) = (
+                self.raft.group.disk().clone(),
+                self.host.tasks.token.clone(),
+            );
+            self.host.tasks.spawn(spare_worker::run(disk, stop));
         }
-        crate::clock_witnesses::refresh(self);
-        self.chore("confirm-clock", crate::clock_witnesses::watch(me()));
-        self.chore("save-clock-floor", crate::clock_witnesses::save(me()));
+        self.time.refresh();
+        self.chore(
+            "confirm-clock",
+            clock_guard::watch(self.clock_guard.clone()),
+        );
+        self.chore("save-clock-floor", clock_witnesses::save(self.time.clone()));
         self.chore("membership", members::drive(me()));
-        self.chore("watch-rollback", rollback::watch(me()));
-        self.chore("verify-escrow", crate::escrow::adopt_verification(me()));
-        self.chore("watch-health", wellbeing::watch(me()));
+        self.chore("watch-rollback", rollback::watch(self.rollback.clone()));
+        self.chore(
+            "verify-escrow",
+            escrow::adopt_verification(self.escrow.clone()),
+        );
+        self.chore("watch-health", wellbeing::watch(self.wellbeing.clone()));
         self.chore("count-conflicts", status::count_open_conflicts(me()));
         self.chore("raise-level", level::drive(me()));
         self.chore("truncate-log", retention::truncate(me()));
         self.chore("reclaim-disk", retention::reclaim(me()));
         self.chore("sweep-expired", expiry::drive(me()));
-        self.chore("write-archive", backup::writing::drive(me()));
-        self.chore("compare", comparing::walk(me()));
-        self.chore("repair", comparing::judging::drive(me()));
+        self.chore(
+            "write-archive",
+            backup::writing::drive(self.backups.clone()),
+        );
+        self.chore("compare", comparing::walk(self.comparing.clone()));
+        self.chore("repair", comparing::judging::drive(self.comparing.clone()));
         self.chore("keep-rules", rules::drive(me()));
-        self.chore("agree", crate::majority::drive(me()));
-        self.chore("clear-dropped", crate::dropping::drive(me()));
-        self.chore("reclaim-dropped", crate::dropping::reclaim(me()));
+        self.chore("agree", majority::drive(self.consensus.clone()));
+        self.chore("clear-dropped", dropping::drive(me()));
+        self.chore("reclaim-dropped", dropping::reclaim(me()));
         self.chore("keep-revisions", revisions::drive(me()));
         self.chore("flush-chunks", pacing::flush_chunks(me()));
-        self.chore("recover", recovery::drive(me()));
-        self.chore("watch-damage", recovery::damage::watch(me()));
-        self.chore("salvage", recovery::damage::clear_up(me(), set_aside));
+        self.chore("recover", recovery::drive(self.recovery.clone()));
+        self.chore(
+            "watch-damage",
+            recovery::damage::watch(self.recovery.clone()),
+        );
+        self.chore(
+            "salvage",
+            recovery::damage::clear_up(self.recovery.clone(), set_aside),
+        );
         self.chore("let-go", members::letting_go::drive(me()));
-        self.chore("watch-two-stores", crate::two_stores::watch(me()));
-        self.chore("exchange-cursors", ephemeral::exchange(me()));
-        if let Some(tls) = self.tls.clone() {
+        self.chore(
+            "watch-two-stores",
+            two_stores::watch(self.other_stores.clone()),
+        );
+        self.chore(
+            "exchange-cursors",
+            ephemeral::exchange(self.ephemeral.clone()),
+        );
+        if let Some(tls) = self.host.tls.clone() {
             self.chore("watch-certificates", tls.watch());
         }
         self.chore(
             "pull-links",
-            Inbound::new(me(), self.group.leadership()).run(),
+            Inbound::new(me(), self.raft.group.leadership()).run(),
         );
     }
 
     /// If it panics the node fails, as it does with its disk: it would be ready, and do half of its work.
     pub fn chore(&self, name: &'static str, work: impl Future<Output = ()> + Send + 'static) {
-        let running = self.tasks.chores.clone().run(name, Box::pin(work));
-        let published = Arc::clone(&self.published);
-        self.tasks.spawn_until_stopped(async move {
+        let running = self.host.tasks.chores.clone().run(name, Box::pin(work));
+        let published = Arc::clone(&self.raft.published);
+        self.host.tasks.spawn_until_stopped(async move {
             running.await.unwrap_or_else(|why| published.fail(why));
         });
     }
@@ -106,15 +131,20 @@ impl LocalRegion {
 async fn watch_disk(inner: Arc<LocalRegion>) {
     loop {
         // Querying a network file system can hang.
-        let engine = Arc::clone(&inner.engine);
-        let writable = inner.surroundings.work.run(move || engine.writable()).await;
+        let engine = Arc::clone(&inner.raft.engine);
+        let writable = inner
+            .host
+            .surroundings
+            .work
+            .run(move || engine.writable())
+            .await;
         let full = writable
             .ok()
             .and_then(Result::err)
             .map(|error| error.to_string());
-        let full = full.or_else(|| inner.group.lacks_room());
-        *inner.disk.lock().unwrap_or_else(PoisonError::into_inner) = full;
-        inner.release_checkpoints();
+        let full = full.or_else(|| inner.raft.group.lacks_room());
+        inner.raft.set_full_disk(full);
+        inner.state_server.release_checkpoints();
         chores::rest(DISK_LOOKED_AT_EVERY).await;
     }
 }

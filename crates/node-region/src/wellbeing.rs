@@ -6,12 +6,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use atoll_api::diagnosis::Kind;
-use atoll_api::http::{DiskStatus, LogStatus, Reason, Recent, WritesStopped};
+use atoll_api::http::{DiskStatus, Reason, Recent, WritesStopped};
 
-use crate::node::LocalRegion;
-use crate::readings::{self, Readings};
+use crate::admission::Admission;
+use crate::raft_node::{RaftNode, readings};
 use atoll_node_host::chores;
 use atoll_node_host::disk_health::STALLED_AFTER;
+use atoll_node_host::host::Host;
 use atoll_node_raft::write_error::WriteError;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
@@ -19,10 +20,11 @@ const LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
 const LATELY: Duration = Duration::from_secs(60);
 
 /// What was seen when this node last looked at itself.
-#[derive(Debug, Default)]
-pub struct Wellbeing {
+pub(crate) struct Wellbeing {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    admission: Arc<Admission>,
     seen: Mutex<Seen>,
-    pub(crate) readings: Readings,
 }
 
 #[derive(Debug, Default)]
@@ -89,38 +91,51 @@ fn is_fault(why: &Reason) -> bool {
 }
 
 impl Wellbeing {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        admission: &Arc<Admission>,
+    ) -> Arc<Self> {
+        Arc::new(Wellbeing {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            admission: Arc::clone(admission),
+            seen: Mutex::default(),
+        })
+    }
+
     fn seen(&self) -> MutexGuard<'_, Seen> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Looks, until the node stops.
-pub(crate) async fn watch(inner: Arc<LocalRegion>) {
+pub(crate) async fn watch(inner: Arc<Wellbeing>) {
     loop {
         inner.look_at_itself();
         // With a leader, they take the place of those that they were.
         let emptied = if inner.has_lost_its_leader() {
-            inner.emptied_nodes().await
+            inner.raft.emptied_nodes().await
         } else {
             Vec::new()
         };
-        inner.wellbeing.seen().emptied = emptied;
+        inner.seen().emptied = emptied;
         chores::rest(LOOKED_AT_EVERY).await;
     }
 }
 
-impl LocalRegion {
+impl Wellbeing {
     fn look_at_itself(&self) {
-        let now = self.clock.elapsed();
-        let refusal = self.may_originate().err();
+        let now = self.host.clock.elapsed();
+        let refusal = self.admission.may_originate().err();
         let why = refusal.as_ref().map(WriteError::reason);
-        let mut seen = self.wellbeing.seen();
+        let mut seen = self.seen();
         let since = seen.leaderless_since;
-        seen.leaderless_since = (!self.has_leader()).then(|| since.unwrap_or(now));
-        seen.note_dropped(self.metrics.telemetry_dropped(), now);
+        seen.leaderless_since = (!self.raft.group.has_leader()).then(|| since.unwrap_or(now));
+        seen.note_dropped(self.host.metrics.telemetry_dropped(), now);
         let changed = seen.note_stopped(why, now);
         drop(seen);
-        let region = &self.identity.region;
+        let region = &self.raft.identity.region;
         match (changed, refusal) {
             (Some(Change::Stopped), Some(why)) => {
                 tracing::error!(%region, %why, "the region is rejecting writes");
@@ -132,11 +147,6 @@ impl LocalRegion {
         }
     }
 
-    /// Whether some node leads the region, as far as this one knows: one that lost its majority does not.
-    pub(crate) fn has_leader(&self) -> bool {
-        self.group.has_leader()
-    }
-
     /// Whether the region has been without a leader for longer than a change of its nodes takes.
     pub(crate) fn has_lost_its_leader(&self) -> bool {
         let seconds = self.leaderless_seconds();
@@ -144,22 +154,22 @@ impl LocalRegion {
     }
 
     pub(crate) fn leaderless_seconds(&self) -> Option<f64> {
-        if self.has_leader() {
+        if self.raft.group.has_leader() {
             return None;
         }
-        let now = self.clock.elapsed();
-        let since = self.wellbeing.seen().leaderless_since.unwrap_or(now);
+        let now = self.host.clock.elapsed();
+        let since = self.seen().leaderless_since.unwrap_or(now);
         Some(now.saturating_sub(since).as_secs_f64())
     }
 
     /// Nodes of the region that answer and have lost their data, while it has no leader.
     pub(crate) fn emptied(&self) -> Vec<String> {
-        self.wellbeing.seen().emptied.clone()
+        self.seen().emptied.clone()
     }
 
     /// Why the region takes no writes at this moment.
     pub(crate) fn writes_stopped(&self) -> Option<WritesStopped> {
-        if let Some(stalled) = self.group.disk_stalled() {
+        if let Some(stalled) = self.raft.group.disk_stalled() {
             return Some(WritesStopped {
                 reason: Kind::DiskStalled.to_string(),
                 detail: format!(
@@ -169,15 +179,15 @@ impl LocalRegion {
                 seconds: Some(stalled.as_secs_f64()),
             });
         }
-        let Err(refusal) = self.may_originate() else {
+        let Err(refusal) = self.admission.may_originate() else {
             return self.has_lost_its_leader().then(|| WritesStopped {
                 reason: Reason::NoLeader.to_string(),
                 detail: "this node reaches no leader with a Raft quorum".into(),
                 seconds: self.leaderless_seconds(),
             });
         };
-        let (why, now) = (refusal.reason(), self.clock.elapsed());
-        let since = self.wellbeing.seen().stopped;
+        let (why, now) = (refusal.reason(), self.host.clock.elapsed());
+        let since = self.seen().stopped;
         let since = since.filter(|stopped| stopped.why == why);
         Some(WritesStopped {
             reason: why.to_string(),
@@ -188,27 +198,18 @@ impl LocalRegion {
 
     pub(crate) fn recent(&self) -> Recent {
         Recent {
-            conflicts: self.published.conflict_rates(),
-            telemetry_dropped: self.wellbeing.seen().dropped_lately(),
+            conflicts: self.raft.published.conflict_rates(),
+            telemetry_dropped: self.seen().dropped_lately(),
         }
     }
 
     pub(crate) fn disk_status(&self) -> Option<DiskStatus> {
-        let disk = readings::disk(self)?;
+        let disk = readings::disk(&self.raft)?;
         Some(DiskStatus {
             used_bytes: disk.used_bytes,
             free_bytes: disk.free_bytes,
             size_bytes: disk.total_bytes,
         })
-    }
-
-    pub(crate) fn log_status(&self) -> LogStatus {
-        let log = self.log_gauge(&readings::figures(self), &self.peers.proved().due);
-        LogStatus {
-            bytes: log.bytes,
-            entries: log.entries,
-            blocked_by: log.blocked_by,
-        }
     }
 }
 

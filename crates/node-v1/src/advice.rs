@@ -54,6 +54,7 @@ pub(super) async fn get(http: V1, request: Request) -> Answer {
             .map(|(detected, id)| conflicts::cursor(detected, id));
         let counting = http
             .node()
+            .host()
             .surroundings
             .work
             .run(move || count(tallies, &page.rows));

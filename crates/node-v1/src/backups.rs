@@ -16,8 +16,10 @@ use atoll_node_region::backup::jobs::{Failure, Kind};
 pub(super) async fn list(http: V1, request: Request) -> Answer {
     let BackupQuery { archive } = query::read(request.uri())?;
     let node = http.node();
-    let url = node.archive_url(archive).map_err(refusal)?;
-    let archive = Box::pin(node.open_archive(&url)).await.map_err(refusal)?;
+    let url = node.backups().archive_url(archive).map_err(refusal)?;
+    let archive = Box::pin(node.backups().open_archive(&url))
+        .await
+        .map_err(refusal)?;
     reply::json(
         StatusCode::OK,
         &Box::pin(archive.list())
@@ -32,21 +34,22 @@ pub(super) async fn create(http: V1, request: Request) -> Answer {
     if asked.archive.is_some() {
         http.data().check_administers(Administration::Grant)?;
     }
-    let job = creating::create(http.node(), asked, &options).map_err(refusal)?;
+    let job = creating::create(http.node().backups(), asked, &options).map_err(refusal)?;
     reply::json(StatusCode::OK, &job)
 }
 
 pub(super) async fn verify(http: V1, request: Request) -> Answer {
     reply::json(
         StatusCode::OK,
-        &creating::verify(http.node(), admin::body_of(&http, request).await?).map_err(refusal)?,
+        &creating::verify(http.node().backups(), admin::body_of(&http, request).await?)
+            .map_err(refusal)?,
     )
 }
 
 pub(super) async fn list_restores(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     let (mut jobs, bounds) = (
-        http.node().backups.jobs.all(Kind::Restore),
+        http.node().backups().jobs.all(Kind::Restore),
         http.data().bounds()?,
     );
     let is_hidden = |collection: &str| {

@@ -197,7 +197,7 @@ fn expiry_of(
         // Redis takes any time.
         (None, Some(at))
             if data_type != DataType::Mixed
-                && at.as_millis() > http.node().clock.wall_ms() + expiry::AFTER_MS_MAX =>
+                && at.as_millis() > http.node().host().clock.wall_ms() + expiry::AFTER_MS_MAX =>
         {
             invalid("expiresAt is more than 100 years ahead")
         }

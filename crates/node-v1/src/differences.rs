@@ -30,6 +30,7 @@ pub(super) async fn list(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     let (repaired, open) = http
         .node()
+        .comparing()
         .differences()
         .await
         .map_err(|why| Refused::new(Reason::StorageFailed, why))?;
@@ -85,10 +86,12 @@ pub(super) async fn compare(http: V1, request: Request) -> Answer {
         differences: Vec::new(),
         next: None,
     };
-    let until = node.clock.elapsed() + COMPARED_FOR;
-    while range.from < range.to && all.differences.len() < KEPT_MAX && node.clock.elapsed() < until
+    let until = node.host().clock.elapsed() + COMPARED_FOR;
+    while range.from < range.to
+        && all.differences.len() < KEPT_MAX
+        && node.host().clock.elapsed() < until
     {
-        let mut judged = Box::pin(node.judge(range.clone()))
+        let mut judged = Box::pin(node.comparing().judge(range.clone()))
             .await
             .map_err(|why| Refused::new(Reason::WrongState, why))?;
         judged

@@ -39,9 +39,10 @@ pub async fn run(region: Arc<LocalRegion>) {
     let mut remove_at = KEEP_FOR;
     loop {
         let gap = region
+            .host()
             .clock
             .with_floor(|floor, now| floor.gap_found_at().zip(floor.floor_ms(now)));
-        let work = region.surroundings.work;
+        let work = region.host().surroundings.work;
         if let Some((found_at, floor_ms)) = gap
             && last_gap != Some(found_at)
         {
@@ -50,9 +51,9 @@ pub async fn run(region: Arc<LocalRegion>) {
             if let Ok(Err(error)) = work.run(move || export(&region, floor_ms)).await {
                 tracing::error!(%error, "keys with a TTL were not exported; a wrong clock would discard them early");
             }
-        } else if region.clock.elapsed() >= remove_at {
+        } else if region.host().clock.elapsed() >= remove_at {
             remove_at += KEEP_FOR;
-            let parent = region.config.data.join(DIRECTORY);
+            let parent = region.config().data.join(DIRECTORY);
             if let Ok(Err(error)) = work.run(move || keep_newest(&parent, 0)).await {
                 chores::failed(error);
             }
@@ -62,8 +63,8 @@ pub async fn run(region: Arc<LocalRegion>) {
 }
 
 fn export(region: &LocalRegion, floor_ms: u64) -> Result<(), Failure> {
-    region.engine.writable()?;
-    let (parent, catalog) = (region.config.data.join(DIRECTORY), region.catalog());
+    region.engine().writable()?;
+    let (parent, catalog) = (region.config().data.join(DIRECTORY), region.catalog());
     // An earlier export may have failed before it removed the oldest.
     keep_newest(&parent, EXPORTS_MAX)?;
     let number = numbers(&parent)?
@@ -73,10 +74,12 @@ fn export(region: &LocalRegion, floor_ms: u64) -> Result<(), Failure> {
         directory: parent.join(number.to_string()),
         ..Export::default()
     };
-    let stopped = region.engine.snapshot(|read| {
+    let stopped = region.engine().snapshot(|read| {
         expiry::visit_between(read, floor_ms, u64::MAX, |root| {
             match export.add(read, &catalog, &root) {
-                Ok(()) if export.bytes < EXPORT_BYTES_MAX && !region.closing.is_cancelled() => {
+                Ok(())
+                    if export.bytes < EXPORT_BYTES_MAX && !region.host().closing.is_cancelled() =>
+                {
                     ControlFlow::Continue(())
                 }
                 result => ControlFlow::Break(result),

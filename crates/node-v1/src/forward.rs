@@ -38,7 +38,6 @@ use atoll_node_raft::group::Leader;
 use atoll_node_raft::member::RegionNode;
 use atoll_node_raft::watching::Changes as _;
 use atoll_node_region::nodes::JOIN_PATH;
-use atoll_node_region::status;
 
 /// A write that carries it may be handed on twice: it is applied once.
 const IDEMPOTENCY_KEY: HeaderName =
@@ -77,14 +76,14 @@ where
     }
 
     fn call(&mut self, request: Request) -> Self::Future {
-        if self.http.node().group.leads_alone() {
+        if self.http.node().raft().group.leads_alone() {
             return Either::Left(self.inner.call(request));
         }
         let node = self.http.node();
         let need = match need(&request) {
             // What is here is half a state: the leader answers.
-            Ok(Need::LocalState) if node.published.is_replacing() => Ok(Need::Leader),
-            Ok(Need::LocalState) if status::has_its_state(node) => {
+            Ok(Need::LocalState) if node.raft().published.is_replacing() => Ok(Need::Leader),
+            Ok(Need::LocalState) if node.raft().has_its_state() => {
                 return Either::Left(self.inner.call(request));
             }
             Ok(Need::Nothing) => return Either::Left(self.inner.call(request)),
@@ -236,7 +235,7 @@ impl Handling<'_> {
             Reason::NoLeader => Some(Lost::Unsent),
             // An answer was lost, and the leader that came next takes only replays.
             Reason::OutcomeUnknown if self.need == Need::Write => {
-                let leader = self.http.node().group.followed()?;
+                let leader = self.http.node().raft().group.followed()?;
                 self.http.data().is_outdated(&leader).then_some(Lost::Sent)
             }
             _ => None,
@@ -246,7 +245,7 @@ impl Handling<'_> {
     /// Where a request to a follower is answered.
     async fn place_at_follower(&self, leader: Leader) -> Result<Place, Refused> {
         let (node, data) = (self.http.node(), self.http.data());
-        let is_whole = status::has_its_state(node) && !node.published.is_replacing();
+        let is_whole = node.raft().has_its_state() && !node.raft().published.is_replacing();
         if self.failed_here || !is_whole || data.is_outdated(&leader) {
             return Ok(Place::At(leader.node));
         }
@@ -254,9 +253,9 @@ impl Handling<'_> {
             Need::Write => Ok(Place::Here),
             Need::CurrentState => match data.catch_up().await {
                 Ok(()) => Ok(Place::Here),
-                Err(DataError::Lagging | DataError::LeaderOutdated) => {
-                    Ok(Place::At(node.group.followed().unwrap_or(leader).node))
-                }
+                Err(DataError::Lagging | DataError::LeaderOutdated) => Ok(Place::At(
+                    node.raft().group.followed().unwrap_or(leader).node,
+                )),
                 Err(error) => Err(error.into()),
             },
             Need::Nothing | Need::LocalState | Need::Group | Need::Leader => {
@@ -268,10 +267,10 @@ impl Handling<'_> {
     /// Where the request is answered; waits for a leader that has taken over.
     async fn place(&self) -> Result<Place, Refused> {
         let node = self.http.node();
-        let group = &node.group;
+        let group = &node.raft().group;
         let mut changes = group.changes();
         loop {
-            if self.need == Need::LocalState && status::has_its_state(node) {
+            if self.need == Need::LocalState && node.raft().has_its_state() {
                 return Ok(Place::Here);
             }
             if group.leads() {
@@ -308,7 +307,7 @@ impl Handling<'_> {
     /// How long to wait for a leader. What is here is held back only while a region that starts may elect one.
     fn waits_until(&self) -> Instant {
         match self.need {
-            Need::LocalState => self.http.node().group.began() + LEADER_WITHIN,
+            Need::LocalState => self.http.node().raft().group.began() + LEADER_WITHIN,
             _ => self.until,
         }
     }
@@ -317,7 +316,7 @@ impl Handling<'_> {
     fn speaks_too_soon(&self, response: &Response) -> bool {
         let reads_state = !matches!(self.need, Need::Nothing | Need::Group);
         let node = self.http.node();
-        reads_state && response.status() == StatusCode::NOT_FOUND && !status::has_its_state(node)
+        reads_state && response.status() == StatusCode::NOT_FOUND && !node.raft().has_its_state()
     }
 }
 

@@ -52,11 +52,21 @@ async fn raft(http: V1, Path(what): Path<String>, request: Request) -> Answer {
     let (parts, body) = request.into_parts();
     check_envelope(&http, &parts.headers)?;
     let answered = if what == "snapshot" {
-        let (engine, work) = (Arc::clone(&inner.engine), inner.surroundings.work);
-        serve::take_snapshot(&inner.group, engine, work, &inner.config.data, body).await
+        let (engine, work) = (
+            Arc::clone(&inner.raft().engine),
+            inner.host().surroundings.work,
+        );
+        serve::take_snapshot(
+            &inner.raft().group,
+            engine,
+            work,
+            &inner.config().data,
+            body,
+        )
+        .await
     } else {
         let body = whole(body).await?;
-        serve::answer(&inner.group, inner.full_disk(), &what, body).await
+        serve::answer(&inner.raft().group, inner.raft().full_disk(), &what, body).await
     };
     let bytes = answered.map_err(|error| match error {
         Unanswered::Unknown => Refused::new(Reason::NotFound, error.to_string()),
@@ -72,8 +82,8 @@ async fn appends(http: V1, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let (node, stopping) = (http.node().clone(), http.stopping().child_token());
     Ok(Response::new(append_stream::answer(
-        node.group.clone(),
-        move || node.full_disk(),
+        node.raft().group.clone(),
+        move || node.raft().full_disk(),
         request.into_body(),
         stopping,
     )))
@@ -109,6 +119,7 @@ async fn exchange(http: V1, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
     let answer = http
         .node()
+        .ephemeral()
         .serve_exchange(whole(request.into_body()).await?);
     let unreadable = || Refused::new(Reason::InvalidValue, "cannot decode the messages");
     Ok(Response::new(answer.ok_or_else(unreadable)?.into()))
@@ -117,7 +128,7 @@ async fn exchange(http: V1, request: Request) -> Answer {
 /// A message for another node, store or life of the region changes nothing here.
 fn check_envelope(http: &V1, headers: &HeaderMap) -> Result<(), Refused> {
     let node = http.node();
-    let expected = network::envelope(&node.identity, node.group.me);
+    let expected = network::envelope(&node.raft().identity, node.raft().group.me);
     let wrong = expected
         .iter()
         .find(|(name, value)| headers.get(*name) != Some(*value));

@@ -64,6 +64,7 @@ pub(super) async fn replay(
     let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
     let answer = http
         .node()
+        .raft()
         .region_nodes
         .hand_on(
             parts.method.clone(),

@@ -174,7 +174,7 @@ fn handler(route: &Route) -> Option<MethodRouter<V1>> {
 /// concerns, the stable vector and healing. A target tries the region's nodes in turn, and the leader as soon as
 /// one names it: it may be a node that the target's endpoints do not name yet.
 async fn link(http: V1, request: Request) -> Answer {
-    let group = &http.node().group;
+    let group = &http.node().raft().group;
     if !group.leads() {
         let detail = "this node is not the region's leader; try the other nodes, and list all nodes as endpoints";
         let leader = group.leader().map(|(_, node)| node.address);

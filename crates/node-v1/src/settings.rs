@@ -19,13 +19,13 @@ use atoll_node_raft::write_error::WriteError;
 
 pub(super) async fn get(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    reader(request.headers()).respond(&http.node().group.levels().settings())
+    reader(request.headers()).respond(&http.node().raft().group.levels().settings())
 }
 
 pub(super) async fn put(http: V1, request: Request) -> Answer {
     let (program, body) = admin::document_of(&http, Document::Settings, request).await?;
     let given = json::shape(&body)?;
-    let settings = program.complete(&body, || Ok(http.node().group.levels().settings()))?;
+    let settings = program.complete(&body, || Ok(http.node().raft().group.levels().settings()))?;
     set(&http, &program, &given, settings).await
 }
 
@@ -36,7 +36,7 @@ pub(super) async fn patch(http: V1, request: Request) -> Answer {
     head.media.patch_only()?;
     let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
     let given = json::shape(&body)?;
-    let mut settings = serde_json::json!(http.node().group.levels().settings());
+    let mut settings = serde_json::json!(http.node().raft().group.levels().settings());
     if let Some(name) = unknown_null(&given) {
         return Err(invalid(format!("unknown setting {name:?}")));
     }
@@ -60,7 +60,7 @@ async fn set(
         true => Dropping::Meant,
         false => Dropping::Unsaid,
     };
-    let levels = http.node().group.levels();
+    let levels = http.node().raft().group.levels();
     // An archive holds all data, and the users.
     let before = levels.settings();
     if settings.backup != before.backup || settings.backup_policy != before.backup_policy {

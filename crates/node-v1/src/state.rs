@@ -9,14 +9,15 @@ use super::{Answer, V1};
 use atoll_node_access::Caller;
 use atoll_node_http::body;
 use atoll_node_http::problem::Refused;
-use atoll_node_region::members::visitors::TurnedAway;
+use atoll_node_region::member_view::visitors::TurnedAway;
 use atoll_node_region::state_rpc::NotGiven;
 
 pub(super) async fn give(http: V1, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
     let request = body::read(&http, request.into_body(), REQUEST_BYTES_MAX).await?;
     let node = http.node();
-    let answer = node.give(&request, shown).await.map_err(|why| {
+    let given = node.state_server().give(&request, shown).await;
+    let answer = given.map_err(|why| {
         let reason = match why {
             NotGiven::Unreadable => Reason::InvalidValue,
             NotGiven::Foreign => Reason::Forbidden,
@@ -26,7 +27,7 @@ pub(super) async fn give(http: V1, request: Request) -> Answer {
             NotGiven::Storage(_) => Reason::StorageFailed,
         };
         Refused::new(reason, why.to_string())
-            .leader(node.group.leader().map(|(_, leader)| leader.address))
+            .leader(node.raft().group.leader().map(|(_, leader)| leader.address))
     })?;
     Ok(Response::new(answer.into()))
 }

@@ -25,7 +25,6 @@ use atoll_node_http::media::Media;
 use atoll_node_http::problem::Refused;
 use atoll_node_http::{body, json, path};
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
-use atoll_node_region::relay::Relay;
 
 pub(crate) async fn put_key(http: V1, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
@@ -33,7 +32,7 @@ pub(crate) async fn put_key(http: V1, request: Request) -> Answer {
 }
 
 pub(crate) fn new_uuid(http: &V1) -> String {
-    let now = http.node().clock.timestamp().millis();
+    let now = http.node().host().clock.timestamp().millis();
     let uuid = uuid::Builder::from_unix_timestamp_millis(now, &rand::random());
     uuid.into_uuid().to_string()
 }
@@ -54,10 +53,11 @@ pub(super) async fn at_home(http: V1, request: Request) -> Answer {
     let call = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
     // One that cannot be read is for no store.
     let mut call = prost::Message::decode(call.clone()).unwrap_or_default();
-    let admitted = Relay(http.node()).admit(&mut call, shown);
+    let admitted = http.node().relay().admit(&mut call, shown);
     admitted.map_err(|why| {
         let leader = http
             .node()
+            .raft()
             .group
             .followed()
             .map(|leader| leader.node.address);

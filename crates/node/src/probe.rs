@@ -34,12 +34,12 @@ pub struct Probe<'a>(pub &'a Node);
 impl<'a> Probe<'a> {
     /// Its id in its region's Raft group.
     pub fn id(self) -> u64 {
-        self.0.0.group.me
+        self.0.raft().group.me
     }
 
     /// Whether it leads, and has applied all that earlier leaders committed.
     pub fn has_taken_over(self) -> bool {
-        self.0.0.group.has_taken_over()
+        self.0.raft().group.has_taken_over()
     }
 
     /// The region's nodes, and whether they are being changed.
@@ -49,7 +49,7 @@ impl<'a> Probe<'a> {
 
     /// Has another node lead; answers whether one does.
     pub fn hand_over(self) -> BoxFuture<'a, bool> {
-        Box::pin(self.0.0.group.hand_over())
+        Box::pin(self.0.raft().group.hand_over())
     }
 
     /// As the request does, and it stops with its future as that does.
@@ -72,12 +72,12 @@ impl<'a> Probe<'a> {
 
     /// Keeps this node from changing the region's nodes, as a change of its own does between its steps.
     pub fn hold_changes(self) -> BoxFuture<'a, OwnedMutexGuard<()>> {
-        Box::pin(Arc::clone(&self.0.0.membership).lock_owned())
+        Box::pin(self.0.wait_for_turn())
     }
 
     /// The first of the two steps by which a node leaves.
     pub fn begin_removal(self, leaver: u64) -> BoxFuture<'a, Outcome> {
-        Box::pin(self.0.0.group.begin_removal(leaver))
+        Box::pin(self.0.raft().group.begin_removal(leaver))
     }
 
     /// Has the region know of a node, which is not asked whether it is there.
@@ -106,17 +106,17 @@ impl<'a> Probe<'a> {
 
     /// Whether these entries have left the log.
     pub fn has_truncated(self, entries: &VersionVector) -> bool {
-        self.0.0.published.retained().gone.covers_all(entries)
+        self.0.raft().published.retained().gone.covers_all(entries)
     }
 
     /// Whether it keeps its state as it was, for a region that copies it.
     pub fn keeps_checkpoint(self) -> bool {
-        !self.0.0.checkpoints.is_empty()
+        self.0.state_server().has_checkpoint()
     }
 
     /// Whether its region is copying the state of another.
     pub fn is_copying(self) -> bool {
-        self.0.0.published.incarnation().is_copying
+        self.0.raft().published.incarnation().is_copying
     }
 
     /// Serves the node a second time, within other bounds, until `stop` is cancelled.

@@ -21,7 +21,7 @@ pub(crate) struct Protocols {
 
 impl Protocols {
     pub(crate) fn new(region: &Arc<LocalRegion>, data: Data, bounds: Bounds) -> Protocols {
-        let http = Http::new(data, region.tls.clone(), bounds);
+        let http = Http::new(data, region.host().tls.clone(), bounds);
         Protocols {
             v1: V1::new(http.clone(), Arc::clone(region)),
             couch: Couch::new(http.clone()),

@@ -2,20 +2,18 @@
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::net::TcpListener;
-use tokio_util::sync::CancellationToken;
 
 use atoll_api::manifest::RegionName;
 use atoll_client::NodeClient;
 use atoll_node_data::Data;
 use atoll_store::damage::{self, SetAside, Spare};
 use atoll_store::engine::{Engine, OpenError, RocksEngine};
-use atoll_store::log::LogReader;
 use atoll_store::{Region, StoreError};
 
 use crate::formation::{self, Entrances};
@@ -27,28 +25,19 @@ use atoll_node_host::clock::Clock;
 use atoll_node_host::config::NodeConfig;
 use atoll_node_host::disk_health::DiskHealth;
 use atoll_node_host::guarded_engine::guarded;
+use atoll_node_host::host::Host;
 use atoll_node_host::sizing;
 use atoll_node_host::surroundings::{Listener, Surroundings};
-use atoll_node_host::tasks::Tasks;
 use atoll_node_host::tls::{self, NodeTls};
 use atoll_node_http::{self as http, Bounds};
 use atoll_node_raft::Group;
-use atoll_node_raft::proposer::Proposer;
 use atoll_node_raft::published::Published;
 use atoll_node_raft::{self as raft, levels::NodeLevels, network::Network};
 use atoll_node_redis::Redis;
-use atoll_node_region::backup::Backups;
-use atoll_node_region::comparing::Comparing;
-use atoll_node_region::ephemeral::Ephemeral;
 use atoll_node_region::node::LocalRegion;
-use atoll_node_region::overview::Asking;
-use atoll_node_region::peers::Peers;
-use atoll_node_region::peers::board::LinkBoard;
-use atoll_node_region::peers::declared::Declared;
-use atoll_node_region::recovery::{self, give::Checkpoints};
-use atoll_node_region::rollback::RollbackCheck;
+use atoll_node_region::raft_node::RaftNode;
+use atoll_node_region::recovery;
 use atoll_node_region::upkeep::Begun;
-use atoll_node_region::wellbeing::Wellbeing;
 
 /// How long an orderly stop waits for what the new leader makes of what this node has proposed.
 const SETTLED_WITHIN: Duration = Duration::from_secs(3);
@@ -142,7 +131,7 @@ impl Running {
 
     /// Waits until the node has failed: its storage cannot be written any more. Never returns otherwise.
     pub async fn failed(&self) -> String {
-        self.node.0.published.failure().await.to_owned()
+        self.node.0.raft().published.failure().await.to_owned()
     }
 
     /// Stops as [`Running::stop`] does, once it is `forgotten`: until nobody is sent here any more, whoever comes is
@@ -156,26 +145,30 @@ impl Running {
     pub async fn stop(self) {
         let inner = &self.node.0;
         // The node that leads next may be about to stop, too.
-        inner.archive_at_stop().await;
+        inner.backups().archive_at_stop().await;
         self.hand_over().await;
-        inner.draining.store(true, Ordering::Relaxed);
-        inner.closing.cancel();
+        inner.host().draining.store(true, Ordering::Relaxed);
+        inner.host().closing.cancel();
         let _ = tokio::time::timeout(STOP_WITHIN, self.serving).await;
-        inner.archive_at_stop().await;
-        inner.tasks.token.cancel();
-        inner.tasks.tracker.close();
+        inner.backups().archive_at_stop().await;
+        inner.host().tasks.token.cancel();
+        inner.host().tasks.tracker.close();
         // Stall detection has ended with the other background tasks, but the final flush can hang too.
         tokio::select! {
             biased;
             () = Box::pin(close_storage(inner)) => {}
-            () = inner.group.disk().stalled() => {
+            () = inner.raft().group.disk().stalled() => {
                 tracing::warn!("the disk is stalled; the log will be replayed at the next start");
-                let _ = tokio::time::timeout(STALLED_STOP_WITHIN, inner.group.stop()).await;
+                let _ = tokio::time::timeout(STALLED_STOP_WITHIN, inner.raft().group.stop()).await;
             }
-            () = Box::pin(raft::stall::run(inner.group.clone())) => {}
+            () = Box::pin(raft::stall::run(inner.raft().group.clone())) => {}
         }
-        let metrics = Arc::clone(&inner.metrics);
-        let ended = inner.surroundings.work.run(move || metrics.shutdown());
+        let metrics = Arc::clone(&inner.host().metrics);
+        let ended = inner
+            .host()
+            .surroundings
+            .work
+            .run(move || metrics.shutdown());
         let _ = tokio::time::timeout(TELEMETRY_ENDS_WITHIN, ended).await;
     }
 
@@ -183,10 +176,10 @@ impl Running {
     /// comes is handed on.
     async fn hand_over(&self) {
         let inner = &self.node.0;
-        inner.leaving.store(true, Ordering::Relaxed);
-        if inner.group.hand_over().await {
+        inner.host().leaving.store(true, Ordering::Relaxed);
+        if inner.raft().group.hand_over().await {
             // And what this node has proposed is known once it hears from the new leader, which calls this one.
-            let _ = tokio::time::timeout(SETTLED_WITHIN, inner.proposer.settled()).await;
+            let _ = tokio::time::timeout(SETTLED_WITHIN, inner.raft().proposer.settled()).await;
         }
     }
 }
@@ -317,57 +310,23 @@ impl Node {
         )
         .await
         .map_err(StartError::Raft)?;
-        let (proposer, waiting) = Proposer::new(config.limits.pending_writes, Arc::clone(&metrics));
-        let inner = Arc::new(LocalRegion {
-            board: Arc::new(LinkBoard::new(
-                &config.region,
-                config.objectives.max_lag.as_duration(),
-            )),
-            declared: Declared::by(&config).map_err(StartError::Config)?,
-            peers: Peers::new(published.incarnation().replica),
-            log: LogReader::new(Arc::clone(&engine)),
-            clock: clock.clone(),
-            surroundings,
+        let host = Host::new(config, surroundings, clock, tls, metrics);
+        let (raft, waiting) = RaftNode::new(
+            &host,
             identity,
+            formed.me,
             published,
             engine,
-            group: group.clone(),
+            group.clone(),
             region_nodes,
-            tls: tls.clone(),
-            me: formed.me,
-            membership: Arc::default(),
-            metrics,
-            tasks: Tasks::default(),
-            proposer,
-            disk: Mutex::new(None),
-            leaving: AtomicBool::new(false),
-            draining: AtomicBool::new(false),
-            begun: OnceLock::new(),
-            clock_guard: atoll_node_region::clock_guard::ClockGuard::default(),
-            rollback: RollbackCheck::default(),
-            other_stores: atoll_node_region::two_stores::OtherStores::default(),
-            checkpoints: Checkpoints::default(),
-            backups: Backups::default(),
-            comparing: Comparing::default(),
-            wellbeing: Wellbeing::default(),
-            asking: Asking::default(),
-            routes: atoll_node_region::relay::Routes::default(),
-            escrow: atoll_node_region::escrow::EscrowState::default(),
-            open_conflicts: AtomicU64::new(0),
-            broken: Mutex::default(),
-            majority: atoll_node_region::majority::Requests::default(),
-            ephemeral: Ephemeral::default(),
-            joining: Mutex::default(),
-            declaring: tokio::sync::Mutex::default(),
-            closing: CancellationToken::new(),
-            config,
-        });
+        );
+        let inner = LocalRegion::new(host, raft).map_err(StartError::Config)?;
         let node = Node(Arc::clone(&inner));
         node.observe();
         let mut told = None;
         // A restore takes long, and the node says meanwhile how far it is.
-        if group.leads_alone() && !inner.awaits_restore() {
-            let joins = Box::pin(met_at.turn_away_until(inner.joins())).await;
+        if group.leads_alone() && !inner.raft().awaits_restore() {
+            let joins = Box::pin(met_at.turn_away_until(inner.members().joins())).await;
             let found = told.insert(node.catalog());
             let telling = Box::pin(met_at.turn_away_until(inner.tell_the_log(joins, found))).await;
             telling.map_err(StartError::Raft)?;
@@ -383,7 +342,7 @@ impl Node {
         let data = Data::new(Arc::clone(&inner));
         inner.chore("keep-access", data.clone().keep_access());
         data.start_escrow_tasks();
-        if inner.surroundings.engine.is_none() {
+        if inner.host().surroundings.engine.is_none() {
             let export = atoll_node_v1::expiry_export::run(Arc::clone(&inner));
             inner.chore("export-expiring", export);
         }
@@ -399,10 +358,10 @@ impl Node {
 
     fn observe(&self) {
         let weak = Arc::downgrade(&self.0);
-        self.0.metrics.add_observer(Arc::new(move |gauges| {
+        self.0.metrics().add_observer(Arc::new(move |gauges| {
             if let Some(inner) = weak.upgrade() {
                 *gauges = inner.gauges();
-                gauges.is_closed = inner.published.users.status.borrow().closed;
+                gauges.is_closed = inner.raft().published.users.status.borrow().closed;
             }
         }));
     }
@@ -410,10 +369,16 @@ impl Node {
 
 /// Waits for the background tasks, stops Raft and flushes the state.
 async fn close_storage(inner: &LocalRegion) {
-    let _ = tokio::time::timeout(STOP_WITHIN, inner.tasks.tracker.wait()).await;
-    inner.group.stop().await;
-    let engine = Arc::clone(&inner.engine);
-    match inner.surroundings.work.run(move || engine.flush()).await {
+    let _ = tokio::time::timeout(STOP_WITHIN, inner.host().tasks.tracker.wait()).await;
+    inner.raft().group.stop().await;
+    let engine = Arc::clone(&inner.raft().engine);
+    match inner
+        .host()
+        .surroundings
+        .work
+        .run(move || engine.flush())
+        .await
+    {
         Ok(Ok(())) => {}
         Ok(Err(error)) => {
             tracing::warn!(%error, "the final flush failed; the log will be replayed at the next start");
@@ -465,7 +430,13 @@ fn serve(
     for_redis: Option<Listener>,
 ) -> tokio::task::JoinHandle<()> {
     let protocols = Protocols::new(&node.0, data, Bounds::of(node.config()));
-    let serve = |entrance| http::serve(protocols.http.clone(), entrance, node.0.closing.clone());
+    let serve = |entrance| {
+        http::serve(
+            protocols.http.clone(),
+            entrance,
+            node.0.host().closing.clone(),
+        )
+    };
     let redis = for_redis
         .zip(node.config().redis.as_ref())
         .map(|(listener, config)| {
@@ -473,7 +444,7 @@ fn serve(
                 protocols.http.data(),
                 config,
                 doors.clients.clone(),
-                node.0.closing.clone(),
+                node.0.host().closing.clone(),
             );
             redis.serve(listener, protocols.http.places())
         });

@@ -67,7 +67,7 @@ impl NodeCommand {
         output::note(&format!("{region} is stopping"));
         let node = running.node().clone();
         running.leave(self.leaving.forgotten(&mut signals)).await;
-        if node.group.disk_stalled().is_some() {
+        if node.raft().group.disk_stalled().is_some() {
             // Dropping the engine or the runtime would wait for the disk.
             let failure = Failure::new(format!("{region} stopped with a stalled disk"));
             leave_last_words(&failure);

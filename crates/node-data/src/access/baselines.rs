@@ -96,7 +96,7 @@ impl Data {
         // A region that started from an old volume reports less than it once wrote.
         let sequence = reported.max(self.node().vector().get(replica));
         self.0.users.access.set_baseline(replica, sequence);
-        self.node().published.users.note_all();
+        self.node().raft().published.users.note_all();
         Ok(())
     }
 }

@@ -50,12 +50,12 @@ pub(super) struct Users {
 impl Users {
     pub(super) fn new(node: &LocalRegion) -> Users {
         let access = Access::new(
-            node.me.name.clone(),
-            node.tls.is_some(),
-            node.clock.clone(),
-            node.surroundings.work,
+            node.raft().me.name.clone(),
+            node.host().tls.is_some(),
+            node.host().clock.clone(),
+            node.host().surroundings.work,
         );
-        access.configure(node.config.starts_closed());
+        access.configure(node.config().starts_closed());
         Users {
             access,
             read: AtomicU64::new(0),
@@ -84,7 +84,7 @@ impl Data {
     /// With every change that this node has applied.
     pub fn access(&self) -> &Access {
         let users = &self.0.users;
-        if users.read.load(Ordering::Acquire) != self.node().published.users.count() {
+        if users.read.load(Ordering::Acquire) != self.node().raft().published.users.count() {
             self.read_changes();
         }
         &users.access
@@ -95,15 +95,17 @@ impl Data {
         let (users, node) = (&self.0.users, self.node());
         let (_one, changes) = (
             users.reading.lock().unwrap_or_else(PoisonError::into_inner),
-            &node.published.users,
+            &node.raft().published.users,
         );
-        let is_half = || node.published.is_replacing() || node.published.incarnation().is_copying;
+        let is_half = || {
+            node.raft().published.is_replacing() || node.raft().published.incarnation().is_copying
+        };
         let read = users.read.load(Ordering::Acquire);
         if read == changes.count() || (read > 0 && is_half()) {
             return;
         }
         let (count, keys) = changes.take();
-        let outcome = node.engine.snapshot(|state| {
+        let outcome = node.engine().snapshot(|state| {
             let Some(keys) = keys else {
                 let mut whole = Book::default();
                 records::all(state, &mut |one| whole.set(one.key.as_str(), &one.versions))?;
@@ -126,7 +128,7 @@ impl Data {
             Err(error) => {
                 // A damaged file beside the users must not close a store that is open.
                 let settings = node
-                    .engine
+                    .engine()
                     .snapshot(|state| records::one(state, Book::key_of_settings()));
                 let fallback =
                     Book::without_users(&settings.map_or_else(|_| vec![None], |one| one.versions));
@@ -146,7 +148,7 @@ impl Data {
 
     /// Is told of every change of users.
     pub fn user_changes(&self) -> watch::Receiver<()> {
-        self.node().published.users.subscribe()
+        self.node().raft().published.users.subscribe()
     }
 
     /// Ends when the caller may no longer do all that they could with `had`, and says why.
@@ -163,7 +165,7 @@ impl Data {
                 Err(error) => return error,
             };
             let left_ms = now.until_ms.map_or(u64::from(u32::MAX), |until| {
-                until.saturating_sub(self.node().clock.wall_ms())
+                until.saturating_sub(self.node().host().clock.wall_ms())
             });
             let _ = tokio::time::timeout(
                 Duration::from_millis(left_ms.min(u32::MAX.into())),
@@ -175,7 +177,7 @@ impl Data {
 
     /// For a follower that is about to refuse somebody. An error means that this node may lack users or grants.
     async fn catch_up_on_users(&self) -> Result<(), DataError> {
-        if !self.node().group.has_taken_over() {
+        if !self.node().raft().group.has_taken_over() {
             let current = tokio::time::timeout(CATCHES_UP_WITHIN, Box::pin(self.catch_up())).await;
             current.unwrap_or(Err(DataError::Lagging))?;
         }

@@ -42,16 +42,16 @@ impl Data {
             data.access();
             chores::rest(ROUND).await;
             data.reread_access_config();
-            let (access, now) = (data.access(), node.clock.elapsed());
+            let (access, now) = (data.access(), node.host().clock.elapsed());
             if now >= tidied + TIDIED_EVERY {
                 access.tidy();
                 tidied = now;
             }
-            if !node.group.has_taken_over() || data.check_whole().is_err() {
+            if !node.raft().group.has_taken_over() || data.check_whole().is_err() {
                 continue;
             }
             if !access.is_closed()
-                && node.tls.is_some()
+                && node.host().tls.is_some()
                 && !std::mem::replace(&mut has_warned, true)
             {
                 tracing::warn!(
@@ -69,12 +69,12 @@ impl Data {
     /// Kubernetes updates mounted files late, and an outdated file must not close a store that was just opened.
     fn reread_access_config(&self) {
         if self.access().is_configured_closed()
-            && let Some(reread) = &self.node().surroundings.reread
+            && let Some(reread) = &self.node().host().surroundings.reread
             && reread().is_some_and(|config| !config.starts_closed())
         {
             self.access().configure(false);
             // Publishes the new status.
-            self.node().published.users.note_all();
+            self.node().raft().published.users.note_all();
         }
     }
 
@@ -96,10 +96,10 @@ impl Data {
 
     /// Answers whether there may be more.
     async fn clear_tokens(&self) -> bool {
-        let edits = self
-            .access()
-            .book()
-            .clear_tokens(self.node().clock.estimate().earliest_ms, CLEARED_AT_ONCE);
+        let edits = self.access().book().clear_tokens(
+            self.node().host().clock.estimate().earliest_ms,
+            CLEARED_AT_ONCE,
+        );
         let is_full = edits.len() == CLEARED_AT_ONCE;
         !edits.is_empty()
             && self
@@ -135,7 +135,7 @@ impl Data {
                 .put_keys(&trusted, keys)
                 .map_err(|error| error.to_string())?;
             // A region that takes no writes gets them from the others.
-            if !edits.is_empty() && self.node().may_originate().is_ok() {
+            if !edits.is_empty() && self.node().admission().may_originate().is_ok() {
                 let writing = self
                     .as_node()
                     .edit_users(Change::default(), |_| Ok(edits))
@@ -148,7 +148,7 @@ impl Data {
         self.fetches().insert(
             name.to_owned(),
             Fetch {
-                at: self.node().clock.elapsed(),
+                at: self.node().host().clock.elapsed(),
                 problem,
             },
         );
@@ -157,7 +157,7 @@ impl Data {
     fn is_fresh(&self, name: &str, within: Duration) -> bool {
         self.fetches()
             .get(name)
-            .is_some_and(|last| self.node().clock.elapsed() < last.at + within)
+            .is_some_and(|last| self.node().host().clock.elapsed() < last.at + within)
     }
 
     pub(super) fn problem_of(&self, name: &str) -> Option<String> {

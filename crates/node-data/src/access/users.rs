@@ -48,13 +48,16 @@ impl Data {
     }
 
     pub fn users(&self, start: &str, limit: usize) -> Result<UserList, DataError> {
-        self.read_users(|book| book.users(start, limit, self.node().clock.wall_ms()))
+        self.read_users(|book| book.users(start, limit, self.node().host().clock.wall_ms()))
     }
 
     pub fn user(&self, name: &str) -> Result<Option<User>, DataError> {
         self.check_is_or_grants(name)?;
         self.check_whole()?;
-        Ok(self.access().book().user(name, self.node().clock.wall_ms()))
+        Ok(self
+            .access()
+            .book()
+            .user(name, self.node().host().clock.wall_ms()))
     }
 
     pub fn issuers(&self) -> Result<Vec<IssuerStatus>, DataError> {
@@ -82,7 +85,7 @@ impl Data {
     pub async fn close(&self, closed: bool, how: Change) -> Changed {
         self.check_administers(Administration::Grant)?;
         let node = self.node();
-        if closed && let Err(why) = node.config.check_can_close() {
+        if closed && let Err(why) = node.config().check_can_close() {
             let detail = format!("closed: {why}");
             return Err(NoAccess::new(Reason::InvalidValue, detail).into());
         }
@@ -164,7 +167,7 @@ impl Data {
         Minting {
             request: TokenRequest::default(),
             secret: rand::random(),
-            now_ms: self.node().clock.wall_ms(),
+            now_ms: self.node().host().clock.wall_ms(),
             until_ms: None,
             rests_on: None,
         }
@@ -273,8 +276,8 @@ impl Data {
             let book = self.access().book();
             let (edits, answer) = decide(&book)?;
             // With certificates there is always an administrator.
-            if node.tls.is_none() && editor.administration == Some(Administration::Grant) {
-                book.check_not_locked_out(&edits, &editor.users, node.clock.wall_ms())?;
+            if node.host().tls.is_none() && editor.administration == Some(Administration::Grant) {
+                book.check_not_locked_out(&edits, &editor.users, node.host().clock.wall_ms())?;
             }
             (edits, answer)
         };

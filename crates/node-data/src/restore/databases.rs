@@ -77,7 +77,7 @@ impl Restore {
         self.check_leads()?;
         let (scratch, newer) = (Arc::clone(&past.scratch), self.newer.clone());
         let (collection, prefix) = (collection.clone(), prefix.clone());
-        let read = self.data.node().read_aside(move |engine| {
+        let read = self.data.node().raft().read_aside(move |engine| {
             let old = &**scratch.region().engine();
             engine.snapshot(|live| page([old, live], &collection, &prefix, from, &newer))
         });
@@ -167,7 +167,7 @@ impl Restore {
         };
         for number in 0..old.chunks() {
             let (scratch, database) = (Arc::clone(&past.scratch), database.clone());
-            let read = self.data.node().read_aside(move |_| {
+            let read = self.data.node().raft().read_aside(move |_| {
                 let (read, name) = (&**scratch.region().engine(), &database.name);
                 Reader::without_index(read, &database.collection, name.clone())?
                     .chunk(&name.owner(&old, number))

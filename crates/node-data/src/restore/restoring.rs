@@ -61,7 +61,7 @@ pub fn begin(data: &Data, request: RestoreRequest, options: JobOptions) -> Resul
             request.prefix.as_deref().unwrap_or_default(),
         )?;
     }
-    inner.job(
+    inner.backups().job(
         Kind::Restore,
         request.name.clone(),
         format!("{request:?} {options:?}"),
@@ -73,14 +73,14 @@ pub fn begin(data: &Data, request: RestoreRequest, options: JobOptions) -> Resul
                 ));
             }
             let (url, collections) = (
-                inner.archive_url(request.archive.clone())?,
-                in_order(&inner.published.catalog(), &request)?,
+                inner.backups().archive_url(request.archive.clone())?,
+                in_order(&inner.raft().published.catalog(), &request)?,
             );
             if !request.plan {
-                inner.may_originate()?;
+                inner.admission().may_originate()?;
             }
             let newer = Newer {
-                than: (*inner.published.vector()).clone(),
+                than: (*inner.raft().published.vector()).clone(),
                 after_ms: request.keep_after.map_or(u64::MAX, Moment::as_millis),
             };
             Ok(Restore {
@@ -157,7 +157,7 @@ impl Restore {
             self.catch_up().await?;
         }
         let inner = self.data.node();
-        let mut archive = inner.open_archive(&url).await?;
+        let mut archive = inner.backups().open_archive(&url).await?;
         archive.count_in(Arc::clone(&self.job.traffic));
         let once = self.options.once.as_ref().filter(|_| !self.request.plan);
         if let Some(once) = once
@@ -185,7 +185,7 @@ impl Restore {
             }
         }
         writing.finish().await?;
-        let _ = inner.surroundings.work.run(move || drop(past)).await;
+        let _ = inner.host().surroundings.work.run(move || drop(past)).await;
         let in_order = self.collections.iter();
         let restored = Vec::from_iter(in_order.filter_map(|name| writing.restored.remove(name)));
         if let Some(once) = once {
@@ -236,17 +236,17 @@ impl Restore {
         let (inner, Some(after)) = (self.data.node(), self.request.keep_after) else {
             return Ok(KeysWritten::default());
         };
-        let changes_ms = inner.retention().changes.as_millis();
-        let known_from = Moment::from_millis(inner.expiry_time().saturating_sub(changes_ms));
+        let changes_ms = inner.raft().retention().changes.as_millis();
+        let known_from = Moment::from_millis(inner.time().expiry_time().saturating_sub(changes_ms));
         let is_known = after >= known_from;
-        let later = match (&self.request.archive, inner.backup_settings()) {
+        let later = match (&self.request.archive, inner.backups().backup_settings()) {
             (None, _) => match source.written_after(after, &self.collections).await {
                 // A damaged end must not keep an older moment from being restored.
                 Err(ArchiveError::Object { .. }) if is_known => KeysWritten::default(),
                 later => later?,
             },
             (Some(_), Some(own)) if !is_known => {
-                let own = inner.open_archive(&own.to).await?;
+                let own = inner.backups().open_archive(&own.to).await?;
                 own.written_after(after, &self.collections).await?
             }
             (Some(_), _) => KeysWritten::default(),
@@ -298,7 +298,7 @@ impl Restore {
 
     pub(super) fn check_leads(&self) -> Result<(), Failure> {
         let inner = self.data.node();
-        if !inner.group.leads() || inner.published.is_recovering() {
+        if !inner.raft().group.leads() || inner.raft().published.is_recovering() {
             return Err(Failure::new(
                 Reason::NoLeader,
                 "this node is no longer the region's leader; repeat the request to continue on the new leader",
@@ -327,7 +327,7 @@ impl Restore {
             start,
             limit: PAGE_KEYS,
             bytes_max: PAGE_BYTES,
-            now_ms: inner.clock.estimate().discardable_ms(),
+            now_ms: inner.host().clock.estimate().discardable_ms(),
             with_soft_deleted: now.spec.rules.has_soft_deletes,
             ..PageBounds::default()
         };
@@ -336,7 +336,7 @@ impl Restore {
             Arc::clone(&catalog),
             collection.clone(),
         );
-        let read = inner.read_aside(move |engine| {
+        let read = inner.raft().read_aside(move |engine| {
             declared.lens(&name).map_or(Ok(Page::default()), |lens| {
                 engine.snapshot(|live| page(&old, live, &lens, &bounds))
             })

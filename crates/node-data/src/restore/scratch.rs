@@ -44,10 +44,13 @@ impl Scratch {
         replay: &mut Replay,
         collections: &[CollectionName],
     ) -> Result<Scratch, Failure> {
-        let (work, path) = (inner.surroundings.work, inner.config.data.join(FOLDER));
+        let (work, path) = (
+            inner.host().surroundings.work,
+            inner.config().data.join(FOLDER),
+        );
         let identity = Identity {
             replica: ReplicaId(0),
-            ..inner.identity.clone()
+            ..inner.raft().identity.clone()
         };
         let mut scratch = work
             .run(move || Scratch::open(Folder(path), &identity))

@@ -209,7 +209,7 @@ async fn send(data: &Data, write: Write) -> Result<Sent, Failure> {
         Ok(receipt) if receipt.written.repeats => Ok(Sent::Repeated),
         Ok(_) => Ok(Sent::Done),
         Err(DataError::Write(WriteError::Rejected(rejection)))
-            if data.node().may_originate().is_ok() =>
+            if data.node().admission().may_originate().is_ok() =>
         {
             Ok(Sent::Refused(rejection.cause().clone()))
         }

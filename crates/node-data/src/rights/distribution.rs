@@ -187,7 +187,7 @@ fn sync_request<'a>(
 ) -> Result<Write, DataError> {
     Ok(Write {
         // From the storage, because the published vector can lag behind the slots that were just read.
-        seen: vec![atoll_store::query::applied(&*escrow.0.node().engine)?.vector],
+        seen: vec![atoll_store::query::applied(&*escrow.0.node().raft().engine)?.vector],
         within: RESPONSE_TIMEOUT,
         ..Write::of(
             roots
@@ -227,7 +227,7 @@ async fn exchange(
             sender.clone(),
         );
         // Outlives the quorum, because the request also tells a slower region to settle.
-        escrow.0.node().tasks.spawn_until_stopped(async move {
+        escrow.0.spawn(async move {
             if let Ok(Some(written)) =
                 timeout(RESPONSE_TIMEOUT, Escrow(&data).send(&region, sync)).await
             {

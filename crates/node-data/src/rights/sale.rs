@@ -174,7 +174,7 @@ impl Item {
         }
         let node = escrow.0.node();
         let share = Share {
-            with: node.identity.region.clone(),
+            with: node.identity().region.clone(),
             at_least,
         };
         let within = until
@@ -188,7 +188,7 @@ impl Item {
             None => ("away", false),
         };
         if region != share.with {
-            node.metrics.rights_asked(region.as_str(), outcome);
+            node.metrics().rights_asked(region.as_str(), outcome);
         }
         (region, has_given)
     }

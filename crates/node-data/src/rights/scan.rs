@@ -33,7 +33,7 @@ pub(super) async fn run(data: Data) {
     loop {
         chores::rest(PAGE_PAUSE).await;
         let catalog = node.catalog();
-        let is_on_duty = node.group.has_taken_over() && data.check_whole().is_ok();
+        let is_on_duty = node.raft().group.has_taken_over() && data.check_whole().is_ok();
         scans.retain(|name, _| is_on_duty && enforces_minimum(&catalog, name));
         for name in catalog.collections.keys() {
             if is_on_duty && enforces_minimum(&catalog, name) {
@@ -43,7 +43,7 @@ pub(super) async fn run(data: Data) {
                 }
             }
         }
-        node.escrow.publish(
+        node.escrow().publish(
             scans
                 .iter()
                 .filter_map(|(name, scan)| scan.status(name))
@@ -169,7 +169,7 @@ async fn read_page(
         start,
         limit: PAGE_KEYS,
         bytes_max: PAGE_BYTES,
-        now_ms: data.node().expiry_time(),
+        now_ms: data.node().time().expiry_time(),
         ..PageBounds::default()
     };
     data.run(move |data| {

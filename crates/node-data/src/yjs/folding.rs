@@ -38,9 +38,10 @@ async fn attempt(text: &Text, wanted: Option<Fold>) -> Result<u64, DataError> {
     text.data.catch_up().await?;
     let (me, key) = (node.replica(), text.key.clone());
     let kept_from = Timestamp::from_millis(
-        node.trusted_time()
+        node.time()
+            .trusted_time()
             .millis()
-            .saturating_sub(node.config.conflict_retention.max_age.as_millis()),
+            .saturating_sub(node.config().conflict_retention.max_age.as_millis()),
     );
     let keeps_deleted = (node.catalog().collections.get(&text.collection))
         .is_some_and(|spec| spec.rules.keeps_deleted_content);

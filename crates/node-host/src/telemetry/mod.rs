@@ -75,9 +75,9 @@ pub enum EntryResult {
 
 /// All instruments of one node; clones share them.
 #[derive(Clone)]
-pub struct Metrics(Arc<LocalRegion>);
+pub struct Metrics(Arc<Inner>);
 
-struct LocalRegion {
+struct Inner {
     traces: Traces,
     active_requests: Arc<AtomicI64>,
     counts: Counts,
@@ -164,7 +164,7 @@ impl Metrics {
             instruments: Instruments::new(&meter),
             provider,
         };
-        Metrics(Arc::new(LocalRegion {
+        Metrics(Arc::new(Inner {
             traces,
             active_requests,
             counts,
@@ -175,7 +175,7 @@ impl Metrics {
     /// Counts nothing, follows nothing, shows nothing.
     #[must_use]
     pub fn off() -> Metrics {
-        Metrics(Arc::new(LocalRegion {
+        Metrics(Arc::new(Inner {
             traces: Traces::default(),
             active_requests: Arc::default(),
             counts: Counts::default(),

@@ -7,10 +7,10 @@ use atoll_api::http::{BackupRequest, Job, JobOptions, Reason};
 use atoll_api::manifest::ArchiveUrl;
 use atoll_archive::{BackedUp, Traffic};
 
+use super::Backups;
 use super::jobs::{Failure, Kind};
 use super::writer_state::WriterState;
 use super::writing::{HEARD_WITHIN, Named};
-use crate::node::LocalRegion;
 
 /// A store that has just begun needs a moment.
 const BEGUN_WITHIN: Duration = Duration::from_secs(5);
@@ -23,7 +23,7 @@ const ATTEMPT_PAUSE: Duration = Duration::from_secs(1);
 
 /// Makes a named backup: in the store's archive, or in another one.
 pub fn create(
-    inner: &Arc<LocalRegion>,
+    inner: &Arc<Backups>,
     request: BackupRequest,
     options: &JobOptions,
 ) -> Result<Job, Failure> {
@@ -40,7 +40,7 @@ pub fn create(
         let settings = inner.backup_settings();
         if let Some(settings) = settings.filter(|s| s.to == url && inner.own_archive().is_none()) {
             let detail =
-                WriterState::of(inner, &settings).advice(&settings, &inner.identity.region);
+                WriterState::of(inner, &settings).advice(&settings, &inner.raft.identity.region);
             return Err(Failure::new(Reason::WrongState, detail));
         }
         let (inner, traffic) = (Arc::clone(inner), Arc::clone(&job.traffic));
@@ -49,7 +49,7 @@ pub fn create(
 }
 
 /// Reads every object.
-pub fn verify(inner: &Arc<LocalRegion>, request: BackupRequest) -> Result<Job, Failure> {
+pub fn verify(inner: &Arc<Backups>, request: BackupRequest) -> Result<Job, Failure> {
     let url = inner.archive_url(request.archive)?;
     inner.job(Kind::Verification, request.name, url.to_string(), |job| {
         let inner = Arc::clone(inner);
@@ -64,7 +64,7 @@ pub fn verify(inner: &Arc<LocalRegion>, request: BackupRequest) -> Result<Job, F
     })
 }
 
-impl LocalRegion {
+impl Backups {
     async fn back_up(
         &self,
         url: &ArchiveUrl,
@@ -72,8 +72,8 @@ impl LocalRegion {
         may_be_partial: bool,
         traffic: Arc<Traffic>,
     ) -> Result<String, Failure> {
-        let deadline = self.clock.elapsed() + BEGUN_WITHIN;
-        while self.check_has_all().is_err() && self.clock.elapsed() < deadline {
+        let deadline = self.host.clock.elapsed() + BEGUN_WITHIN;
+        while self.check_has_all().is_err() && self.host.clock.elapsed() < deadline {
             tokio::time::sleep(BEGUN_WITHIN / 10).await;
         }
         self.check_has_all()?;
@@ -121,7 +121,7 @@ impl LocalRegion {
 
 /// Waits for the other regions' writes up to the backup's time, and archives them.
 async fn attempt(
-    node: &LocalRegion,
+    backups: &Backups,
     url: &ArchiveUrl,
     named: &Named,
     traffic: &Arc<Traffic>,
@@ -130,22 +130,22 @@ async fn attempt(
         true => HEARD_WITHIN,
         false => ALL_HEARD_WITHIN,
     };
-    let unheard = node.hear_all(named.time, patience).await;
+    let unheard = backups.hear_all(named.time, patience).await;
     if !named.may_be_partial && !unheard.is_empty() {
         let detail = format!(
             "no backup was made: the latest writes from {} have not reached region {}. Try again when those regions \
              are reachable, or accept an incomplete backup with `atoll backup create --partial`",
             unheard.join(", "),
-            node.identity.region
+            backups.raft.identity.region
         );
         return Err(Failure::new(Reason::WrongState, detail));
     }
-    if node.backup_settings().is_some_and(|own| own.to == *url) {
-        return node
+    if backups.backup_settings().is_some_and(|own| own.to == *url) {
+        return backups
             .archive_own(url, Arc::clone(traffic), Some(named))
             .await;
     }
-    let mut writer = node.resume(url).await?;
+    let mut writer = backups.resume(url).await?;
     writer.archive.count_in(Arc::clone(traffic));
-    node.archive_with(&mut writer, Some(named)).await
+    backups.archive_with(&mut writer, Some(named)).await
 }

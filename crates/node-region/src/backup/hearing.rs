@@ -9,8 +9,8 @@ use atoll_api::manifest::Moment;
 use atoll_archive::{Hearing, Round};
 use atoll_core::{Dot, RegionName};
 
+use super::Backups;
 use super::jobs::Failure;
-use crate::node::LocalRegion;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(100);
 /// How old a sign of life may be when it is first seen. It counts where the region's own time is not to be trusted.
@@ -31,13 +31,13 @@ struct Beat {
     seen_at: Option<Duration>,
 }
 
-impl LocalRegion {
+impl Backups {
     /// Takes in the other regions' last signs of life.
     pub(super) fn hear_beats(&self) {
-        let (now, members) = (self.clock.now(), &self.published.catalog().regions);
-        let ahead_ms = now.wall_ms + self.config.objectives.max_clock_skew.as_millis();
-        let (applied, mut beats) = (self.published.vector(), self.beats());
-        let knowledge = self.peers.knowledge();
+        let (now, members) = (self.host.clock.now(), &self.raft.catalog().regions);
+        let ahead_ms = now.wall_ms + self.host.config.objectives.max_clock_skew.as_millis();
+        let (applied, mut beats) = (self.raft.vector(), self.beats());
+        let knowledge = self.members.peers.knowledge();
         for row in knowledge.hearing() {
             let known = beats.last.get(&row.region).copied();
             let beat = known.filter(|known| known.said_ms == row.beat);
@@ -67,10 +67,10 @@ impl LocalRegion {
 
     /// Waits until all that other regions wrote up to a time has arrived. Answers with the regions of which that is not known.
     pub(super) async fn hear_all(&self, time: Moment, patience: Duration) -> Vec<String> {
-        let deadline = self.clock.elapsed() + patience;
+        let deadline = self.host.clock.elapsed() + patience;
         loop {
             let lacks = self.round_at(time).lacks(time);
-            if lacks.is_empty() || self.clock.elapsed() >= deadline {
+            if lacks.is_empty() || self.host.clock.elapsed() >= deadline {
                 return lacks;
             }
             tokio::time::sleep(LOOKED_AT_EVERY).await;
@@ -80,7 +80,7 @@ impl LocalRegion {
     /// A time up to which this node has all that its region has acknowledged, with what it has of the others.
     pub(super) async fn round(&self) -> Result<Round, Failure> {
         let now = self.archive_time();
-        self.group.current().await.map_err(|_| {
+        self.raft.group.current().await.map_err(|_| {
             Failure::new(
                 Reason::NoLeader,
                 "this node is no longer the region's leader",
@@ -90,17 +90,17 @@ impl LocalRegion {
     }
 
     pub(super) fn archive_time(&self) -> Moment {
-        Moment::from_millis(self.expiry_time())
+        Moment::from_millis(self.time.expiry_time())
     }
 
     fn round_at(&self, now: Moment) -> Round {
         self.hear_beats();
-        let catalog = self.published.catalog();
-        (self.beats().hearing).round(now, self.replica(), &catalog)
+        let catalog = self.raft.catalog();
+        (self.beats().hearing).round(now, self.raft.replica(), &catalog)
     }
 
     fn beats(&self) -> MutexGuard<'_, Beats> {
-        let beats = self.backups.beats.lock();
+        let beats = self.beats.lock();
         beats.unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,7 +7,7 @@ use atoll_api::manifest::BackupName;
 use atoll_archive::{ArchiveError, Traffic};
 use atoll_store::StoreError;
 
-use crate::node::LocalRegion;
+use super::Backups;
 use atoll_node_raft::write_error::WriteError;
 
 /// The oldest that have ended are forgotten.
@@ -51,7 +51,7 @@ impl Jobs {
     }
 }
 
-impl LocalRegion {
+impl Backups {
     /// The job of that name. Unless it is known, `run` begins it; it answers with what it has done. A failure is told once, and
     /// the next request tries again.
     pub fn job<F>(
@@ -64,7 +64,7 @@ impl LocalRegion {
     where
         F: Future<Output = Result<String, Failure>> + Send + 'static,
     {
-        let mut jobs = lock(&self.backups.jobs.0);
+        let mut jobs = lock(&self.jobs.0);
         if let Some(place) = jobs
             .iter()
             .position(|job| job.kind == kind && job.name == name)
@@ -113,7 +113,7 @@ impl LocalRegion {
         }
         jobs.push(Arc::clone(&job));
         let shown = job.shown();
-        self.tasks.spawn_until_stopped(async move {
+        self.host.tasks.spawn_until_stopped(async move {
             let end = work.await;
             match &end {
                 Ok(done) => tracing::info!(?kind, name = %job.name, done, "job completed"),

@@ -1,15 +1,12 @@
 //! A region without data takes its state from an archive, through its Raft log. The other regions join it.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 
 use atoll_api::http::{MemberState, Status};
-use atoll_api::manifest::{
-    ArchiveRestore, ArchiveUrl, BackupSettings, Moment, RestoreFromSpec, WhenEmpty,
-};
+use atoll_api::manifest::{ArchiveRestore, ArchiveUrl, BackupSettings, Moment, RestoreFromSpec};
 use atoll_api::node_config::{NodeConfig, OwnArchive};
 use atoll_archive::{Archive, ArchiveError, Replay, Traffic, Variables, Wanted};
 use atoll_core::Level;
@@ -17,8 +14,8 @@ use atoll_store::Upkeep;
 use atoll_store::restore::{Finish, Step};
 
 use super::beginning::{self, Beginning, Found, Obstacle, Others, SETTLES_WITHIN};
-use super::turn;
-use crate::node::LocalRegion;
+use super::{Backups, turn};
+use crate::raft_node::looked_at;
 use crate::remote::{ANSWER_WITHIN, ask_any};
 
 const PAUSE_MIN: Duration = Duration::from_millis(250);
@@ -26,41 +23,22 @@ const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(5);
 /// An attempt that fails late has read much.
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-impl LocalRegion {
-    /// Whether the region may have to begin with an archive, and has not begun yet.
-    pub fn awaits_restore(&self) -> bool {
-        let (config, has_begun) = (&self.config, &self.backups.has_begun);
-        if has_begun.load(Ordering::Relaxed) {
-            return false;
-        }
-        let has_archive = config.restore_from.is_some() || looked_at(config).is_some();
-        if !has_archive || self.published.vector().get(self.replica()) > 0 {
-            has_begun.store(true, Ordering::Relaxed);
-            return false;
-        }
-        !config.join || looked_at(config).is_some() || self.published.recovery().restoring.is_some()
-    }
-
-    /// Whether its links rest: what it has is not the store's yet.
-    pub(crate) fn is_restoring(&self) -> bool {
-        self.awaits_restore() || self.published.recovery().restoring.is_some()
-    }
-
+impl Backups {
     pub(crate) fn restoring_status(&self) -> Option<String> {
-        let how_far = || self.backups.seeding().clone();
-        (self.awaits_restore())
+        let how_far = || self.seeding().clone();
+        (self.raft.awaits_restore())
             .then(|| how_far().unwrap_or_else(|| "waiting for a leader to read the archive".into()))
     }
 
     /// Tries until the region has the state that it begins with. Answers whether it joins; `None` when this node no longer leads.
     pub(crate) async fn begin(&self) -> Option<bool> {
-        let (mut since, mut last) = (self.clock.elapsed(), None::<Obstacle>);
-        while self.awaits_restore() {
-            if !self.group.leads() {
-                *self.backups.seeding() = None;
+        let (mut since, mut last) = (self.host.clock.elapsed(), None::<Obstacle>);
+        while self.raft.awaits_restore() {
+            if !self.raft.group.leads() {
+                *self.seeding() = None;
                 return None;
             }
-            let began = self.clock.elapsed();
+            let began = self.host.clock.elapsed();
             let obstacle = match Box::pin(self.try_to_begin()).await {
                 Ok(joins) => return Some(joins),
                 Err(obstacle) => obstacle,
@@ -68,13 +46,13 @@ impl LocalRegion {
             if last.as_ref().map(|last| last.passes_within) != Some(obstacle.passes_within) {
                 since = began;
             }
-            let now = self.clock.elapsed();
+            let now = self.host.clock.elapsed();
             let (lasts, took) = (now.saturating_sub(since), now.saturating_sub(began));
             let told = match lasts >= obstacle.passes_within {
                 true => format!("{}: {}", Status::NOT_RESTORED, obstacle.why),
                 false => obstacle.why.clone(),
             };
-            if self.backups.seeding().replace(told.clone()).as_ref() != Some(&told) {
+            if self.seeding().replace(told.clone()).as_ref() != Some(&told) {
                 tracing::warn!(why = told, "cannot initialize the region; retrying");
             }
             let pause = match obstacle.passes_within.is_zero() {
@@ -84,14 +62,19 @@ impl LocalRegion {
             last = Some(obstacle);
             tokio::time::sleep(pause).await;
         }
-        Some(self.joins().await)
+        Some(self.members.joins().await)
     }
 
     async fn try_to_begin(&self) -> Result<bool, Obstacle> {
-        let reread = self.surroundings.reread.as_ref().and_then(|read| read());
-        let config = reread.as_ref().unwrap_or(&self.config);
+        let reread = self
+            .host
+            .surroundings
+            .reread
+            .as_ref()
+            .and_then(|read| read());
+        let config = reread.as_ref().unwrap_or(&self.host.config);
         // One that is told to join looks, too, when there is nobody to join: all regions may have lost their disks.
-        let finds_store = self.published.is_salvaging()
+        let finds_store = self.raft.published.is_salvaging()
             || (config.join && self.ask_others(config).await.have_begun);
         let mut joins = config.join || finds_store;
         if let Some(own) = looked_at(config).filter(|_| !finds_store) {
@@ -110,8 +93,8 @@ impl LocalRegion {
                 (beginning, _) => joins |= beginning == Beginning::Join,
             }
         }
-        let has_read_some = self.published.recovery().restoring.is_some();
-        joins = joins || (!has_read_some && self.joins().await);
+        let has_read_some = self.raft.published.recovery().restoring.is_some();
+        joins = joins || (!has_read_some && self.members.joins().await);
         match config.restore_from.as_ref().filter(|_| !joins) {
             Some(from) => self.copy_from(from).await.map(|()| false),
             None if has_read_some => Err(Obstacle::for_good(
@@ -122,7 +105,7 @@ impl LocalRegion {
     }
 
     async fn look_at(&self, own: &OwnArchive) -> (Found, Option<Archive>) {
-        if !own.any_region && own.region.as_str() != self.config.region {
+        if !own.any_region && own.region.as_str() != self.host.config.region {
             return (Found::NotAsked, None);
         }
         let variables = Variables::of_process(BackupSettings::VARIABLES);
@@ -132,7 +115,7 @@ impl LocalRegion {
             Err(error) => return (Found::Unreadable(error.to_string()), None),
         };
         let found = match archive.is_empty().await {
-            _ if !archive.is_of(self.identity.store) => Found::Foreign(format!(
+            _ if !archive.is_of(self.raft.identity.store) => Found::Foreign(format!(
                 "{} with the id {}",
                 archive.store(),
                 archive.store_id()
@@ -146,9 +129,9 @@ impl LocalRegion {
 
     async fn ask_others(&self, config: &NodeConfig) -> Others {
         let asked = config.peers.iter().map(|peer| async move {
-            let dialer = self.dialer_to(&peer.region.parse().ok()?);
+            let dialer = self.host.dialer_to(&peer.region.parse().ok()?);
             let list = ask_any(&peer.addresses(), &dialer, ANSWER_WITHIN).await?;
-            (list.store == self.identity.store.to_string()).then_some(list)
+            (list.store == self.raft.identity.store.to_string()).then_some(list)
         });
         let mut others = Others::default();
         for (peer, list) in config.peers.iter().zip(join_all(asked).await) {
@@ -173,7 +156,7 @@ impl LocalRegion {
             ),
             passes_within: patience + SETTLES_WITHIN,
         };
-        if archive.unwritten_for(self.replica()).await? < patience {
+        if archive.unwritten_for(self.raft.replica()).await? < patience {
             return Err(is_written());
         }
         let traffic = Arc::<Traffic>::default();
@@ -194,7 +177,7 @@ impl LocalRegion {
     async fn copy_from(&self, from: &RestoreFromSpec) -> Result<(), Obstacle> {
         let variables = Variables::of_process(RestoreFromSpec::VARIABLES);
         let mut archive = Archive::open(&from.url, &variables).await?;
-        if archive.is_of(self.identity.store) {
+        if archive.is_of(self.raft.identity.store) {
             return Err(Obstacle::for_good(format!(
                 "{} belongs to a store with the same id, whose session tokens and nodes would be mistaken for this store's; give the new store another name or storeId",
                 from.url
@@ -231,12 +214,12 @@ impl LocalRegion {
         replay: &mut Replay,
         traffic: &Traffic,
     ) -> Result<u64, Obstacle> {
-        (self.check_nodes_know(Level::RESTORING)).map_err(Obstacle::for_good)?;
+        (self.raft.check_nodes_know(Level::RESTORING)).map_err(Obstacle::for_good)?;
         let (attempt, mut next) = (rand::random(), Ok(Some(Step::Begin(()))));
         loop {
             match next {
                 Ok(Some(step)) => {
-                    let goes_on = self.step(Upkeep::Restore { attempt, step }).await;
+                    let goes_on = self.raft.step(Upkeep::Restore { attempt, step }).await;
                     if !goes_on.map_err(Obstacle::for_good)? {
                         return Err(Obstacle::for_good(
                             "a log entry depends on a missing entry, or another leader has restarted the restore",
@@ -244,12 +227,12 @@ impl LocalRegion {
                     }
                     let (objects, bytes) = traffic.totals();
                     let told = format!("reading {what}: {objects} objects, {bytes} bytes");
-                    *self.backups.seeding() = Some(told);
+                    *self.seeding() = Some(told);
                 }
                 Ok(None) => return Ok(attempt),
-                Err(ArchiveError::Unreachable(why)) if self.group.leads() => {
+                Err(ArchiveError::Unreachable(why)) if self.raft.group.leads() => {
                     tracing::warn!(why, "restore is waiting for the bucket");
-                    *self.backups.seeding() = Some(format!("{}: {why}", Status::NOT_RESTORED));
+                    *self.seeding() = Some(format!("{}: {why}", Status::NOT_RESTORED));
                     tokio::time::sleep(TRIED_AGAIN_AFTER).await;
                 }
                 Err(error) => return Err(error.into()),
@@ -264,16 +247,16 @@ impl LocalRegion {
         archive: &ArchiveUrl,
         replay: Replay,
     ) -> Result<(), Obstacle> {
-        let now = Moment::from_millis(self.clock.wall_ms());
+        let now = Moment::from_millis(self.host.clock.wall_ms());
         let mut restore = ArchiveRestore::new(archive.to_string(), replay.point_in_time(), now);
         restore.incomplete_regions = replay.lacks().to_vec();
-        let recorded = self.group.levels().record_restore(&restore);
+        let recorded = self.raft.group.levels().record_restore(&restore);
         recorded.map_err(Obstacle::for_good)?;
         let step = Step::Finish(Finish {
-            now: self.clock.timestamp().0,
+            now: self.host.clock.timestamp().0,
             collections: replay.collections(),
         });
-        let finished = self.step(Upkeep::Restore { attempt, step }).await;
+        let finished = self.raft.step(Upkeep::Restore { attempt, step }).await;
         finished.map(drop).map_err(Obstacle::for_good)
     }
 }
@@ -282,8 +265,4 @@ impl From<ArchiveError> for Obstacle {
     fn from(error: ArchiveError) -> Obstacle {
         Obstacle::for_good(error.to_string())
     }
-}
-
-fn looked_at(config: &NodeConfig) -> Option<&OwnArchive> {
-    (config.archive.as_ref()).filter(|own| own.when_empty != WhenEmpty::BeginAnew)
 }

@@ -7,12 +7,12 @@ use atoll_api::http::Reason;
 use atoll_api::manifest::{ArchiveUrl, BackupSettings};
 use atoll_archive::{Archive, ArchiveError};
 
-use crate::node::LocalRegion;
+use super::Backups;
 
-pub(super) async fn tend(inner: &Arc<LocalRegion>, settings: &BackupSettings) {
-    let mut held = inner.backups.writer.lock().await;
+pub(super) async fn tend(inner: &Arc<Backups>, settings: &BackupSettings) {
+    let mut held = inner.writer.lock().await;
     // A verification would miss what is pruned meanwhile.
-    let is_verifying = inner.backups.is_verifying.load(Ordering::Relaxed);
+    let is_verifying = inner.is_verifying.load(Ordering::Relaxed);
     let Some(writer) = held.as_mut().filter(|_| !is_verifying) else {
         return;
     };
@@ -27,22 +27,22 @@ pub(super) async fn tend(inner: &Arc<LocalRegion>, settings: &BackupSettings) {
     });
     inner.with_written(url, |written| written.unpruned = unpruned);
     if writer.is_verification_due(now) {
-        inner.backups.is_verifying.store(true, Ordering::Relaxed);
+        inner.is_verifying.store(true, Ordering::Relaxed);
         let verifying = verify(Arc::clone(inner), url.clone(), writer.archive.clone());
-        inner.tasks.spawn_until_stopped(verifying);
+        inner.host.tasks.spawn_until_stopped(verifying);
     }
 }
 
-async fn verify(inner: Arc<LocalRegion>, url: ArchiveUrl, archive: Archive) {
+async fn verify(inner: Arc<Backups>, url: ArchiveUrl, archive: Archive) {
     let verified = archive.verify_slowly().await;
     inner.note_verified(&url, &verified).await;
-    inner.backups.is_verifying.store(false, Ordering::Relaxed);
+    inner.is_verifying.store(false, Ordering::Relaxed);
 }
 
-impl LocalRegion {
+impl Backups {
     /// Where the store's archive is damaged, its writer adds a whole copy, so that later moments are sound.
     pub(super) async fn note_verified(&self, url: &ArchiveUrl, outcome: &Result<(), ArchiveError>) {
-        let mut held = self.backups.writer.lock().await;
+        let mut held = self.writer.lock().await;
         let Some(writer) = held.as_mut().filter(|own| own.archive.url() == url) else {
             return;
         };
@@ -60,9 +60,9 @@ impl LocalRegion {
 
     /// By another region, where there is one.
     fn is_clock_confirmed(&self) -> bool {
-        let is_alone = self.published.catalog().regions.present().count() == 1;
-        self.clock_off_by().is_none()
-            && self.clock.estimate().is_confirmed
-            && (is_alone || !self.peers.offsets(self.clock.now()).is_empty())
+        let is_alone = self.raft.catalog().regions.present().count() == 1;
+        self.time.clock_off_by().is_none()
+            && self.host.clock.estimate().is_confirmed
+            && (is_alone || !self.members.peers.offsets(self.host.clock.now()).is_empty())
     }
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 use atoll_api::manifest::{BackupSettings, TimeSpan};
 use atoll_archive::Progress;
 
+use super::Backups;
 use super::jobs::Failure;
 use super::writing::archived_every;
-use crate::node::LocalRegion;
 
 /// Beside three rounds of the writer: for an election, or a restart.
 const GRACE: Duration = Duration::from_secs(10);
@@ -17,7 +17,7 @@ pub(super) fn patience(every: Option<TimeSpan>) -> Duration {
     3 * archived_every(every) + GRACE
 }
 
-impl LocalRegion {
+impl Backups {
     /// Whether this region is to write now. Otherwise it notes how old the archive is.
     pub(super) async fn takes_turn(&self, settings: &BackupSettings) -> bool {
         if self.is_named_in(settings) {
@@ -32,7 +32,7 @@ impl LocalRegion {
             Err(_) if self.own_archive().is_some() => return true,
             progress => progress.ok().flatten(),
         };
-        let (me, now_ms) = (self.identity.region.as_str(), self.expiry_time());
+        let (me, now_ms) = (self.raft.identity.region.as_str(), self.time.expiry_time());
         let since = |time_ms: u64| Duration::from_millis(now_ms.saturating_sub(time_ms));
         let patience = patience(Some(settings.every)) * self.place_in_line(settings);
         let stands_in = progress.as_ref().is_some_and(|progress| {
@@ -40,7 +40,7 @@ impl LocalRegion {
         });
         // Where the bucket does not tell, the archive is at least as old as the last sign of its writer.
         let complete_at = match progress.and_then(|progress| progress.regions.get(me).copied()) {
-            Some(until_ms) => Some(self.clock.elapsed().saturating_sub(since(until_ms))),
+            Some(until_ms) => Some(self.host.clock.elapsed().saturating_sub(since(until_ms))),
             None => self.last_heard(settings.region.as_str()),
         };
         let stood_in = self.with_written(&settings.to, |written| {
@@ -49,7 +49,7 @@ impl LocalRegion {
         });
         if stood_in != stands_in {
             tracing::info!(named = %settings.region, stands_in, "another region has taken over writing the archive");
-            *self.backups.writer.lock().await = None;
+            *self.writer.lock().await = None;
         }
         stands_in
     }
@@ -58,14 +58,14 @@ impl LocalRegion {
     async fn progress_of(&self, settings: &BackupSettings) -> Result<Option<Progress>, Failure> {
         let archive = self.open_archive(&settings.to).await?;
         let progress = archive.progress().await?;
-        Ok(progress.filter(|_| archive.is_of(self.identity.store)))
+        Ok(progress.filter(|_| archive.is_of(self.raft.identity.store)))
     }
 
     /// From 1. Each waits longer than the one before it.
     fn place_in_line(&self, settings: &BackupSettings) -> u32 {
-        let catalog = self.published.catalog();
+        let catalog = self.raft.catalog();
         let before = (catalog.regions.present())
-            .take_while(|member| member.replica != self.replica())
+            .take_while(|member| member.replica != self.raft.replica())
             .filter(|member| member.region.as_str() != settings.region.as_str());
         before.fold(1, |place, _| place + 1)
     }

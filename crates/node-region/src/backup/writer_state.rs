@@ -3,7 +3,7 @@
 use atoll_api::manifest::BackupSettings;
 use atoll_core::RegionName;
 
-use crate::node::LocalRegion;
+use super::Backups;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WriterState {
@@ -15,8 +15,8 @@ pub(super) enum WriterState {
 }
 
 impl WriterState {
-    pub(super) fn of(node: &LocalRegion, settings: &BackupSettings) -> Self {
-        let (catalog, name) = (node.published.catalog(), settings.region.as_str());
+    pub(super) fn of(backups: &Backups, settings: &BackupSettings) -> Self {
+        let (catalog, name) = (backups.raft.catalog(), settings.region.as_str());
         let present = catalog
             .regions
             .present()
@@ -26,7 +26,7 @@ impl WriterState {
             .members()
             .any(|member| member.region.as_str() == name);
         match present {
-            Some(member) if node.is_away(&member.region) => WriterState::Unreachable,
+            Some(member) if backups.members.is_away(&member.region) => WriterState::Unreachable,
             Some(_) => WriterState::Connected,
             None if has_joined => WriterState::Removed,
             None => WriterState::NeverJoined,

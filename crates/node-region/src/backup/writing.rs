@@ -9,8 +9,7 @@ use atoll_archive::{Archive, BackedUp, Owner, Traffic, Variables, Writer};
 use atoll_core::{Level, MemberState};
 
 use super::jobs::Failure;
-use super::tending;
-use crate::node::LocalRegion;
+use super::{Backups, tending};
 use atoll_node_host::chores;
 
 const LOOKED_AT_EVERY: Duration = Duration::from_millis(500);
@@ -40,21 +39,21 @@ impl Named {
     }
 }
 
-pub(crate) async fn drive(inner: Arc<LocalRegion>) {
+pub(crate) async fn drive(inner: Arc<Backups>) {
     let (mut due_at, mut tended_at, mut known) = (Duration::ZERO, Duration::ZERO, None);
-    let testing = inner.config.testing.as_ref();
+    let testing = inner.host.config.testing.as_ref();
     let tended_every = testing.and_then(|testing| testing.tended_every_ms);
     let tended_every = tended_every.map_or(TENDED_EVERY, Duration::from_millis);
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
-        let Some(settings) = inner.backup_settings().filter(|_| inner.group.leads()) else {
+        let Some(settings) = inner.backup_settings().filter(|_| inner.raft.group.leads()) else {
             if known.take().is_some() {
-                *inner.backups.writer.lock().await = None;
-                *inner.backups.written() = None;
+                *inner.writer.lock().await = None;
+                *inner.written() = None;
             }
             continue;
         };
-        let began = inner.clock.elapsed();
+        let began = inner.host.clock.elapsed();
         inner.with_written(&settings.to, |_| ());
         inner.hear_beats();
         let declared = (settings.clone(), inner.backup_policy());
@@ -76,7 +75,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         }
         if let Err(failure) = Box::pin(inner.keep_up(&settings)).await {
             chores::failed(failure.detail);
-            due_at = inner.clock.elapsed() + TRIED_AGAIN_AFTER;
+            due_at = inner.host.clock.elapsed() + TRIED_AGAIN_AFTER;
         } else if began >= tended_at + tended_every {
             tended_at = began;
             Box::pin(tending::tend(&inner, &settings)).await;
@@ -99,14 +98,14 @@ fn is_due(last: Moment, now: Moment, every: TimeSpan, schedule: Option<&Schedule
     }
 }
 
-impl LocalRegion {
+impl Backups {
     /// Archives the last entries before the node stops, if the bucket takes them soon.
     pub async fn archive_at_stop(&self) {
-        let Some(settings) = self.own_archive().filter(|_| self.group.leads()) else {
+        let Some(settings) = self.own_archive().filter(|_| self.raft.group.leads()) else {
             return;
         };
         let is_due = self.with_written(&settings.to, |written| {
-            written.problem.is_none() && !written.archived.covers_all(&self.published.vector())
+            written.problem.is_none() && !written.archived.covers_all(&self.raft.vector())
         });
         if is_due && self.check_has_all().is_ok() {
             let archiving = Box::pin(self.archive_own(&settings.to, Arc::default(), None));
@@ -148,8 +147,8 @@ impl LocalRegion {
         traffic: Arc<Traffic>,
         named: Option<&Named>,
     ) -> Result<BackedUp, Failure> {
-        let mut held = self.backups.writer.lock().await;
-        let began = self.clock.elapsed();
+        let mut held = self.writer.lock().await;
+        let began = self.host.clock.elapsed();
         let attempt = async {
             let mut writer = match held
                 .take()
@@ -248,16 +247,16 @@ impl LocalRegion {
             ));
         }
         let members = self
-            .published
+            .raft
             .catalog()
             .regions
             .members()
             .map(|member| member.replica)
             .collect();
         let owner = Owner {
-            name: self.config.store.name.clone(),
-            id: self.identity.store,
-            replica: self.replica(),
+            name: self.host.config.store.name.clone(),
+            id: self.raft.identity.store,
+            replica: self.raft.replica(),
             members,
             demands_encryption: self.backup_policy().encrypted,
         };
@@ -268,28 +267,28 @@ impl LocalRegion {
         }
         Ok(Writer::resume(
             archive,
-            Arc::clone(&self.engine),
-            self.identity.region.clone(),
+            Arc::clone(&self.raft.engine),
+            self.raft.identity.region.clone(),
         )
         .await?)
     }
 
     pub(super) fn check_has_all(&self) -> Result<(), Failure> {
-        let catalog = self.published.catalog();
+        let catalog = self.raft.catalog();
         let is_member = matches!(
-            catalog.regions.state(self.replica()),
+            catalog.regions.state(self.raft.replica()),
             Some(MemberState::Active | MemberState::Draining)
         );
-        if catalog.level < Level::THIRD || self.published.retained().backfill.is_some() {
+        if catalog.level < Level::THIRD || self.raft.published.retained().backfill.is_some() {
             return Err(Failure::new(
                 Reason::WrongState,
                 "archiving requires feature level 3 and a completed upgrade; see `atoll status`",
             ));
         }
         if !is_member
-            || !self.group.is_whole()
-            || self.published.is_recovering()
-            || self.rolled_back().is_some()
+            || !self.raft.group.is_whole()
+            || self.raft.published.is_recovering()
+            || self.rollback.rolled_back().is_some()
         {
             return Err(Failure::new(
                 Reason::WrongState,

@@ -16,7 +16,7 @@ use atoll_store::records::difference::{Difference, KEPT_MAX, SlotCopy};
 use atoll_store::records::{slot, slot_key};
 use atoll_store::{StoreError, Upkeep, query};
 
-use crate::node::LocalRegion;
+use super::Comparing;
 use crate::state_rpc::comparing::{Answer, Question, Range};
 use crate::state_rpc::{Peer, Wants};
 use atoll_node_host::chores;
@@ -47,29 +47,33 @@ struct Witness {
     slots: Excerpt,
 }
 
-pub(crate) async fn drive(inner: Arc<LocalRegion>) {
+pub(crate) async fn drive(inner: Arc<Comparing>) {
     loop {
         let Ok(mut range) =
-            tokio::time::timeout(AGAIN_EVERY, inner.published.suspects.next()).await
+            tokio::time::timeout(AGAIN_EVERY, inner.raft.published.suspects.next()).await
         else {
-            let open: Vec<_> = inner.comparing.found().open.keys().map(Range::of).collect();
+            let open: Vec<_> = inner.found().open.keys().map(Range::of).collect();
             open.into_iter()
-                .for_each(|range| inner.published.suspects.add(range));
+                .for_each(|range| inner.raft.published.suspects.add(range));
             continue;
         };
-        if let Some(leader) = inner.group.followed() {
-            inner.comparing.found().open.clear();
-            let region = inner.identity.region.clone();
+        if let Some(leader) = inner.raft.group.followed() {
+            inner.found().open.clear();
+            let region = inner.raft.identity.region.clone();
             inner
                 .tell(
-                    Peer::at(inner.dialer_to(&region), region, vec![leader.node.address]),
+                    Peer::at(
+                        inner.host.dialer_to(&region),
+                        region,
+                        vec![leader.node.address],
+                    ),
                     range,
                 )
                 .await;
             continue;
         }
         while range.from < range.to {
-            let began = inner.clock.elapsed();
+            let began = inner.host.clock.elapsed();
             range.from = match Box::pin(inner.judge(range.clone())).await {
                 Ok(judged) => judged.to,
                 Err(why) => {
@@ -79,6 +83,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
             };
             chores::rest(
                 inner
+                    .host
                     .clock
                     .elapsed()
                     .saturating_sub(began)
@@ -89,13 +94,13 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
     }
 }
 
-impl LocalRegion {
+impl Comparing {
     /// Judges the first slots of a range.
     pub async fn judge(&self, range: Range) -> Result<Judged, String> {
-        if !self.group.leads() || !self.can_compare() || !self.is_sure_of_its_past() {
+        if !self.raft.group.leads() || !self.can_compare() || !self.rollback.is_sure_of_its_past() {
             return Err("cannot compare data: this region's data may be incomplete".into());
         }
-        let (catalog, me) = (self.published.catalog(), self.replica());
+        let (catalog, me) = (self.raft.catalog(), self.raft.replica());
         let members = super::with_data(&catalog);
         let mut answers = self
             .ask_all(members.iter().map(|member| &member.region), &range)
@@ -106,9 +111,9 @@ impl LocalRegion {
             self.reach_vector(answer.records.vector.clone()).await?;
         }
         let (own, asked, now_ms) = (
-            (self.me.name.clone(), me),
+            (self.raft.me.name.clone(), me),
             range.clone(),
-            self.clock.wall_ms(),
+            self.host.clock.wall_ms(),
         );
         let ((judged, vector), _) = self
             .timed(move |read| {
@@ -135,31 +140,32 @@ impl LocalRegion {
     ) -> Vec<Answer> {
         let question = Question {
             range: range.clone(),
-            vector: (&*self.published.vector()).into(),
+            vector: (&*self.raft.vector()).into(),
             wants_records: true,
-            stamps: self.stamps_for(&VersionVector::new()),
+            stamps: self.rollback.stamps_for(&VersionVector::new()),
         };
-        let addresses = |region: &RegionName| match *region == self.identity.region {
+        let addresses = |region: &RegionName| match *region == self.raft.identity.region {
             true => self
+                .raft
                 .group
                 .standings()
                 .iter()
-                .filter(|node| node.member.name != self.me.name)
-                .map(|node| self.group.address_of(&node.member))
+                .filter(|node| node.member.name != self.raft.me.name)
+                .map(|node| self.raft.group.address_of(&node.member))
                 .collect(),
-            false => self.addresses_of(region),
+            false => self.members.addresses_of(region),
         };
         let peers: Vec<_> = regions
             .flat_map(|region| {
-                addresses(region)
-                    .into_iter()
-                    .map(|address| Peer::at(self.dialer_to(region), region.clone(), vec![address]))
+                addresses(region).into_iter().map(|address| {
+                    Peer::at(self.host.dialer_to(region), region.clone(), vec![address])
+                })
             })
             .collect();
         let asked = peers.into_iter().map(|mut peer| {
             let question = Wants::Compare(question.clone());
             async move {
-                tokio::time::timeout(ANSWER_WITHIN, peer.ask::<Answer>(self, question))
+                tokio::time::timeout(ANSWER_WITHIN, peer.ask::<Answer>(&self.members, question))
                     .await
                     .ok()?
                     .ok()
@@ -179,7 +185,7 @@ impl LocalRegion {
         vector: &VersionVector,
     ) -> Result<(), String> {
         let (me, mut repaired, mut open, mut others) = (
-            self.replica(),
+            self.raft.replica(),
             Vec::new(),
             Vec::new(),
             BTreeSet::<ReplicaId>::new(),
@@ -193,7 +199,7 @@ impl LocalRegion {
             }
             .push(difference.clone());
         }
-        let is_new = |one: &&Difference| !self.comparing.found().open.contains_key(&one.slot);
+        let is_new = |one: &&Difference| !self.found().open.contains_key(&one.slot);
         for difference in repaired.iter().chain(open.iter().filter(is_new)) {
             // Logs have no keys.
             let collection = slot_key::decode(&difference.slot).map(|at| at.collection.to_string());
@@ -209,15 +215,16 @@ impl LocalRegion {
             );
         }
         if !repaired.is_empty() {
-            self.step(Upkeep::Repair(Repair {
-                vector: vector.into(),
-                differences: repaired,
-            }))
-            .await?;
+            self.raft
+                .step(Upkeep::Repair(Repair {
+                    vector: vector.into(),
+                    differences: repaired,
+                }))
+                .await?;
             self.count_repaired().await;
         }
         {
-            let mut found = self.comparing.found();
+            let mut found = self.found();
             found
                 .open
                 .retain(|slot, _| !(&range.from..&range.to).contains(&slot));
@@ -228,12 +235,12 @@ impl LocalRegion {
                     .map(|one| (one.slot.clone(), one)),
             );
         }
-        let catalog = self.published.catalog();
+        let catalog = self.raft.catalog();
         for region in others
             .into_iter()
             .filter_map(|replica| catalog.regions.name(replica))
         {
-            self.tell(Peer::new(self, region.clone()), range.clone())
+            self.tell(Peer::new(&self.members, region.clone()), range.clone())
                 .await;
         }
         Ok(())
@@ -241,8 +248,11 @@ impl LocalRegion {
 
     /// One that does not hear it comes to these slots by itself.
     async fn tell(&self, mut leader: Peer, range: Range) {
-        let _ =
-            tokio::time::timeout(ANSWER_WITHIN, leader.ask::<()>(self, Wants::Look(range))).await;
+        let _ = tokio::time::timeout(
+            ANSWER_WITHIN,
+            leader.ask::<()>(&self.members, Wants::Look(range)),
+        )
+        .await;
     }
 }
 

@@ -29,9 +29,10 @@ impl DirectLinks {
     /// Adds the working direct links to the region's row. Without them, healthy regions appear partitioned when the relay
     /// withdraws, which restarts their election.
     pub(super) fn report(&self, row: &mut Row, node: &LocalRegion) {
-        let silence_max = node.config.failover_after.as_duration() / 2;
+        let silence_max = node.host.config.failover_after.as_duration() / 2;
         for (from, heard_at) in &self.heard_at {
-            let is_working = heard_at.is_some_and(|at| node.clock.elapsed() < at + silence_max);
+            let is_working =
+                heard_at.is_some_and(|at| node.host.clock.elapsed() < at + silence_max);
             let is_listed =
                 row.silent.contains(from) || row.hears.iter().any(|(name, _)| name == from);
             if is_working && !is_listed {
@@ -55,20 +56,20 @@ impl DirectLinks {
             |pull: &&Pull| pull.carries == Carries::Everything && pull.silent_since.is_none();
         let relays = Vec::from_iter(pulls.iter().filter(is_relay).map(|pull| pull.from.clone()));
         let progress = self.progress(node, regions, &relays);
-        let failover_after = node.config.failover_after.as_duration();
+        let failover_after = node.host.config.failover_after.as_duration();
         let bypass = self
             .bypass
             .get_or_insert_with(|| Bypass::new(failover_after));
-        let Some(since) = bypass.observe(progress.as_ref(), node.clock.elapsed()) else {
+        let Some(since) = bypass.observe(progress.as_ref(), node.host.clock.elapsed()) else {
             self.heard_at.clear();
             return;
         };
-        let me = &node.identity.region;
+        let me = &node.raft.identity.region;
         let down = Vec::from_iter(relays.into_iter().map(|relay| (relay, me.clone())));
         for member in node.catalog().regions.present() {
             let from = &member.region;
             let is_missing = from != me && pulls.iter().all(|pull| pull.from != *from);
-            if is_missing && regions.contains(from) && !node.is_away(from) {
+            if is_missing && regions.contains(from) && !node.members.is_away(from) {
                 self.heard_at.entry(from.clone()).or_default();
                 pulls.push(Pull {
                     from: from.clone(),
@@ -101,7 +102,8 @@ impl DirectLinks {
         };
         for member in node.catalog().regions.present() {
             // `is_away` locks the knowledge too.
-            let is_reachable = regions.contains(&member.region) && !node.is_away(&member.region);
+            let is_reachable =
+                regions.contains(&member.region) && !node.members.is_away(&member.region);
             let knowledge = node.peers.knowledge();
             let Some(vector) = knowledge.durable(member.replica) else {
                 continue;

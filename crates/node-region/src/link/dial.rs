@@ -76,7 +76,7 @@ impl Dial {
     /// Dials the nodes of the region in turn, and again, until dropped. Paused or stopped by the board, it
     /// waits.
     pub(crate) async fn keep_dialing(mut self) {
-        let failover_after = self.node.config.failover_after.as_duration();
+        let failover_after = self.node.host.config.failover_after.as_duration();
         let connect_within = failover_after.clamp(CONNECT_WITHIN.0, CONNECT_WITHIN.1);
         let board = Arc::clone(&self.node.board);
         let mut backoff = Backoff::new(BACKOFF_FIRST, BACKOFF_MAX, self.seed);
@@ -85,7 +85,7 @@ impl Dial {
             if self.wanted.wait_for(|wanted| *wanted).await.is_err() {
                 return;
             }
-            let endpoints = self.node.addresses_of(&self.from);
+            let endpoints = self.node.members.addresses_of(&self.from);
             board.phase(&self.from, Phase::Connecting, None);
             let leader = self.leader.take();
             let is_sent_on = leader.is_some();
@@ -97,8 +97,8 @@ impl Dial {
             let problem = match &endpoint {
                 None => Some(format!("no endpoint of {} is known", self.from).into()),
                 Some(endpoint) => {
-                    let dialer = self.node.dialer_to(&self.from);
-                    let changes = self.node.tls.as_ref().map(NodeTls::changes);
+                    let dialer = self.node.host.dialer_to(&self.from);
+                    let changes = self.node.host.tls.as_ref().map(NodeTls::changes);
                     match link::open(dialer, endpoint, connect_within).await {
                         Ok(stream) => {
                             let link = LinkId(NEXT_LINK.fetch_add(1, Ordering::Relaxed));
@@ -142,7 +142,7 @@ impl Dial {
             let pause = refused.as_ref().map(|_| REFUSED_PAUSE);
             let pause = pause.unwrap_or_else(|| backoff.failed());
             let problem: Option<Trouble> = refused.or(problem);
-            let now = self.node.clock.elapsed();
+            let now = self.node.host.clock.elapsed();
             if logged.is_none_or(|at| now >= at + LOGGED_EVERY) {
                 logged = Some(now);
                 let link = board.name(&self.from);
@@ -167,7 +167,8 @@ impl Dial {
         if let LinkError::Refused { leader, .. } = error {
             self.leader.clone_from(leader);
         }
-        if let (LinkError::Untrusted { endpoint, fault }, Some(tls)) = (error, &self.node.tls) {
+        if let (LinkError::Untrusted { endpoint, fault }, Some(tls)) = (error, &self.node.host.tls)
+        {
             tls.refused(Side::Dialing, endpoint, fault);
         }
         let fault = match error {
@@ -195,7 +196,7 @@ impl Dial {
         } = stream;
         tokio::pin!(outlived);
         let from = || self.from.clone();
-        let failover_after = self.node.config.failover_after.as_duration();
+        let failover_after = self.node.host.config.failover_after.as_duration();
         let silence_max = failover_after.clamp(SILENCE_MAX.0, SILENCE_MAX.1);
         let mut decoder = Decoder::<Downstream>::new();
         let opened = Event::Opened {

@@ -30,7 +30,7 @@ impl Inbound {
         } else {
             Vec::new()
         };
-        let identity = &self.node.identity;
+        let identity = &self.node.raft.identity;
         let hello = Upstream::Hello(Hello {
             version: u32::from(LINK_VERSION),
             store: identity.store,
@@ -40,7 +40,7 @@ impl Inbound {
             carries: pull.carries,
             credit_bytes: CREDIT_BYTES,
             pruned: pruned.clone(),
-            stamps: self.node.stamps_for(&VersionVector::new()),
+            stamps: self.node.rollback.stamps_for(&VersionVector::new()),
         });
         let open = Open {
             link,
@@ -57,7 +57,7 @@ impl Inbound {
     }
 
     pub(super) fn welcomed(&mut self, from: &RegionName, welcome: Welcome, now: Now) {
-        if welcome.store != self.node.identity.store {
+        if welcome.store != self.node.raft.identity.store {
             let why = format!(
                 "the source belongs to store {}; check the endpoint",
                 welcome.store
@@ -71,12 +71,16 @@ impl Inbound {
             );
             return self.refuse(from, elsewhere(why));
         }
-        let catalog = self.node.published.catalog();
+        let catalog = self.node.catalog();
         if catalog.regions.is_retired(welcome.replica) {
             let who = catalog.regions.shown(welcome.replica);
             return self.refuse(from, format!("{who} is retired; remove the link").into());
         }
-        if let Err(why) = self.node.check_stamps(welcome.replica, &welcome.stamps) {
+        if let Err(why) = self
+            .node
+            .rollback
+            .check_stamps(welcome.replica, &welcome.stamps)
+        {
             return self.refuse(from, why.into());
         }
         let Some(carries) = self.pulls.get(from).map(|pull| pull.carries) else {
@@ -103,7 +107,7 @@ impl Inbound {
 
     /// Takes nothing more from regions that were removed by force: what counts of them others bring.
     pub(super) fn turn_away_removed(&mut self) {
-        let catalog = self.node.published.catalog();
+        let catalog = self.node.catalog();
         let regions = &catalog.regions;
         let removed = |(from, link): (&RegionName, &Link)| {
             let source = link.open.as_ref()?.source?;

@@ -75,7 +75,7 @@ pub(crate) struct Inbound {
 impl Inbound {
     /// Pulls while `leads` says that this node leads its region.
     pub(crate) fn new(node: Arc<LocalRegion>, leads: watch::Receiver<bool>) -> Self {
-        let incarnation = node.published.incarnation();
+        let incarnation = node.raft.published.incarnation();
         node.introduce(incarnation);
         let (to_here, events) = mpsc::channel(EVENTS_QUEUED);
         Inbound {
@@ -100,10 +100,10 @@ impl Inbound {
 
     /// Runs until it is dropped.
     pub(crate) async fn run(mut self) {
-        let mut progress = self.node.published.progress();
+        let mut progress = self.node.raft.published.progress();
         let mut led = false;
         loop {
-            let leads = *self.leads.borrow_and_update() && !self.node.is_restoring();
+            let leads = *self.leads.borrow_and_update() && !self.node.raft.is_restoring();
             if self.follow_incarnation() || leads != led {
                 led = leads;
                 self.take_over(leads);
@@ -143,7 +143,7 @@ impl Inbound {
 
     /// Whether the region has begun anew, or finished its copy: links start over then.
     fn follow_incarnation(&mut self) -> bool {
-        let now = self.node.published.incarnation();
+        let now = self.node.raft.published.incarnation();
         if now.replica != self.incarnation.replica {
             self.node.introduce(now);
             self.stable = VersionVector::new();
@@ -213,7 +213,7 @@ impl Inbound {
     }
 
     pub(super) fn now(&self) -> Duration {
-        self.node.clock.elapsed()
+        self.node.host.clock.elapsed()
     }
 
     fn until_next(&self) -> Duration {
@@ -258,7 +258,7 @@ impl Inbound {
     }
 
     fn hear(&mut self, from: &RegionName, link: LinkId, message: Downstream) {
-        let now = self.node.clock.now();
+        let now = self.node.host.clock.now();
         let Some(known) = self.links.get(from) else {
             return;
         };
@@ -269,7 +269,7 @@ impl Inbound {
             self.node.peers.heard(source, now.elapsed);
             // A region that copies, is full or cannot commit passes nothing on, so the others are to link around it.
             let is_in_the_way = open.carries == Carries::Everything
-                && (self.node.full_disk().is_some() || !self.node.group.can_commit());
+                && (self.node.raft.full_disk().is_some() || !self.node.raft.group.can_commit());
             if !self.incarnation.is_copying && !is_in_the_way {
                 self.pulls.heard(from, now.elapsed);
             }
@@ -292,14 +292,16 @@ impl Inbound {
             Ok(received) => {
                 let count = received.duplicates as u64;
                 self.node
+                    .host
                     .metrics
                     .entries(&name, EntryResult::Duplicate, count);
             }
             Err(poison) => {
                 self.node
+                    .host
                     .metrics
                     .entries(&name, EntryResult::Quarantined, 1);
-                let catalog = self.node.published.catalog();
+                let catalog = self.node.catalog();
                 let which = poison.dot.map_or_else(String::new, |dot| {
                     let origin = self.node.origin_shown(&catalog.regions, dot.replica);
                     format!(" ({origin}:{})", dot.seq)
@@ -316,10 +318,10 @@ impl Inbound {
     /// and the region could lose its majority. That happens when a node is rolled back while the level rises elsewhere.
     fn why_too_new(&self, batch: &Batch) -> Option<String> {
         let level = Level(u8::try_from(batch.min_reader).ok()?);
-        if level <= self.node.published.catalog().level {
+        if level <= self.node.catalog().level {
             return None;
         }
-        let node = self.node.group.follower_below(level)?;
+        let node = self.node.raft.group.follower_below(level)?;
         Some(format!(
             "the store is at feature level {}, which the version on {node} does not support; upgrade that node",
             level.0
@@ -333,12 +335,14 @@ impl Inbound {
         };
         if let Some(lag) = &mut known.meter.lag {
             lag.on_heartbeat(heartbeat, now);
-            lag.on_applied(&self.node.published.vector());
+            lag.on_applied(&self.node.vector());
         }
         let Some(source) = known.open.as_ref().and_then(|open| open.source) else {
             return;
         };
-        self.node.take_ephemeral(&heartbeat.ephemeral, Some(source));
+        self.node
+            .ephemeral
+            .take_ephemeral(&heartbeat.ephemeral, Some(source));
         self.pulls.announced(from, source, &heartbeat.vector);
         self.proofs.heard(source, &heartbeat.vector, now.elapsed);
         self.node.peers.learn(|knowledge| {
@@ -347,7 +351,7 @@ impl Inbound {
             knowledge.learn_regions(&heartbeat.regions);
             knowledge.learn_hearing(&heartbeat.hearing);
         });
-        self.node.compare_with_the_past();
+        self.node.rollback.compare_with_the_past();
     }
 
     fn timed(&mut self, from: &RegionName, pong: &Pong, now: Now) {
@@ -366,13 +370,13 @@ impl Inbound {
             meter.rtt = open.clock.rtt();
             if let Some(rtt) = open.clock.rtt_last() {
                 self.pulls.direct.record_round_trip(from, rtt);
-                self.node.metrics.rtt(&self.node.board.name(from), rtt);
+                self.node.host.metrics.rtt(&self.node.board.name(from), rtt);
             }
         }
     }
 
     fn note_applied(&mut self) {
-        let Some(vector) = &self.node.published.vector_of(self.incarnation) else {
+        let Some(vector) = &self.node.raft.published.vector_of(self.incarnation) else {
             return;
         };
         let now = self.now();
@@ -428,7 +432,7 @@ impl Inbound {
                 (Vec::new(), Vec::new())
             };
             drop(knowledge);
-            let vector = (*self.node.published.vector()).clone();
+            let vector = (*self.node.vector()).clone();
             let ack = Upstream::Ack(Ack {
                 vector,
                 consumed_bytes: consumed,
@@ -453,19 +457,23 @@ impl Inbound {
 impl LocalRegion {
     /// Forgets all that was learned under another replica id.
     fn introduce(&self, incarnation: Incarnation) {
-        let vector = self.published.vector_of(incarnation).unwrap_or_default();
-        let me = (incarnation.replica, self.identity.region.clone());
+        let vector = self
+            .raft
+            .published
+            .vector_of(incarnation)
+            .unwrap_or_default();
+        let me = (incarnation.replica, self.raft.identity.region.clone());
         self.peers.learn(|knowledge| {
             knowledge.begin_anew(me.0);
             knowledge.learn(me.0, &vector);
             knowledge.learn_regions([&me]);
         });
-        *self.joining() = Joining::default();
+        *self.members.joining() = Joining::default();
     }
 }
 
 fn inbox(node: &LocalRegion) -> Inbox {
-    let ask_after = match node.config.ask_after {
+    let ask_after = match node.host.config.ask_after {
         AskAfter::Some(after) => Some(after),
         AskAfter::Never => None,
     };
@@ -473,5 +481,5 @@ fn inbox(node: &LocalRegion) -> Inbox {
         ask_after,
         ..InboxLimits::default()
     };
-    Inbox::new((*node.published.vector()).clone(), limits)
+    Inbox::new((*node.vector()).clone(), limits)
 }

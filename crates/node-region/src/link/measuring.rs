@@ -42,7 +42,7 @@ impl Meter {
 
 impl Inbound {
     pub(super) fn tick(&mut self) {
-        let now = self.node.clock.now();
+        let now = self.node.host.clock.now();
         if now.elapsed < self.ticked_at + TICK {
             return;
         }
@@ -71,12 +71,12 @@ impl Inbound {
         if !*self.leads.borrow() {
             return;
         }
-        let mine = self.node.published.vector();
+        let mine = self.node.vector();
         let knowledge = self.node.peers.knowledge();
         self.proofs
             .look(&mine, |replica| knowledge.durable(replica), now);
         drop(knowledge);
-        let catalog = self.node.published.catalog();
+        let catalog = self.node.catalog();
         let is_source = |region| {
             let pull = self.pulls.get(region);
             pull.is_some_and(|pull| pull.role != Role::Tried)
@@ -88,7 +88,7 @@ impl Inbound {
             (member.replica, since)
         });
         let since = since.collect();
-        let max_lag = self.node.config.objectives.max_lag.as_duration();
+        let max_lag = self.node.host.config.objectives.max_lag.as_duration();
         let due = now.checked_sub(max_lag.max(KNOWN_WITHIN));
         self.node.peers.prove(Proved {
             since,
@@ -97,8 +97,8 @@ impl Inbound {
     }
 
     fn measure(&self, from: &RegionName) {
-        let now = self.node.clock.now();
-        let applied = self.node.published.vector();
+        let now = self.node.host.clock.now();
+        let applied = self.node.vector();
         let Some(link) = self.links.get(from) else {
             return;
         };
@@ -112,7 +112,7 @@ impl Inbound {
         let lag = meter.read(&applied, *offset_ms, *rtt, now);
         let open = link.open.as_ref();
         let (queued, queued_bytes) = open.map_or((0, 0), |open| self.inbox.queued(open.link));
-        let catalog = self.node.published.catalog();
+        let catalog = self.node.catalog();
         let origins = lag.by_origin.iter().map(|lag| OriginLag {
             origin: catalog.regions.shown(lag.origin),
             seconds: lag.time.as_secs_f64(),
@@ -144,16 +144,16 @@ impl Inbound {
                 && !self.stable.covers_all(&vector)
             {
                 self.stable.merge(&vector);
-                self.node.propose_quietly(Command::Stable { vector });
+                self.node.raft.propose_quietly(Command::Stable { vector });
             }
         }
-        if self.node.clock_off_by().is_some() {
+        if self.node.time.clock_off_by().is_some() {
             return; // how old anything is cannot be said
         }
         if now >= self.trimmed_at + TRIM_EVERY {
             self.trimmed_at = now;
-            let retention = &self.node.config.conflict_retention;
-            self.node.propose_quietly(Command::Trim {
+            let retention = &self.node.host.config.conflict_retention;
+            self.node.raft.propose_quietly(Command::Trim {
                 before: self.kept_from(retention.max_age.as_duration()),
                 rows_max: retention.max_rows,
             });
@@ -163,23 +163,28 @@ impl Inbound {
 
     /// From when on things are kept that are kept for `age`.
     fn kept_from(&self, age: Duration) -> Timestamp {
-        let last_entry_ms = self.node.published.time().millis();
-        ago(age, self.node.clock.estimate().earliest_ms, last_entry_ms)
+        let last_entry_ms = self.node.raft.published.time().millis();
+        ago(
+            age,
+            self.node.host.clock.estimate().earliest_ms,
+            last_entry_ms,
+        )
     }
 
     /// Has idempotency keys forgotten that are too old or too many.
     fn forget_keys(&self) {
-        let kept = &self.node.config.idempotency;
+        let kept = &self.node.host.config.idempotency;
         let before = self.kept_from(kept.max_age.as_duration());
         let keys_max = kept.max_keys;
         // A disk that cannot be read stops the node where it applies.
-        let engine = &*self.node.engine;
-        let (catalog, retained) = (self.node.catalog(), self.node.published.retained());
-        if self.node.group.leads()
+        let engine = &*self.node.raft.engine;
+        let (catalog, retained) = (self.node.catalog(), self.node.raft.published.retained());
+        if self.node.raft.group.leads()
             && query::remembers_too_much(engine, &catalog, &retained, before, keys_max)
                 .unwrap_or(false)
         {
             self.node
+                .raft
                 .propose_quietly(Command::Forget { before, keys_max });
         }
     }

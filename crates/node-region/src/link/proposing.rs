@@ -43,7 +43,7 @@ impl Inbound {
         }
         self.retry_at = None;
         let bytes_max = self.proposal_bytes();
-        if bytes_max == 0 || self.node.has_unrecorded_rollback() {
+        if bytes_max == 0 || self.node.rollback.has_unrecorded_rollback() {
             self.retry_at = Some(self.now() + super::measuring::TICK);
             return;
         }
@@ -56,9 +56,9 @@ impl Inbound {
             .iter()
             .any(|entry| chunks::is_long(entry.frame.size()));
         let paced = may_have_chunks.then(|| Arc::clone(&self.node));
-        let (proposals, followed) = by_sender(ready, followed, self.node.clock.timestamp());
-        let group = self.node.group.clone();
-        let metrics = Arc::clone(&self.node.metrics);
+        let (proposals, followed) = by_sender(ready, followed, self.node.host.clock.timestamp());
+        let group = self.node.raft.group.clone();
+        let metrics = Arc::clone(&self.node.host.metrics);
         self.under_way = Some(Box::pin(async move {
             if let Some(node) = paced {
                 node.room_for_chunks().await;
@@ -92,13 +92,13 @@ impl Inbound {
 
     /// A full disk takes only deletes, and the entries before them.
     fn proposal_bytes(&mut self) -> usize {
-        if self.node.full_disk().is_none() {
+        if self.node.raft.full_disk().is_none() {
             self.reserve = None;
             return PROPOSAL_BYTES;
         }
         let reserve = self.reserve.get_or_insert_default();
         let bytes = reserve.admit(self.inbox.peek_ready(), &self.node.vector());
-        if bytes > 0 && self.node.has_reserve() {
+        if bytes > 0 && self.node.raft.has_reserve() {
             bytes.min(PROPOSAL_BYTES)
         } else {
             0
@@ -108,9 +108,9 @@ impl Inbound {
     /// Counts them, and says which are followed, in the same order.
     fn count(&self, ready: &[Ready]) -> Vec<Option<Arrived>> {
         let mut followed = Vec::with_capacity(ready.len());
-        let now_ms = self.node.clock.wall_ms();
-        let catalog = self.node.published.catalog();
-        let metrics = &self.node.metrics;
+        let now_ms = self.node.host.clock.wall_ms();
+        let catalog = self.node.catalog();
+        let metrics = &self.node.host.metrics;
         for run in ready.chunk_by(|a, b| a.dot.replica == b.dot.replica && a.link == b.link) {
             let origin = self.node.origin_shown(&catalog.regions, run[0].dot.replica);
             let from = self.source_of(run[0].link);

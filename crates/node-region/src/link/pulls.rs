@@ -71,7 +71,7 @@ impl Pulls {
         replica: ReplicaId,
         vector: &VersionVector,
     ) {
-        let (applied, now) = (self.node.published.vector(), self.node.clock.elapsed());
+        let (applied, now) = (self.node.vector(), self.node.host.clock.elapsed());
         if let Some(healer) = &mut self.healer {
             healer.announced(from, replica, vector, &applied, now);
         }
@@ -99,7 +99,7 @@ impl Pulls {
         changes.ended.iter().for_each(|from| self.end(from));
         for pull in wanted {
             let known = self.running.get_mut(&pull.from);
-            let now = self.node.clock.elapsed();
+            let now = self.node.host.clock.elapsed();
             let wanted = self.node.board.show(&pull, now);
             if !has_begun(&self.node, &pull.from) {
                 self.node.board.lacks_nothing(&pull.from, now);
@@ -125,7 +125,7 @@ impl Pulls {
                 leader: None,
             };
             let ends = stop.clone().drop_guard();
-            self.node.tasks.spawn_until_stopped(async move {
+            self.node.host.tasks.spawn_until_stopped(async move {
                 tokio::select! { () = dial.keep_dialing() => {}, () = stop.cancelled() => {} }
             });
             let running = Running { pull, _ends: ends };
@@ -143,19 +143,19 @@ impl Pulls {
 
     /// Fixed links do not heal, so nobody is told who is heard. A row is needed all the same while the level can rise.
     fn offer_without_topology(&self) {
-        if self.node.published.catalog().level >= Level::NEWEST {
+        if self.node.catalog().level >= Level::NEWEST {
             return;
         }
-        let region = self.node.identity.region.clone();
+        let region = self.node.raft.identity.region.clone();
         let rows = self.node.peers.knowledge().hearing();
         let last = rows.iter().find(|row| row.region == region);
         let after = last.map_or(0, |row| row.beat.saturating_add(1));
         let row = Row {
             region,
-            beat: self.node.clock.wall_ms().max(after),
+            beat: self.node.host.clock.wall_ms().max(after),
             hears: Vec::new(),
             silent: Vec::new(),
-            offer: Some(self.node.group.offer()),
+            offer: Some(self.node.raft.group.offer()),
         };
         self.node
             .peers
@@ -163,17 +163,17 @@ impl Pulls {
     }
 
     fn wanted(&mut self) -> Vec<Pull> {
-        let topology = match self.node.declared() {
+        let topology = match self.node.members.declared() {
             Declared::Topology(topology) => topology,
             Declared::Fixed(links) => {
                 self.offer_without_topology();
                 return fixed(links);
             }
         };
-        let now = self.node.clock.now();
+        let now = self.node.host.clock.now();
         let healer = self.healer.get_or_insert_with(|| {
-            let me = self.node.identity.region.clone();
-            let failover_after = self.node.config.failover_after.as_duration();
+            let me = self.node.raft.identity.region.clone();
+            let failover_after = self.node.host.config.failover_after.as_duration();
             Healer::new(
                 me,
                 topology.clone(),
@@ -189,7 +189,7 @@ impl Pulls {
             .add_to(&mut wanted, &self.node, healer.topology().regions());
         if let Some(mut row) = healer.beat(&rows, now) {
             self.direct.report(&mut row, &self.node);
-            row.offer = Some(self.node.group.offer());
+            row.offer = Some(self.node.raft.group.offer());
             self.node
                 .peers
                 .learn(|knowledge| knowledge.learn_hearing([&row]));
@@ -203,7 +203,7 @@ impl Pulls {
 
 /// Whether a region ever announced itself: one that is declared may still be to come.
 fn has_begun(node: &LocalRegion, region: &RegionName) -> bool {
-    let catalog = node.published.catalog();
+    let catalog = node.catalog();
     let mut members = catalog.regions.present();
     members.any(|member| member.region == *region)
 }

@@ -18,7 +18,7 @@ use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
 use super::handover::Position;
-use crate::members::visitors::{OpenTo, Visitor};
+use crate::member_view::visitors::{OpenTo, Visitor};
 use crate::node::LocalRegion;
 use atoll_node_host::telemetry::EntryResult;
 
@@ -29,8 +29,8 @@ const FRAMES_UNDER_WAY: usize = 8;
 /// region of its certificate.
 pub fn serve(node: Arc<LocalRegion>, upstream: Body, shown: Option<RegionName>) -> Body {
     let (frames, mut outgoing) = mpsc::channel::<Bytes>(FRAMES_UNDER_WAY);
-    let stopping = node.closing.clone();
-    node.tasks.clone().spawn(async move {
+    let stopping = node.host.closing.clone();
+    node.host.tasks.clone().spawn(async move {
         tokio::select! {
             ended = converse(&node, upstream.into_data_stream(), shown.as_ref(), &frames) => if let Err(why) = ended {
                 tracing::info!(%why, "outgoing link closed");
@@ -50,8 +50,8 @@ async fn converse(
 ) -> Result<(), String> {
     let mut decoder = Decoder::<Upstream>::new();
     let mut encoder = Encoder::new();
-    let incarnation = node.published.incarnation();
-    if node.is_restoring() {
+    let incarnation = node.raft.published.incarnation();
+    if node.raft.is_restoring() {
         return Err("this region is being restored from an archive".into());
     }
     let mut source = loop {
@@ -60,23 +60,24 @@ async fn converse(
                 return Err("the first frame is not a Hello".into());
             };
             let me = Welcome {
-                store: node.identity.store,
-                region: node.identity.region.clone(),
+                store: node.raft.identity.store,
+                region: node.raft.identity.region.clone(),
                 replica: incarnation.replica,
-                stamps: node.stamps_for(&hello.vector),
+                stamps: node.rollback.stamps_for(&hello.vector),
             };
-            check(&hello, shown, &node.published.catalog().regions)?;
+            check(&hello, shown, &node.catalog().regions)?;
             let visitor = Visitor {
                 region: hello.region.clone(),
                 replica: Some(hello.replica),
                 is_paused: false,
             };
-            node.check_visitor(&visitor, OpenTo::AllRegions)
+            node.members
+                .check_visitor(&visitor, OpenTo::AllRegions)
                 .map_err(|e| e.to_string())?;
             let (target, stamps) = (hello.replica, hello.stamps.clone());
             let source = Source::new(hello, me.clone(), SourceLimits::default());
             let source = source.map_err(|e| e.to_string())?;
-            if let Err(why) = node.check_stamps(target, &stamps) {
+            if let Err(why) = node.rollback.check_stamps(target, &stamps) {
                 // So that the other end sees it, too.
                 let _ = frames.send(encoder.encode(&Downstream::Welcome(me))).await;
                 return Err(why);
@@ -88,18 +89,18 @@ async fn converse(
     tracing::info!(target_region = %source.target_region(), "outgoing link opened");
 
     let mut shipped = Shipped::to(node, source.target_region());
-    let mut last_batch_at = node.clock.elapsed();
-    let mut arrivals = node.published.arrivals();
+    let mut last_batch_at = node.host.clock.elapsed();
+    let mut arrivals = node.raft.published.arrivals();
     let mut revision = node.peers.revision();
     let mut flushes = node.peers.flushes.subscribe();
     let (mut messages, mut position) = (node.ephemeral.news(), node.ephemeral.recent().end());
     loop {
-        if node.published.is_replacing() {
+        if node.raft.published.is_replacing() {
             return Err(
                 "this node's state is being replaced; use another node of the region".into(),
             );
         }
-        if node.published.incarnation() != incarnation {
+        if node.raft.published.incarnation() != incarnation {
             return Err("this region has been reinitialized".into());
         }
         arrivals.mark_unchanged();
@@ -110,7 +111,7 @@ async fn converse(
             last: last_for(node, source.target()).map_err(|e| e.to_string())?,
         };
         loop {
-            let (now, began) = (node.clock.now(), node.metrics.traces().begin());
+            let (now, began) = (node.host.clock.now(), node.host.metrics.traces().begin());
             let next = source.next_with(&log, || node.peers.knowledge(), now);
             let Some(message) = next.map_err(|e| e.to_string())? else {
                 break;
@@ -121,11 +122,12 @@ async fn converse(
             }
             if let Downstream::Batch(batch) = &message {
                 shipped.tell(node, &source, batch, began);
-                last_batch_at = node.clock.elapsed();
+                last_batch_at = node.host.clock.elapsed();
             }
         }
-        Position::of(&node.group).check(node.clock.elapsed().saturating_sub(last_batch_at))?;
-        let wake = source.wakeup().saturating_sub(node.clock.elapsed());
+        Position::of(&node.raft.group)
+            .check(node.host.clock.elapsed().saturating_sub(last_batch_at))?;
+        let wake = source.wakeup().saturating_sub(node.host.clock.elapsed());
         tokio::select! {
             chunk = upstream.next() => {
                 push(&mut decoder, chunk)?;
@@ -133,7 +135,7 @@ async fn converse(
                     hear(node, &mut source, message)?;
                 }
             }
-            _ = messages.changed() => node.pass_on_ephemeral(&mut source, &mut position),
+            _ = messages.changed() => node.ephemeral.pass_on_ephemeral(&mut source, &mut position),
             _ = flushes.changed() => source.flush(),
             _ = arrivals.changed(), if source.awaits_entries() => {}
             _ = revision.changed(), if source.awaits_knowledge() => {}
@@ -170,15 +172,15 @@ fn check(hello: &Hello, shown: Option<&RegionName>, regions: &Regions) -> Result
 /// The last arrival that `target` is sent: for one that was removed by force the entry which says so, whoever has its disk
 /// and its certificate. That entry would end its writes, so one that is expected back gets none: it asks why it stays behind.
 fn last_for(node: &LocalRegion, target: ReplicaId) -> Result<u64, StoreError> {
-    let catalog = node.published.catalog();
+    let catalog = node.catalog();
     let member = catalog.regions.member(target);
     let Some(removed_by) = member.and_then(|member| member.removed_by) else {
         return Ok(u64::MAX);
     };
-    if member.is_some_and(|member| node.is_let_go(&catalog, member)) {
+    if member.is_some_and(|member| node.members.is_let_go(&catalog, member)) {
         return Ok(0);
     }
-    let arrival = node.log.entry(removed_by)?;
+    let arrival = node.raft.log.entry(removed_by)?;
     Ok(arrival.map_or(0, |arrival| arrival.index))
 }
 
@@ -188,8 +190,11 @@ fn hold(node: &LocalRegion, source: &mut Source) {
     let (target, name) = (source.target(), source.target_region());
     let reaches = source
         .target_has()
-        .covers_all(&node.published.retained().gone);
-    let feeds = reaches && node.standing(|standing| standing.feeds(target, name));
+        .covers_all(&node.raft.published.retained().gone);
+    let feeds = reaches
+        && node
+            .members
+            .standing(|standing| standing.feeds(target, name));
     if source.hold(!feeds) {
         let target_region = source.target_region();
         if feeds {
@@ -217,8 +222,8 @@ fn push(
 
 /// Of a region that was removed nothing is noted: it counts for nothing, and another life may have its name.
 fn hear(node: &LocalRegion, source: &mut Source, message: Upstream) -> Result<(), String> {
-    let (now, target) = (node.clock.now(), source.target());
-    if node.published.catalog().regions.is_removed(target) {
+    let (now, target) = (node.host.clock.now(), source.target());
+    if node.catalog().regions.is_removed(target) {
         let heard = source.on_frame(message, now);
         return heard.map(drop).map_err(|e| e.to_string());
     }
@@ -249,7 +254,7 @@ struct Shipped {
 impl Shipped {
     fn to(node: &LocalRegion, target: &RegionName) -> Shipped {
         Shipped {
-            link: format!("{}:{target}", node.identity.region),
+            link: format!("{}:{target}", node.raft.identity.region),
             relayed: 0,
         }
     }
@@ -264,7 +269,8 @@ impl Shipped {
         let relayed = source.relayed() - self.relayed;
         if relayed > 0 {
             self.relayed += relayed;
-            node.metrics
+            node.host
+                .metrics
                 .entries(&self.link, EntryResult::Relayed, relayed);
         }
         // Entries are looked into for traces alone.
@@ -272,7 +278,7 @@ impl Shipped {
         let mut rest = batch.entries.clone();
         let entries = std::iter::from_fn(|| wire::next_frame(&mut rest));
         let requests = entries.filter_map(|frame| wire::decode_origin(&frame).ok()?.trace);
-        let traces = node.metrics.traces();
+        let traces = node.host.metrics.traces();
         traces.shipped(requests, began, &self.link);
     }
 }
@@ -289,6 +295,7 @@ impl Log for RegionLog<'_> {
 
     fn end(&self) -> u64 {
         self.node
+            .raft
             .published
             .arrival()
             .min(self.last)
@@ -296,7 +303,7 @@ impl Log for RegionLog<'_> {
     }
 
     fn start_for(&self, vector: &VersionVector) -> Result<u64, StoreError> {
-        self.node.log.start_for(vector)
+        self.node.raft.log.start_for(vector)
     }
 
     fn read(
@@ -307,7 +314,7 @@ impl Log for RegionLog<'_> {
     ) -> Result<u64, StoreError> {
         let end = self.end();
         // Every member has what has left the log.
-        let from = from.max(self.node.published.retained().dropped + 1);
+        let from = from.max(self.node.raft.published.retained().dropped + 1);
         let (mut next, mut bytes) = (from, 0);
         let mut show = |arrival: Arrival| {
             // Entries of a group being committed are on the disk before they are published: not yet.
@@ -332,7 +339,7 @@ impl Log for RegionLog<'_> {
             }
             goes_on
         };
-        match self.node.published.tail(from, max_bytes) {
+        match self.node.raft.published.tail(from, max_bytes) {
             Some(recent) => {
                 for arrival in recent {
                     if !show(arrival) {
@@ -340,19 +347,19 @@ impl Log for RegionLog<'_> {
                     }
                 }
             }
-            None => self.node.log.read(from, &mut show)?,
+            None => self.node.raft.log.read(from, &mut show)?,
         }
         Ok(next)
     }
 
     fn entry(&self, dot: Dot) -> Result<Option<Bytes>, StoreError> {
-        let arrival = self.node.log.entry(dot)?;
+        let arrival = self.node.raft.log.entry(dot)?;
         let arrival = arrival.filter(|arrival| arrival.index <= self.last);
         Ok(arrival.map(|arrival| arrival.frame))
     }
 
     fn vector(&self) -> VersionVector {
-        (*self.node.published.vector()).clone()
+        (*self.node.vector()).clone()
     }
 }
 

@@ -6,16 +6,16 @@ use atoll_api::http::MajorityStatus;
 use atoll_core::{CollectionName, CollectionSpec, ReplicaId};
 use atoll_store::Catalog;
 
-use crate::node::LocalRegion;
+use super::Consensus;
 use atoll_node_raft::write_error::WriteError;
 
 /// A consensus write waits for several local commits, which then exceed the default timeout.
 const TOO_SLOW_SYNC: Duration = Duration::from_secs(2);
 
-impl LocalRegion {
+impl Consensus {
     /// `None` in a store that leaves nothing to the majority.
     pub(crate) fn majority_status(&self) -> Option<MajorityStatus> {
-        let catalog = self.catalog();
+        let catalog = self.raft.catalog();
         let (agreement, members) = (&catalog.agreement, &catalog.regions);
         if !agreement.is_needed(members, &catalog.claims) {
             return None;
@@ -26,7 +26,7 @@ impl LocalRegion {
                 local_problem(self, &catalog).or_else(|| progress_problem(self, &catalog));
             status.available = status.problem.is_none() && agreement.term().is_some();
         }
-        status.stalled = names(&catalog, self.majority.monitor.health().stalled);
+        status.stalled = names(&catalog, self.monitor.health().stalled);
         status.leader = agreement.term().map(|term| members.shown(term.leader));
         status.term = agreement.term().map_or(0, |term| term.number);
         status.voters = names(&catalog, agreement.electors(members));
@@ -37,7 +37,7 @@ impl LocalRegion {
     /// Whether a quorum is reachable, and nothing shows that it has stopped committing.
     pub(crate) fn has_working_majority(&self, catalog: &Catalog) -> bool {
         self.has_majority(catalog)
-            && self.group.can_commit()
+            && self.raft.group.can_commit()
             && progress_problem(self, catalog).is_none()
     }
 
@@ -70,27 +70,29 @@ impl LocalRegion {
 }
 
 /// A fault of this region. Being read-only, joining or leaving is not a fault.
-fn local_problem(node: &LocalRegion, catalog: &Catalog) -> Option<String> {
+fn local_problem(consensus: &Consensus, catalog: &Catalog) -> Option<String> {
     use WriteError::{Behind, ClockSkew, DiskFull, Failed};
-    if !node.group.can_commit() {
+    if !consensus.raft.group.can_commit() {
         return Some("the region has no Raft quorum, or this node's disk is stalled".into());
     }
-    if node.group.disk().sustained_high_latency() >= Some(TOO_SLOW_SYNC) {
+    if consensus.raft.group.disk().sustained_high_latency() >= Some(TOO_SLOW_SYNC) {
         return Some("disk syncs on the region's leader take seconds".into());
     }
     if let Err(error @ (Behind { .. } | ClockSkew { .. } | DiskFull(_) | Failed(_))) =
-        node.may_originate()
+        consensus.admission.may_originate()
     {
         return Some(error.to_string());
     }
-    if node.rolled_back().is_some() {
+    if consensus.rollback.rolled_back().is_some() {
         return Some("the region started from a stale data directory".into());
     }
     let mut collections = catalog.agreement.scope()?.collections.iter();
     let voters = catalog.agreement.electors(&catalog.regions);
     // A collection that most voters have removed stays in scope until the last member has removed it too.
     let is_expected = |name: &CollectionName| {
-        let others = voters.iter().filter(|voter| **voter != node.replica());
+        let others = voters
+            .iter()
+            .filter(|voter| **voter != consensus.raft.replica());
         let declaring = others.filter(|voter| catalog.claims.majority(**voter).contains(name));
         2 * declaring.count() >= voters.len()
     };
@@ -101,10 +103,10 @@ fn local_problem(node: &LocalRegion, catalog: &Catalog) -> Option<String> {
     ))
 }
 
-fn progress_problem(node: &LocalRegion, catalog: &Catalog) -> Option<String> {
-    let (agreement, health) = (&catalog.agreement, node.majority.monitor.health());
+fn progress_problem(consensus: &Consensus, catalog: &Catalog) -> Option<String> {
+    let (agreement, health) = (&catalog.agreement, consensus.monitor.health());
     let leader = agreement.term()?.leader;
-    let works = |voter| node.hears(catalog, voter) && !health.stalled.contains(&voter);
+    let works = |voter| consensus.hears(catalog, voter) && !health.stalled.contains(&voter);
     if health.stalled.contains(&leader) || !agreement.is_quorum(&catalog.regions, works) {
         let stalled = names(catalog, health.stalled).join(" and ");
         return Some(format!("acknowledgements from {stalled} are overdue"));

@@ -9,7 +9,7 @@ use futures_util::future::{Fuse, FusedFuture};
 
 use atoll_api::http::{LinkStatus, fault};
 use atoll_core::member::{Member, Regions};
-use atoll_core::{Level, MemberState, RegionName, ReplicaId};
+use atoll_core::{Level, MemberState, ReplicaId};
 use atoll_replication::retention::Silence;
 use atoll_store::{Catalog, Upkeep, query};
 
@@ -31,7 +31,7 @@ struct Due {
 }
 
 pub(crate) async fn drive(inner: Arc<LocalRegion>) {
-    let mut silence = Silence::new(inner.clock.elapsed());
+    let mut silence = Silence::new(inner.host.clock.elapsed());
     let mut removal = Box::pin(Fuse::terminated());
     loop {
         tokio::select! {
@@ -39,14 +39,14 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
             () = &mut removal, if !removal.is_terminated() => {}
             () = chores::rest(LOOKED_AT_EVERY) => {}
         }
-        let (now, catalog) = (inner.clock.elapsed(), inner.published.catalog());
+        let (now, catalog) = (inner.host.clock.elapsed(), inner.catalog());
         let is_active = catalog.regions.state(inner.replica()) == Some(MemberState::Active);
-        if !inner.group.leads() || !is_active || catalog.level < Level::THIRD {
+        if !inner.raft.group.leads() || !is_active || catalog.level < Level::THIRD {
             silence = Silence::new(now);
             continue;
         }
         silence.note(&inner.peers.knowledge().hearing(), now);
-        let mine = inner.published.vector();
+        let mine = inner.vector();
         for member in catalog
             .regions
             .present()
@@ -74,7 +74,7 @@ async fn remove(
 ) {
     match inner.remove_unasked(&member, may_answer).await {
         Some(entries_only_there) => {
-            let member = inner.published.catalog().regions.shown(member.replica);
+            let member = inner.catalog().regions.shown(member.replica);
             tracing::warn!(
                 member,
                 why,
@@ -104,22 +104,10 @@ fn replaced_out_of_hearing(
 }
 
 impl LocalRegion {
-    /// The members that were removed in their absence, and are expected back.
-    pub(crate) fn let_go<'a>(&'a self, catalog: &'a Catalog) -> impl Iterator<Item = &'a Member> {
-        catalog.regions.removed_for_now().filter(|member| {
-            catalog.level >= Level::THIRD && self.is_declared(catalog, &member.region)
-        })
-    }
-
-    pub(crate) fn is_let_go(&self, catalog: &Catalog, member: &Member) -> bool {
-        self.let_go(catalog)
-            .any(|one| one.replica == member.replica)
-    }
-
     /// Has each link from a region that was let go say so, in place of what its connection met.
     pub(crate) fn name_those_let_go(&self, links: &mut [LinkStatus]) {
-        let (catalog, me) = (self.published.catalog(), &self.identity.region);
-        for Member { region, .. } in self.let_go(&catalog) {
+        let (catalog, me) = (self.catalog(), &self.raft.identity.region);
+        for Member { region, .. } in self.members.let_go(&catalog) {
             let Some(link) = links.iter_mut().find(|link| link.from == region.as_str()) else {
                 continue;
             };
@@ -140,31 +128,25 @@ impl LocalRegion {
         }
     }
 
-    pub(crate) fn is_declared(&self, catalog: &Catalog, region: &RegionName) -> bool {
-        match &catalog.declared_topology {
-            Some(agreed) => agreed.declared_topology.region(region).is_some(),
-            None => self
-                .config
-                .region_names()
-                .any(|name| name == region.as_str()),
-        }
-    }
-
     /// Lets sweeps take what was kept for regions that have come back, or are not declared any more.
     async fn stop_awaiting_if_due(&self, catalog: &Catalog) {
         let members = &catalog.regions;
-        if !self.published.retained().known_to_removed.is_empty()
-            && !members.awaits_entries(|region| self.is_declared(catalog, region))
+        if !self.raft.published.retained().known_to_removed.is_empty()
+            && !members.awaits_entries(|region| self.members.is_declared(catalog, region))
         {
             let retired = members.retired();
-            if let Err(error) = self.propose_upkeep(Upkeep::StopAwaiting { retired }).await {
+            if let Err(error) = self
+                .raft
+                .propose_upkeep(Upkeep::StopAwaiting { retired })
+                .await
+            {
                 tracing::debug!(%error, "cannot release the data retained for removed regions yet");
             }
         }
     }
 
     fn whom_to_remove(&self, silence: &Silence, now: Duration) -> Option<Due> {
-        let members = &self.published.catalog().regions;
+        let members = &self.catalog().regions;
         let due = |replica, why, may_answer| {
             let member = members
                 .member(replica)
@@ -178,18 +160,19 @@ impl LocalRegion {
         };
         let heard = self.peers.heard_lately(now);
         if let Some(replaced) = (self
+            .members
             .standing(|standing| standing.replaced(|replica| heard.contains(&replica))))
         .or_else(|| replaced_out_of_hearing(members, self.replica(), &heard))
         {
             return due(replaced, "a new incarnation has replaced the region", false);
         }
-        let applied = query::applied(&*self.engine).ok()?;
+        let applied = query::applied(&*self.raft.engine).ok()?;
         let stalled = |patience| silence.takes_nothing(members, &applied.stable, patience, now);
         let silent = |patience| silence.lets_go(members, &applied.stable, patience, now);
         // Nearly always all are well, and the disk need not be asked.
         stalled(Duration::ZERO).or(silent(Duration::ZERO))?;
         // Regions with fixed links do not tell each other whom they hear.
-        if matches!(self.declared(), Declared::Fixed(_)) {
+        if matches!(self.members.declared(), Declared::Fixed(_)) {
             return None;
         }
         let (patience, why) = if self.is_log_full(&applied) {
@@ -197,12 +180,12 @@ impl LocalRegion {
                 Duration::ZERO,
                 "the log retained for the region has reached retention.maxSize",
             )
-        } else if !self.is_sure_of_its_past() {
+        } else if !self.rollback.is_sure_of_its_past() {
             // It may run on an old copy. What it wrote there would become stable, and could not return.
             return None;
         } else {
             (
-                self.retention().max_age.as_duration(),
+                self.raft.retention().max_age.as_duration(),
                 "the region has received no log entries for retention.maxAge",
             )
         };

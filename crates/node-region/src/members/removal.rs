@@ -101,16 +101,19 @@ impl LocalRegion {
     ) -> Result<Removed, MembersRefused> {
         let member = self.dead_member_named(name)?;
         let replica = member.replica;
-        let region = self.published.catalog().regions.shown(replica);
+        let region = self.catalog().regions.shown(replica);
         if replica == self.replica() {
             return Err(MembersRefused::Own(region));
         }
         if !force {
             return Err(MembersRefused::NeedsForce(region));
         }
-        let regions = &self.published.catalog().regions;
+        let regions = &self.catalog().regions;
         regions.change(replica, MemberState::Retired, 0)?;
-        if !self.standing(|standing| standing.can_remove(replica)) {
+        if !self
+            .members
+            .standing(|standing| standing.can_remove(replica))
+        {
             return Err(MembersRefused::NotKnownYet);
         }
         let found = self.find_out(&member).await;
@@ -142,11 +145,11 @@ impl LocalRegion {
         if answers && !may_answer {
             return None;
         }
-        let regions = &self.published.catalog().regions;
+        let regions = &self.catalog().regions;
         let change = regions
             .change(member.replica, MemberState::Retired, found.remains.held)
             .ok()?;
-        let now = self.trusted_time();
+        let now = self.time.trusted_time();
         self.propose_change(Command::Member { now, change })
             .await
             .ok()
@@ -157,7 +160,7 @@ impl LocalRegion {
     /// life is removed: of two the silent one is meant.
     fn dead_member_named(&self, name: &str) -> Result<Member, MembersRefused> {
         let latest = self.member_named(name)?;
-        let now = self.clock.elapsed();
+        let now = self.host.clock.elapsed();
         let is_silent = |member: &&Member| {
             let heard = self.peers.heard_at(member.replica);
             member.replica != self.replica()
@@ -166,7 +169,7 @@ impl LocalRegion {
         if name != latest.region.as_str() || is_silent(&&latest) {
             return Ok(latest);
         }
-        let regions = &self.published.catalog().regions;
+        let regions = &self.catalog().regions;
         let lives = regions.present().filter(|m| m.region == latest.region);
         let former = lives.filter(|m| m.replica != latest.replica);
         Ok(former.filter(is_silent).last().cloned().unwrap_or(latest))
@@ -183,7 +186,7 @@ impl LocalRegion {
             return Ok(());
         }
         let endpoints = self.endpoints(catalog, &member.region);
-        let dialer = self.dialer_to(&member.region);
+        let dialer = self.host.dialer_to(&member.region);
         let answer = ask_any(&endpoints, &dialer, LEADS_WITHIN).await;
         let leaderless = answer.and_then(|list| is_leaderless(&list, PATIENCE_SECONDS));
         leaderless.map_or(Ok(()), |seconds| {
@@ -195,15 +198,19 @@ impl LocalRegion {
     }
 
     async fn find_out(&self, dead: &Member) -> Found {
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         let replica = dead.replica;
         let mut found = Found::default();
-        found.take(self.identity.region.as_str(), &self.member_list(), replica);
+        found.take(
+            self.raft.identity.region.as_str(),
+            &self.member_list(),
+            replica,
+        );
         let others = catalog.regions.present();
         let others = others.filter(|m| m.replica != self.replica());
         let asked = others.map(|member| {
             let endpoints = self.endpoints(&catalog, &member.region);
-            let dialer = self.dialer_to(&member.region);
+            let dialer = self.host.dialer_to(&member.region);
             async move { (member, ask_any(&endpoints, &dialer, ANSWER_WITHIN).await) }
         });
         for (member, answer) in future::join_all(asked).await {

@@ -16,11 +16,11 @@ use atoll_store::{Catalog, Command};
 use futures_util::future;
 
 use super::{MembersRefused, changing};
+use crate::member_view::role_in_api;
 use crate::node::LocalRegion;
 use crate::peers::ALIVE_WITHIN;
 use crate::peers::declared::Declared;
 use crate::remote::ask_any;
-use atoll_node_raft::write_error::WriteError;
 
 /// For one region's answer. One that is to join may not have started: whoever declares waits that long.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
@@ -28,7 +28,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 impl LocalRegion {
     /// The topology, and who was not yet heard to know of it.
     pub fn topology(&self) -> TopologyStatus {
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         let Some(agreed) = &catalog.declared_topology else {
             return self.configured();
         };
@@ -52,9 +52,9 @@ impl LocalRegion {
 
     /// Before any was declared: what the configuration says.
     fn configured(&self) -> TopologyStatus {
-        let peers = self.config.peers.iter();
+        let peers = self.host.config.peers.iter();
         let peers = peers.map(|peer| (&peer.region, manifest::Role::Leader, peer.addresses()));
-        let me = std::iter::once((&self.config.region, self.config.role, Vec::new()));
+        let me = std::iter::once((&self.host.config.region, self.host.config.role, Vec::new()));
         let region = |(name, role, endpoints): (&String, manifest::Role, Vec<String>)| {
             Some(TopologyRegion {
                 name: name.parse().ok()?,
@@ -70,45 +70,13 @@ impl LocalRegion {
         }
     }
 
-    /// Whether this region takes writes: as its topology says, and its file until there is one.
-    pub(crate) fn role(&self) -> manifest::Role {
-        let catalog = self.published.catalog();
-        let declared_topology = catalog
-            .declared_topology
-            .as_ref()
-            .map(|agreed| &agreed.declared_topology);
-        let mine = declared_topology
-            .and_then(|declared_topology| declared_topology.region(&self.identity.region));
-        mine.map_or(self.config.role, |region| role_in_api(region.role))
-    }
-
-    /// Refuses writes of clients where the region is to follow only. What it writes itself goes on.
-    pub(crate) fn takes_writes(&self) -> Result<(), WriteError> {
-        if self.role() == manifest::Role::Leader {
-            return Ok(());
-        }
-        let catalog = self.published.catalog();
-        let regions = catalog
-            .declared_topology
-            .iter()
-            .flat_map(|agreed| &agreed.declared_topology.regions);
-        let leaders = regions.filter(|region| region.role == Role::Leader);
-        let leaders: Vec<&str> = leaders.map(|region| region.name.as_str()).collect();
-        // What others are to do is in their own files, until there is a topology.
-        let to = match leaders.as_slice() {
-            [] => "another region".to_owned(),
-            leaders => leaders.join(" or "),
-        };
-        Err(WriteError::ReadOnly { to })
-    }
-
     /// Members that were not heard to have the current topology's entry; with `alive`, only those that were heard
     /// of lately.
     fn unheard(&self, catalog: &Catalog, alive: bool) -> Vec<String> {
         let Some(agreed) = &catalog.declared_topology else {
             return Vec::new();
         };
-        let now = self.clock.elapsed();
+        let now = self.host.clock.elapsed();
         let lags = |replica| !self.durable_at(replica).covers(agreed.dot);
         let is_alive = |replica| {
             let heard = self.peers.heard_at(replica);
@@ -127,7 +95,7 @@ impl LocalRegion {
         declaration: TopologyDeclaration,
     ) -> Result<TopologyStatus, MembersRefused> {
         let declared_topology = self.checked(declaration).await?;
-        let now = self.clock.timestamp();
+        let now = self.host.clock.timestamp();
         self.propose_change(Command::DeclaredTopology {
             now,
             declared_topology,
@@ -142,10 +110,10 @@ impl LocalRegion {
         declaration: TopologyDeclaration,
     ) -> Result<TopologyPlan, MembersRefused> {
         let declared_topology = self.checked(declaration).await?;
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         let new = in_replication(&declared_topology)?;
         // Before any was declared, all regions go by their configurations.
-        let old = match (&catalog.declared_topology, &self.declared) {
+        let old = match (&catalog.declared_topology, &self.members.declared) {
             (Some(agreed), _) => Some(in_replication(&agreed.declared_topology)?),
             (None, Declared::Topology(configured)) => Some(configured.clone()),
             (None, Declared::Fixed(_)) => None,
@@ -175,11 +143,11 @@ impl LocalRegion {
         &self,
         declaration: TopologyDeclaration,
     ) -> Result<DeclaredTopology, MembersRefused> {
-        let catalog = self.published.catalog();
+        let catalog = self.catalog();
         let declared_topology = self.topology_of(&catalog, declaration)?;
         for region in &declared_topology.regions {
             for endpoint in &region.endpoints {
-                let fits = self.config.check_scheme(endpoint);
+                let fits = self.host.config.check_scheme(endpoint);
                 fits.map_err(|why| MembersRefused::Incomplete(format!("{}: {why}", region.name)))?;
             }
         }
@@ -194,7 +162,7 @@ impl LocalRegion {
             return Err(MembersRefused::UnderWay(what));
         }
         let asked = declared_topology.regions.iter().map(|region| async move {
-            let dialer = self.dialer_to(&region.name);
+            let dialer = self.host.dialer_to(&region.name);
             let answer = ask_any(&region.endpoints, &dialer, ANSWER_WITHIN).await;
             if answer.is_none() {
                 tracing::warn!(region = %region.name, "region is unreachable; declaring it without verifying its endpoints");
@@ -206,7 +174,7 @@ impl LocalRegion {
             .into_iter()
             .flatten()
             .collect();
-        check_answers(self.identity.store, &answers)?;
+        check_answers(self.raft.identity.store, &answers)?;
         Ok(declared_topology)
     }
 
@@ -298,13 +266,6 @@ fn in_replication(
 ) -> Result<topology::CheckedTopology, MembersRefused> {
     let topology = topology::CheckedTopology::try_from(declared_topology);
     topology.map_err(|bad| MembersRefused::Incomplete(bad.to_string()))
-}
-
-fn role_in_api(role: Role) -> manifest::Role {
-    match role {
-        Role::Leader => manifest::Role::Leader,
-        Role::ReadOnly => manifest::Role::ReadOnly,
-    }
 }
 
 /// The reason by which a topology is refused, for the one mapping to HTTP.

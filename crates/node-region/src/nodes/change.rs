@@ -22,20 +22,25 @@ pub(crate) type Turn = OwnedMutexGuard<()>;
 impl LocalRegion {
     /// Waits for the change that is under way, for a while.
     pub async fn turn(&self) -> Result<Turn, NotChanged> {
-        let turn = Arc::clone(&self.membership).lock_owned();
+        let turn = self.wait_for_turn();
         let turn = tokio::time::timeout(TURN_WITHIN, turn).await;
         match turn {
             // One that was left half way is ended first.
-            Ok(turn) if self.group.changing().is_none() => Ok(turn),
+            Ok(turn) if self.raft.group.changing().is_none() => Ok(turn),
             Ok(_) | Err(_) => Err(NotChanged::UnderWay),
         }
+    }
+
+    /// Waits without a timeout until this node makes no other change.
+    pub async fn wait_for_turn(&self) -> Turn {
+        Arc::clone(&self.membership).lock_owned().await
     }
 
     /// Changes the nodes, in a task of its own: whoever asked may go away.
     pub async fn change(&self, turn: Turn, change: Change) -> Result<(), NotChanged> {
         let (tell, told) = oneshot::channel();
-        let group = self.group.clone();
-        self.tasks.spawn_until_stopped(async move {
+        let group = self.raft.group.clone();
+        self.host.tasks.spawn_until_stopped(async move {
             let changed = group.change(change).await;
             drop(turn);
             let _ = tell.send(changed);
@@ -50,14 +55,15 @@ impl LocalRegion {
 
 /// Ends the changes that another leader began, which died or was replaced before it could.
 pub(crate) async fn end_what_was_begun(inner: Arc<LocalRegion>) {
-    let mut changes = inner.group.changes_of_roles();
-    let left = || inner.group.changing().filter(|_| inner.group.leads());
+    let group = &inner.raft.group;
+    let mut changes = group.changes_of_roles();
+    let left = || group.changing().filter(|_| group.leads());
     loop {
         if left().is_some() {
             // What this node began itself ends by itself, and gives its turn back then.
-            let turn = Arc::clone(&inner.membership).lock_owned().await;
+            let turn = inner.wait_for_turn().await;
             if let Some(changing) = left() {
-                match inner.group.end_change().await {
+                match group.end_change().await {
                     Ok(()) => tracing::warn!(
                         ?changing,
                         "cleaning up an interrupted node membership change"

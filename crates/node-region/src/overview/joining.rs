@@ -28,8 +28,13 @@ pub(super) struct Learning {
 pub fn lacks_collections(node: &LocalRegion) -> bool {
     let learning = &node.asking.learning;
     !learning.is_complete.load(Ordering::Relaxed)
-        && (node.config.join || learning.was_joining.load(Ordering::Relaxed))
-        && !node.config.collections.as_ref().is_some_and(Vec::is_empty)
+        && (node.host.config.join || learning.was_joining.load(Ordering::Relaxed))
+        && !node
+            .host
+            .config
+            .collections
+            .as_ref()
+            .is_some_and(Vec::is_empty)
         && node.catalog().collections.is_empty()
         && !active_others(node).is_empty()
 }
@@ -39,7 +44,7 @@ pub(crate) async fn track_collections(node: &LocalRegion) {
     let learning = &node.asking.learning;
     learning
         .was_joining
-        .fetch_or(node.is_joiner(), Ordering::Relaxed);
+        .fetch_or(node.members.is_joiner(), Ordering::Relaxed);
     let mut is_complete = !node.catalog().collections.is_empty();
     if lacks_collections(node) {
         let mut statuses = Box::pin(regions_statuses(node)).await;
@@ -56,7 +61,7 @@ pub(crate) async fn track_collections(node: &LocalRegion) {
 pub(crate) fn sources(node: &LocalRegion) -> Vec<RegionName> {
     let catalog = node.catalog();
     let is_learning = catalog.regions.state(node.replica()) == Some(MemberState::Joining)
-        || (node.is_joiner() && catalog.collections.is_empty());
+        || (node.members.is_joiner() && catalog.collections.is_empty());
     if !is_learning {
         return Vec::new();
     }
@@ -68,7 +73,7 @@ fn active_others(node: &LocalRegion) -> Vec<RegionName> {
         .regions
         .present()
         .filter(|member| {
-            member.state == MemberState::Active && member.region != node.identity.region
+            member.state == MemberState::Active && member.region != node.raft.identity.region
         })
         .map(|member| member.region.clone())
         .collect()
@@ -82,9 +87,9 @@ pub(crate) fn is_active((_, status): &(RegionName, Status)) -> bool {
 pub(super) async fn first_status(node: &LocalRegion) -> Option<(RegionName, Status)> {
     let mut requests = FuturesUnordered::new();
     for region in sources(node) {
-        for address in node.addresses_of(&region) {
+        for address in node.members.addresses_of(&region) {
             // The shared clients have a short connect timeout.
-            let client = NodeClient::new(node.dialer_to(&region), SLOW_TIMEOUT);
+            let client = NodeClient::new(node.host.dialer_to(&region), SLOW_TIMEOUT);
             requests.push(ask(client, region.clone(), address));
         }
     }

@@ -48,12 +48,12 @@ where
 
 /// A slow link does not count. Links run on the leader, so a follower asks its leader.
 pub(super) async fn is_link_up(node: &LocalRegion, from: &RegionName) -> bool {
-    if *from == node.identity.region {
+    if *from == node.raft.identity.region {
         return false;
     }
-    let links = match node.group.leader() {
+    let links = match node.raft.group.leader() {
         Some((_, leader)) => fetch::<LinkList>(
-            &node.region_nodes,
+            &node.raft.region_nodes,
             &leader.address,
             "/v1/links",
             REST_WITHIN,

@@ -14,9 +14,8 @@ use atoll_client::{Dialer, NodeClient};
 use atoll_core::RegionName;
 use atoll_store::damage::{self, SetAside, Spare};
 
+use super::Recovery;
 use crate::introduction;
-use crate::node::LocalRegion;
-use crate::readings;
 use crate::state_rpc::{Peer, ReportPb, Request, Wants};
 use atoll_node_host::chores;
 use atoll_node_host::config::NodeConfig;
@@ -44,11 +43,11 @@ pub async fn set_aside_if_damaged(
 }
 
 /// Has the node fail once it is damaged and others can replace its data.
-pub(crate) async fn watch(inner: Arc<LocalRegion>) {
+pub(crate) async fn watch(inner: Arc<Recovery>) {
     let mut has_told = false;
     loop {
         chores::rest(LOOKED_AT_EVERY).await;
-        let Some(file) = inner.damaged_file() else {
+        let Some(file) = inner.raft.damaged_file() else {
             continue;
         };
         if !std::mem::replace(&mut has_told, true) {
@@ -57,12 +56,12 @@ pub(crate) async fn watch(inner: Arc<LocalRegion>) {
                 "a table file is corrupt; this node keeps running until other nodes that have its data are reachable"
             );
         }
-        if find_spare(&inner.config, |region| inner.dialer_to(region))
+        if find_spare(&inner.host.config, |region| inner.host.dialer_to(region))
             .await
             .is_some()
         {
-            let file = inner.config.data.join(file);
-            return inner.published.fail(format!(
+            let file = inner.host.config.data.join(file);
+            return inner.raft.published.fail(format!(
                 "{} is corrupt. Restart this node to recover its data from other nodes",
                 file.display()
             ));
@@ -71,9 +70,9 @@ pub(crate) async fn watch(inner: Arc<LocalRegion>) {
 }
 
 /// Deals with the files that were set aside, once the node has its data again.
-pub(crate) async fn clear_up(inner: Arc<LocalRegion>, waiting: Vec<SetAside>) {
+pub(crate) async fn clear_up(inner: Arc<Recovery>, waiting: Vec<SetAside>) {
     for aside in waiting {
-        while !inner.group.is_whole() {
+        while !inner.raft.group.is_whole() {
             tokio::time::sleep(LOOKED_AT_EVERY).await;
         }
         let is_spent = aside.spare == Spare::Nodes || inner.salvage(&aside.folder).await;
@@ -84,20 +83,11 @@ pub(crate) async fn clear_up(inner: Arc<LocalRegion>, waiting: Vec<SetAside>) {
                 aside.keep()
             }
         };
-        if let Ok(Err(error)) = inner.surroundings.work.run(end).await {
+        if let Ok(Err(error)) = inner.host.surroundings.work.run(end).await {
             tracing::warn!(%error, "cannot clean up the corrupt files; leaving them in place");
         }
     }
-    inner.published.set_salvaging(false);
-}
-
-impl LocalRegion {
-    pub(crate) fn damaged_file(&self) -> Option<String> {
-        self.surroundings
-            .engine
-            .is_none()
-            .then(|| readings::damaged_file(self))?
-    }
+    inner.raft.published.set_salvaging(false);
 }
 
 /// A majority of the region without this node; for a node that is alone, a region that would give its state.

@@ -7,14 +7,18 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use atoll_core::{Level, MemberState, RegionName, ReplicaId};
-use atoll_store::StoreError;
+use atoll_node_host::host::Host;
 use atoll_store::copy::{self, Question};
-use atoll_store::engine::{Engine, Read};
+use atoll_store::engine::Read;
 
-use crate::members::visitors::{OpenTo, Visitor};
-use crate::node::LocalRegion;
+use crate::comparing::Comparing;
+use crate::member_view::MemberView;
+use crate::member_view::visitors::{OpenTo, Visitor};
 use crate::peers::declared::Declared;
+use crate::raft_node::RaftNode;
+use crate::rollback::RollbackCheck;
 use crate::state_rpc::{NotGiven, ReportPb, Request, Wants};
+use crate::two_stores::OtherStores;
 
 /// A checkpoint is kept for so long after the last question.
 const KEPT_FOR: Duration = Duration::from_secs(300);
@@ -22,9 +26,14 @@ const KEPT_FOR: Duration = Duration::from_secs(300);
 /// For members to be heard, and to take what a region had when it was asked.
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(10);
 
-/// The checkpoints that regions copy, one for each.
-#[derive(Default)]
-pub struct Checkpoints {
+/// Serves the state RPC, and keeps one checkpoint for each region that copies the state.
+pub struct StateServer {
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    members: Arc<MemberView>,
+    rollback: Arc<RollbackCheck>,
+    other_stores: Arc<OtherStores>,
+    comparing: Arc<Comparing>,
     kept: Mutex<BTreeMap<ReplicaId, Kept>>,
     /// When the rate allows the next chunk. It is held while one is read, which bounds the memory.
     next_at: tokio::sync::Mutex<Duration>,
@@ -36,17 +45,35 @@ struct Kept {
     asked_at: Duration,
 }
 
-impl Checkpoints {
-    pub fn is_empty(&self) -> bool {
-        self.kept().is_empty()
+impl StateServer {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        members: &Arc<MemberView>,
+        rollback: &Arc<RollbackCheck>,
+        other_stores: &Arc<OtherStores>,
+        comparing: &Arc<Comparing>,
+    ) -> Arc<Self> {
+        Arc::new(StateServer {
+            host: Arc::clone(host),
+            raft: Arc::clone(raft),
+            members: Arc::clone(members),
+            rollback: Arc::clone(rollback),
+            other_stores: Arc::clone(other_stores),
+            comparing: Arc::clone(comparing),
+            kept: Mutex::default(),
+            next_at: tokio::sync::Mutex::default(),
+        })
+    }
+
+    pub fn has_checkpoint(&self) -> bool {
+        !self.kept().is_empty()
     }
 
     fn kept(&self) -> MutexGuard<'_, BTreeMap<ReplicaId, Kept>> {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
 
-impl LocalRegion {
     /// Answers a request. `shown` is the region of its certificate.
     pub async fn give(
         &self,
@@ -64,8 +91,8 @@ impl LocalRegion {
             region.parse().map_err(|_| NotGiven::Unreadable)?,
             ReplicaId(replica),
         );
-        let catalog = self.published.catalog();
-        if store != self.identity.store.0 || shown.is_some_and(|shown| shown != region) {
+        let catalog = self.raft.catalog();
+        if store != self.raft.identity.store.0 || shown.is_some_and(|shown| shown != region) {
             return Err(NotGiven::Foreign);
         }
         let wants = wants.ok_or(NotGiven::Unreadable)?;
@@ -80,19 +107,19 @@ impl LocalRegion {
                 OpenTo::AllRegions
             }
         };
-        self.check_visitor(&visitor, open_to)?;
+        self.members.check_visitor(&visitor, open_to)?;
         match wants {
             Wants::Chunk(question) => self.give_chunk(target, question).await,
-            Wants::Compare(question) => self.answer(question).await,
-            Wants::Look(range) if self.group.leads() => {
-                self.published.suspects.add(range);
+            Wants::Compare(question) => self.comparing.answer(question).await,
+            Wants::Look(range) if self.raft.group.leads() => {
+                self.raft.published.suspects.add(range);
                 Ok(copy::seal(&()))
             }
             Wants::Look(_) => Err(NotGiven::NotLeading),
             Wants::Head(()) => self.give_head(target, &region).await,
             Wants::Side(()) => {
                 self.check_is_admitted_leader()?;
-                Ok(copy::seal(&self.tell_side(target)?))
+                Ok(copy::seal(&self.other_stores.tell_side(target)?))
             }
             Wants::Report(()) => {
                 self.check_speaks_for_the_store()?;
@@ -101,8 +128,8 @@ impl LocalRegion {
                 }
                 Ok(copy::seal(&ReportPb {
                     is_removed: catalog.regions.is_removed(target),
-                    applied: (&*self.published.vector()).into(),
-                    gone: (&self.published.retained().gone).into(),
+                    applied: (&*self.raft.vector()).into(),
+                    gone: (&self.raft.published.retained().gone).into(),
                 }))
             }
         }
@@ -111,11 +138,11 @@ impl LocalRegion {
     /// Gives up the checkpoints that nobody needs, and all of them when the disk is full: they keep deleted files.
     pub(crate) fn release_checkpoints(&self) {
         let (now, catalog, has_room) = (
-            self.clock.elapsed(),
-            self.published.catalog(),
-            self.full_disk().is_none(),
+            self.host.clock.elapsed(),
+            self.raft.catalog(),
+            self.raft.full_disk().is_none(),
         );
-        self.checkpoints.kept().retain(|target, kept| {
+        self.kept().retain(|target, kept| {
             has_room
                 && now < kept.asked_at + KEPT_FOR
                 && catalog.regions.state(*target) == Some(MemberState::Joining)
@@ -125,24 +152,24 @@ impl LocalRegion {
     fn check_speaks_for_the_store(&self) -> Result<(), NotGiven> {
         self.check_is_admitted_leader()?;
         let joins = self.other_stores.to_join().is_some();
-        if joins || !self.is_sure_of_its_past() || self.damaged_file().is_some() {
+        if joins || !self.rollback.is_sure_of_its_past() || self.raft.damaged_file().is_some() {
             return Err(NotGiven::NotNow("this region's data may be incomplete"));
         }
         Ok(())
     }
 
     fn check_is_admitted_leader(&self) -> Result<(), NotGiven> {
-        let catalog = self.published.catalog();
-        if !self.group.leads() {
+        let catalog = self.raft.catalog();
+        if !self.raft.group.leads() {
             return Err(NotGiven::NotLeading);
         }
-        if catalog.level < Level::THIRD || self.published.retained().backfill.is_some() {
+        if catalog.level < Level::THIRD || self.raft.published.retained().backfill.is_some() {
             return Err(NotGiven::NotNow(
                 "this region has not reached feature level 3 yet",
             ));
         }
         let is_admitted = matches!(
-            catalog.regions.state(self.replica()),
+            catalog.regions.state(self.raft.replica()),
             Some(MemberState::Active | MemberState::Draining)
         );
         if !is_admitted {
@@ -154,11 +181,14 @@ impl LocalRegion {
     /// A region that is told of its removal gives up its state, and gets another only when all members know of it. So it is
     /// told when each of them has just shown that it is there and takes entries.
     async fn check_all_members_follow(&self, asking: &RegionName) -> Result<(), NotGiven> {
-        let (had, rows) = (self.published.vector(), self.peers.knowledge().hearing());
+        let (had, rows) = (self.raft.vector(), self.members.peers.knowledge().hearing());
         // Regions with fixed links send no rows.
-        let rows = (!matches!(self.declared(), Declared::Fixed(_))).then_some(&rows[..]);
-        let follow = || self.standing(|standing| standing.all_follow(asking, &had, rows));
-        let mut revision = self.peers.revision();
+        let rows = (!matches!(self.members.declared(), Declared::Fixed(_))).then_some(&rows[..]);
+        let follow = || {
+            self.members
+                .standing(|standing| standing.all_follow(asking, &had, rows))
+        };
+        let mut revision = self.members.peers.revision();
         let followed = tokio::time::timeout(FOLLOWED_WITHIN, async {
             while !follow() && revision.changed().await.is_ok() {}
         });
@@ -171,62 +201,66 @@ impl LocalRegion {
 
     async fn give_head(&self, target: ReplicaId, name: &RegionName) -> Result<Bytes, NotGiven> {
         let (incarnation, region, id) = (
-            self.published.incarnation(),
-            self.identity.region.clone(),
+            self.raft.published.incarnation(),
+            self.raft.identity.region.clone(),
             rand::random(),
         );
         self.check_speaks_for_the_store()?;
-        if !self.standing(|standing| standing.gives_state(target, name)) {
+        if !self
+            .members
+            .standing(|standing| standing.gives_state(target, name))
+        {
             return Err(NotGiven::NotNow(
                 "not all members know that the region is joining; the topology must include the region",
             ));
         }
-        if self.full_disk().is_some() {
+        if self.raft.full_disk().is_some() {
             return Err(NotGiven::NotNow(
                 "this region does not have enough disk space for a checkpoint",
             ));
         }
         let (head, read) = self
+            .raft
             .read_aside(move |engine| {
                 let read = engine.checkpoint()?;
                 Ok((copy::head(&*read, id, &region)?, read))
             })
             .await
             .map_err(NotGiven::Storage)?;
-        if self.published.incarnation() != incarnation || !self.group.leads() {
+        if self.raft.published.incarnation() != incarnation || !self.raft.group.leads() {
             return Err(NotGiven::NotNow(
                 "this node's state was replaced during the request",
             ));
         }
         tracing::info!(target_region = %name, "another region is copying this region's state");
-        self.checkpoints.kept().insert(
+        self.kept().insert(
             target,
             Kept {
                 id,
                 read,
-                asked_at: self.clock.elapsed(),
+                asked_at: self.host.clock.elapsed(),
             },
         );
         Ok(copy::seal(&head))
     }
 
     async fn give_chunk(&self, target: ReplicaId, question: Question) -> Result<Bytes, NotGiven> {
-        let checkpoint = match self.checkpoints.kept().get_mut(&target) {
+        let checkpoint = match self.kept().get_mut(&target) {
             Some(kept) if kept.id == question.at.checkpoint => {
-                kept.asked_at = self.clock.elapsed();
+                kept.asked_at = self.host.clock.elapsed();
                 Arc::clone(&kept.read)
             }
-            _ if !self.group.leads() => return Err(NotGiven::NotLeading),
+            _ if !self.raft.group.leads() => return Err(NotGiven::NotLeading),
             _ => return Err(NotGiven::NotNow("this node does not have that checkpoint")),
         };
-        let mut next_at = self.checkpoints.next_at.lock().await;
-        tokio::time::sleep(next_at.saturating_sub(self.clock.elapsed())).await;
+        let mut next_at = self.next_at.lock().await;
+        tokio::time::sleep(next_at.saturating_sub(self.host.clock.elapsed())).await;
         let (began, rate) = (
-            self.clock.elapsed(),
-            self.retention().catch_up_rate.as_bytes(),
+            self.host.clock.elapsed(),
+            self.raft.retention().catch_up_rate.as_bytes(),
         );
         let bytes_max = usize::try_from(rate / 4).unwrap_or(usize::MAX);
-        let read = self.read_aside(move |_| {
+        let read = self.raft.read_aside(move |_| {
             Ok(copy::seal(&copy::answer(
                 &*checkpoint,
                 question,
@@ -236,15 +270,5 @@ impl LocalRegion {
         let chunk = read.await.map_err(NotGiven::Storage)?;
         *next_at = began + Duration::from_micros(chunk.len() as u64 * 1_000_000 / rate.max(1));
         Ok(chunk)
-    }
-
-    /// Reads away from the threads that serve requests.
-    pub async fn read_aside<T: Send + 'static>(
-        &self,
-        read: impl FnOnce(&dyn Engine) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<T, String> {
-        let engine = Arc::clone(&self.engine);
-        let done = self.surroundings.work.run(move || read(&*engine)).await;
-        done.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
     }
 }

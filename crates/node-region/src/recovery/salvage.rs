@@ -10,8 +10,7 @@ use atoll_store::records::recovery::Damage;
 use atoll_store::salvage::Salvage;
 use atoll_store::{Upkeep, damage};
 
-use super::LOOKED_AT_EVERY;
-use crate::node::LocalRegion;
+use super::{LOOKED_AT_EVERY, Recovery};
 use atoll_node_raft::replay::replay;
 
 type Failure = Box<dyn Error + Send + Sync>;
@@ -22,7 +21,7 @@ struct Opened {
     missing: Option<u64>,
 }
 
-impl LocalRegion {
+impl Recovery {
     /// Answers whether the store now has all that the folder had. After a crash it may be done again.
     pub(super) async fn salvage(&self, folder: &Path) -> bool {
         let file = damage::noted(folder).unwrap_or_default();
@@ -40,7 +39,7 @@ impl LocalRegion {
                 .await;
             return false;
         }
-        let recovery = self.published.recovery();
+        let recovery = self.raft.published.recovery();
         let missing = recovery.damage.as_ref().and_then(|damage| damage.missing);
         tracing::warn!(
             file,
@@ -55,8 +54,8 @@ impl LocalRegion {
         self.turn_to_return().await?;
         let (folder, applied, work) = (
             folder.to_owned(),
-            self.published.vector(),
-            self.surroundings.work,
+            self.raft.vector(),
+            self.host.surroundings.work,
         );
         let Opened {
             engine,
@@ -89,12 +88,12 @@ impl LocalRegion {
         loop {
             let retired = self.turn_to_return().await?;
             let upkeep = Upkeep::Salvage {
-                now: self.trusted_time(),
+                now: self.time.trusted_time(),
                 retired,
                 damage: damage.clone(),
                 frames: frames.clone(),
             };
-            if self.step(upkeep).await == Ok(false) {
+            if self.raft.step(upkeep).await == Ok(false) {
                 return Ok(());
             }
             tokio::time::sleep(LOOKED_AT_EVERY).await;
@@ -102,8 +101,8 @@ impl LocalRegion {
     }
 
     async fn turn_to_return(&self) -> Result<u64, Failure> {
-        while self.published.catalog().regions.state(self.replica()) != Some(MemberState::Active) {
-            if !self.published.recovery().is_under_way()
+        while self.raft.catalog().regions.state(self.raft.replica()) != Some(MemberState::Active) {
+            if !self.raft.published.recovery().is_under_way()
                 && let Some(retired) = self.may_return()
             {
                 return Ok(retired);

@@ -6,24 +6,27 @@ use atoll_core::{Level, RegionName};
 use atoll_store::Upkeep;
 use atoll_store::copy::{self, Head};
 
-use crate::node::LocalRegion;
+use super::Recovery;
 use crate::state_rpc::{Peer, Wants};
 
 /// How often a source is asked for one chunk before another one is tried, which compares all keys again.
 const ATTEMPTS: u32 = 3;
 const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
-impl LocalRegion {
+impl Recovery {
     /// Goes on with the copy for as long as its source gives, and then finds another one.
     pub(super) async fn copy_state(&self) -> Result<(), String> {
         let source: Option<RegionName> = self
+            .raft
             .published
             .recovery()
             .head
             .as_ref()
             .and_then(|head| head.source.parse().ok());
         if let Some(source) = &source
-            && self.take_chunks(Peer::new(self, source.clone())).await?
+            && self
+                .take_chunks(Peer::new(&self.members, source.clone()))
+                .await?
         {
             return Ok(());
         }
@@ -38,17 +41,17 @@ impl LocalRegion {
         });
         let mut problems = vec!["no region can provide a state copy".to_owned()];
         for region in regions {
-            match Peer::new(self, region)
-                .ask::<Head>(self, Wants::Head(()))
+            match Peer::new(&self.members, region)
+                .ask::<Head>(&self.members, Wants::Head(()))
                 .await
             {
                 Ok(head) => {
-                    self.check_nodes_know(
-                        Level::known(head.level)
-                            .ok_or("the store's feature level is too new; upgrade this region")?,
-                    )?;
+                    self.raft
+                        .check_nodes_know(Level::known(head.level).ok_or(
+                            "the store's feature level is too new; upgrade this region",
+                        )?)?;
                     tracing::info!(source = head.source, "copying the state of another region");
-                    return self.step(Upkeep::Copy(Box::new(head))).await.map(drop);
+                    return self.raft.step(Upkeep::Copy(Box::new(head))).await.map(drop);
                 }
                 Err(problem) => problems.push(problem),
             }
@@ -59,12 +62,15 @@ impl LocalRegion {
     /// Answers whether the copy is whole; `false` when the source has failed.
     async fn take_chunks(&self, mut source: Peer) -> Result<bool, String> {
         let mut failures = 0;
-        while let Some(at) = self.published.recovery().copying.clone() {
-            let question = self.read_aside(move |engine| copy::ask(engine, at)).await?;
-            match source.ask(self, Wants::Chunk(question)).await {
+        while let Some(at) = self.raft.published.recovery().copying.clone() {
+            let question = self
+                .raft
+                .read_aside(move |engine| copy::ask(engine, at))
+                .await?;
+            match source.ask(&self.members, Wants::Chunk(question)).await {
                 Ok(chunk) => {
                     failures = 0;
-                    self.step(Upkeep::Take(chunk)).await?;
+                    self.raft.step(Upkeep::Take(chunk)).await?;
                 }
                 Err(why) => {
                     failures += 1;

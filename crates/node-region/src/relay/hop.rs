@@ -15,8 +15,7 @@ use atoll_core::RegionName;
 use atoll_node_host::telemetry::Metrics;
 use atoll_store::Identity;
 
-use super::{CallPb, Failure, PATH, Remote};
-use crate::node::LocalRegion;
+use super::{CallPb, Failure, PATH, Relay, Remote};
 
 #[derive(Clone)]
 pub(super) struct Hop {
@@ -28,13 +27,13 @@ pub(super) struct Hop {
 }
 
 impl Hop {
-    pub(super) fn new(node: &LocalRegion, to: &RegionName, remote: Arc<Remote>) -> Hop {
+    pub(super) fn new(relay: &Relay, to: &RegionName, remote: Arc<Remote>) -> Hop {
         Hop {
-            sender: node.identity.clone(),
+            sender: relay.raft.identity.clone(),
             remote,
-            addresses: node.addresses_of(to),
-            is_paused: node.board.is_paused(to),
-            metrics: Arc::clone(&node.metrics),
+            addresses: relay.members.addresses_of(to),
+            is_paused: relay.members.board.is_paused(to),
+            metrics: Arc::clone(&relay.host.metrics),
         }
     }
 

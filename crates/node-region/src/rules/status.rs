@@ -1,27 +1,25 @@
 //! How the rules of collections stand, for people, the operator and metrics.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::PoisonError;
 
 use atoll_api::http::{ConstraintStatus, RulesStatus};
 use atoll_api::manifest::DeclaredCollection;
 use atoll_core::constraint::Constraint;
 use atoll_core::field::Field;
-use atoll_core::{CollectionName, CollectionSpec, MemberState, Path, RegionName};
+use atoll_core::{CollectionSpec, MemberState, RegionName};
 use atoll_store::{Catalog, StoreError, violations};
 
+use crate::majority::Consensus;
 use crate::node::LocalRegion;
-use crate::readings;
-
-/// The rows of each constraint, as counted a moment ago.
-pub(crate) type Broken = Mutex<BTreeMap<(CollectionName, Path, Constraint), u64>>;
+use crate::raft_node::readings;
 
 impl LocalRegion {
     /// Counts the rows of broken constraints anew, and answers with their sum.
     pub(crate) fn count_violations(&self) -> Result<u64, StoreError> {
-        let (catalog, mut counts) = (self.published.catalog(), BTreeMap::new());
+        let (catalog, mut counts) = (self.catalog(), BTreeMap::new());
         for index in &catalog.indexes {
-            self.engine.snapshot(|read| {
+            self.raft.engine.snapshot(|read| {
                 violations::of_index(read, &catalog, index, Default::default(), &mut |row| {
                     *counts
                         .entry((row.collection, row.path, row.constraint))
@@ -45,7 +43,9 @@ impl LocalRegion {
         }
         let homes = catalog.claims.homes(self.replica(), &spec.name);
         let leader = (catalog.agreement.term())
-            .filter(|_| catalog.agreement.holds(&spec.name) && self.has_working_majority(catalog))
+            .filter(|_| {
+                catalog.agreement.holds(&spec.name) && self.consensus.has_working_majority(catalog)
+            })
             .and_then(|term| catalog.regions.name(term.leader));
         let building = catalog
             .indexes
@@ -91,13 +91,13 @@ impl LocalRegion {
         let target = (field.references.as_ref()).and_then(|name| catalog.collections.get(name));
         target.is_some_and(|target| {
             target.rules.expires_after_ms.is_some()
-                || readings::has_expiry(self, &target.name).unwrap_or(true)
+                || readings::has_expiry(&self.raft, &target.name).unwrap_or(true)
         })
     }
 
     /// Why some keys of a collection may have no home now, with the regions that are waited for.
     pub fn unsettled_homes(&self, catalog: &Catalog, spec: &CollectionSpec) -> Option<String> {
-        if let Some(why) = Self::unsettled_majority(catalog, spec) {
+        if let Some(why) = Consensus::unsettled_majority(catalog, spec) {
             return Some(why);
         }
         if !catalog.claims.concern(spec) {
@@ -105,13 +105,13 @@ impl LocalRegion {
         }
         let (me, name) = (self.replica(), &spec.name);
         let mine = catalog.claims.homes(me, name);
-        let wanted = catalog.declaration_due(me, self.takes_writes().is_err());
+        let wanted = catalog.declaration_due(me, self.members.takes_writes().is_err());
         if mine.is_some() != spec.rules.homes.is_some()
             || wanted.is_some_and(|wanted| wanted.homes.get(name) != mine)
         {
             return Some(format!(
                 "{} has not declared its home regions yet",
-                self.identity.region
+                self.raft.identity.region
             ));
         }
         if mine.is_some_and(|homes| homes.regions.is_empty()) {
@@ -134,7 +134,7 @@ impl LocalRegion {
             ));
         }
         let (seq, _) = catalog.claims.latest(me)?;
-        if readings::stable(self).is_some_and(|stable| stable.get(me) >= *seq) {
+        if readings::stable(&self.raft).is_some_and(|stable| stable.get(me) >= *seq) {
             return None;
         }
         let lacks = |replica| {

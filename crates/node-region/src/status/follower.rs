@@ -16,7 +16,7 @@ pub async fn status_for_client(node: &LocalRegion) -> StatusWithChores {
     let mut own = node.status_with_chores();
     if own.majority.is_some()
         && own.status.leads != Some(true)
-        && node.group.can_commit()
+        && node.raft.group.can_commit()
         && let Some(leader) = Box::pin(leader_status(node)).await
         && leader.status.leads == Some(true)
         && leader.status.replica == own.status.replica
@@ -27,9 +27,9 @@ pub async fn status_for_client(node: &LocalRegion) -> StatusWithChores {
 }
 
 async fn leader_status(node: &LocalRegion) -> Option<StatusWithChores> {
-    let (_, leader) = node.group.leader()?;
+    let (_, leader) = node.raft.group.leader()?;
     fetch(
-        &node.region_nodes,
+        &node.raft.region_nodes,
         &leader.address,
         "/v1/status",
         LEADER_TIMEOUT,

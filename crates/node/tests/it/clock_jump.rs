@@ -75,7 +75,7 @@ impl<const CLOCK: usize> Region<CLOCK> {
 
     async fn restart_at(mut self, shift_ms: i64) -> Self {
         let node = self.running.node();
-        let (config, surroundings) = (node.config.clone(), node.surroundings.clone());
+        let (config, surroundings) = (node.host().config.clone(), node.host().surroundings.clone());
         self.running.stop().await;
         SHIFTS_MS[CLOCK].store(shift_ms, Ordering::SeqCst);
         self.running = Box::pin(Node::start_in(config, surroundings))
@@ -114,7 +114,7 @@ impl<const CLOCK: usize> Region<CLOCK> {
     /// Whether the key is stored with a TTL, expired or not.
     fn stores_ttl(&self, key: &str) -> bool {
         let root = query::root(
-            &*self.running.node().engine,
+            &*self.running.node().raft().engine,
             &"pages".parse().unwrap(),
             &key.parse().unwrap(),
         );
@@ -256,6 +256,7 @@ async fn a_partitioned_region_that_restarts_with_its_clock_ahead_keeps_leases() 
     assert_eq!(us.acquire("held").await, 200);
     eu.running
         .node()
+        .raft()
         .reach(&us.running.node().vector(), Duration::from_secs(30))
         .await
         .unwrap();
@@ -268,7 +269,7 @@ async fn a_partitioned_region_that_restarts_with_its_clock_ahead_keeps_leases() 
         assert_eq!(eu.acquire(free).await, 200);
     }
     assert_eq!(eu.send("/brief", Some("1s")).await, 200);
-    let clock = eu.running.node().clock.clone();
+    let clock = eu.running.node().host().clock.clone();
     let expired_ms = clock.wall_ms() + 1100;
     wait_until(|| clock.wall_ms() > expired_ms).await;
     assert_eq!(eu.send("/brief", None).await, 404);
@@ -286,10 +287,11 @@ async fn a_single_node_that_restarts_with_its_clock_ahead_exports_its_leases() {
     assert_eq!(eu.acquire("held").await, 200);
     assert_eq!(eu.write_at(0).await, None);
     let node = eu.running.node();
-    node.clock
+    node.host()
+        .clock
         .with_floor(|floor, now| floor.raise(now.wall_ms, now));
-    node.group.levels().clocks.save_floor().unwrap();
-    let exports = node.config.data.join("expiring");
+    node.raft().group.levels().clocks.save_floor().unwrap();
+    let exports = node.host().config.data.join("expiring");
     for old in 5..10 {
         std::fs::create_dir_all(exports.join(old.to_string())).unwrap();
     }
@@ -312,14 +314,15 @@ async fn a_single_node_removes_a_deleted_key_that_its_clock_considers_expired() 
         assert_eq!(eu.send(path, Some("50s")).await, 200);
     }
     let node = eu.running.node();
-    node.clock
+    node.host()
+        .clock
         .with_floor(|floor, now| floor.raise(now.wall_ms, now));
-    node.group.levels().clocks.save_floor().unwrap();
+    node.raft().group.levels().clocks.save_floor().unwrap();
 
     let eu = Box::pin(eu.restart_at(51_000)).await;
     let node = eu.running.node();
     wait_until(|| {
-        node.clock.estimate().is_confirmed && node.catalog().level >= Level::EXPIRED_DELETES
+        node.host().clock.estimate().is_confirmed && node.catalog().level >= Level::EXPIRED_DELETES
     })
     .await;
     assert_eq!(eu.send("/a", None).await, 404);

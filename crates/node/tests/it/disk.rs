@@ -51,7 +51,7 @@ async fn entries_of_other_regions_wait_until_there_is_room() {
     let (eu, disk) = start("eu", at_eu, ("us", at_us)).await;
     let (us, _) = start("us", at_us, ("eu", at_eu)).await;
     let first = write(&us).await.unwrap().session;
-    eu.node().reach(&first, PATIENCE).await.unwrap();
+    eu.node().raft().reach(&first, PATIENCE).await.unwrap();
 
     disk.set_free_bytes(0);
     while !matches!(write(&eu).await, Err(WriteError::DiskFull(_))) {
@@ -62,14 +62,15 @@ async fn entries_of_other_regions_wait_until_there_is_room() {
     write(&us).await.unwrap();
     let remote = us.node().write(request("pages", "k", Action::Delete)).await;
     eu.node()
+        .raft()
         .reach(&remote.unwrap().session, PATIENCE)
         .await
         .unwrap();
     let second = write(&us).await.unwrap().session;
     let soon = Duration::from_secs(1);
-    assert!(eu.node().reach(&second, soon).await.is_err());
+    assert!(eu.node().raft().reach(&second, soon).await.is_err());
     disk.set_free_bytes(u64::MAX);
-    eu.node().reach(&second, PATIENCE).await.unwrap();
+    eu.node().raft().reach(&second, PATIENCE).await.unwrap();
     eu.stop().await;
     us.stop().await;
 }

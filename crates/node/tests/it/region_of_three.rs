@@ -239,7 +239,7 @@ impl Region {
 async fn leader_first(mut nodes: [(usize, Running); 3]) -> [(usize, Running); 3] {
     until("all nodes have the same leader", async || {
         nodes.sort_by_cached_key(|(_, node)| !leads(node));
-        let [first, others @ ..] = nodes.each_ref().map(|(_, node)| &node.node().group);
+        let [first, others @ ..] = nodes.each_ref().map(|(_, node)| &node.node().raft().group);
         first.has_taken_over()
             && others
                 .iter()
@@ -460,7 +460,7 @@ async fn a_leader_with_a_hung_disk_responds_to_probes_is_replaced_and_recovers()
     })
     .await;
     until("the node stops leading", async || {
-        !hung.node().group.leads()
+        !hung.node().raft().group.leads()
     })
     .await;
     until("the node is named", async || {
@@ -488,7 +488,7 @@ async fn a_leader_with_a_hung_disk_responds_to_probes_is_replaced_and_recovers()
 async fn a_blocked_call_other_than_a_sync_stalls_and_detaches_the_node() {
     let region = Region::new();
     let [(_, a), (_, b), (last, hung)] = region.ready().await;
-    let (disk, group) = (&region.disks[last], hung.node().group.clone());
+    let (disk, group) = (&region.disks[last], hung.node().raft().group.clone());
     disk.queries_hang.store(true, Ordering::Relaxed);
     until("the stall is detected", async || {
         group.disk_stalled().is_some()
@@ -510,7 +510,7 @@ async fn an_idle_follower_detects_its_hung_disk_and_can_be_stopped() {
     let disk = &region.disks[last];
     disk.syncs_hang.store(true, Ordering::Relaxed);
     until("the stall is detected", async || {
-        hung.node().group.disk_stalled().is_some()
+        hung.node().raft().group.disk_stalled().is_some()
     })
     .await;
     assert!(!hung.node().readiness().ready);
@@ -537,7 +537,7 @@ async fn a_node_without_a_quorum_says_so_and_is_not_ready_after_a_restart() {
             .is_some_and(|stopped| stopped.reason == "NoLeader")
     })
     .await;
-    assert!(!alone.node().group.can_commit());
+    assert!(!alone.node().raft().group.can_commit());
     alone.stop().await;
     let restarted = region.start(last).await;
     assert!(!restarted.node().readiness().ready);
@@ -592,7 +592,7 @@ async fn a_write_on_a_slow_disk_ends_at_its_timeout_before_the_disk_counts_as_st
         );
         let put = client.put(url).header(header::TIMEOUT, "100ms");
         let response = put.json(&2).send().await.unwrap();
-        let stalled = leader.node().group.disk_stalled();
+        let stalled = leader.node().raft().group.disk_stalled();
         for disk in &region.disks {
             disk.syncs_hang.store(false, Ordering::Relaxed);
         }

@@ -81,7 +81,7 @@ impl Store {
                 all.merge(&running.node().vector());
             }
             for running in &self.nodes {
-                if let Err(missing) = running.node().reach(&all, PATIENCE).await {
+                if let Err(missing) = running.node().raft().reach(&all, PATIENCE).await {
                     panic!("{} lacks {missing}", running.node().config().region);
                 }
             }

@@ -152,11 +152,11 @@ impl Host {
     }
 
     pub(super) fn has_confirmed_clock(&self) -> bool {
-        self.inspect(|node| node.clock.estimate().is_confirmed) == Some(true)
+        self.inspect(|node| node.host().clock.estimate().is_confirmed) == Some(true)
     }
 
     pub(super) fn leads(&self) -> bool {
-        self.inspect(|node| node.group.leads()) == Some(true)
+        self.inspect(|node| node.raft().group.leads()) == Some(true)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use atoll_core::{MemberState, RegionName, ReplicaId};
 
-use crate::node::LocalRegion;
+use super::MemberView;
 
 /// A region that asks.
 pub struct Visitor {
@@ -36,9 +36,9 @@ pub enum TurnedAway {
     NotLeading,
 }
 
-impl LocalRegion {
+impl MemberView {
     pub fn check_visitor(&self, visitor: &Visitor, open_to: OpenTo) -> Result<(), TurnedAway> {
-        let catalog = self.published.catalog();
+        let catalog = self.raft.catalog();
         let members = &catalog.regions;
         let replica = visitor.replica.or_else(|| members.replica(&visitor.region));
         let member = replica.and_then(|replica| members.member(replica));
@@ -56,7 +56,7 @@ impl LocalRegion {
         if (open_to == OpenTo::Members && !is_member) || (member.is_none() && has_left) {
             return Err(TurnedAway::NoMember);
         }
-        if visitor.is_paused && !self.group.leads() {
+        if visitor.is_paused && !self.raft.group.leads() {
             return Err(TurnedAway::NotLeading);
         }
         if visitor.is_paused && self.board.is_paused(&visitor.region) {

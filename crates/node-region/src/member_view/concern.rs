@@ -7,7 +7,7 @@ use atoll_api::http::WriteConcern;
 use atoll_core::member::Regions;
 use atoll_core::{MemberState, RegionName, ReplicaId};
 
-use crate::node::LocalRegion;
+use super::MemberView;
 
 /// The regions that write concerns count.
 #[derive(Debug, PartialEq, Eq)]
@@ -51,10 +51,10 @@ impl Counted {
     }
 }
 
-impl LocalRegion {
+impl MemberView {
     /// The regions that write concerns count now.
     pub fn counted(&self) -> Counted {
-        Counted::of(&self.published.catalog().regions, self.configured_peers())
+        Counted::of(&self.raft.catalog().regions, self.host.configured_peers())
     }
 }
 
