@@ -302,6 +302,7 @@ impl Data {
             refusal: Refusal::NotInForce,
             detail,
             operation,
+            ..
         })) = &mut error
             && let Some(spec) = request
                 .intents

@@ -6,10 +6,10 @@ use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::permission::Verb;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Key, Path, VersionVector};
-use atoll_store::StoreError;
 use atoll_store::engine::Read;
 use atoll_store::lookup::{self, Lookup};
-use atoll_store::query::{self, PageBounds, Slots};
+use atoll_store::query::{PageBounds, Slots};
+use atoll_store::{StoreError, kinds};
 
 use super::{Data, DataError, lens};
 
@@ -73,7 +73,7 @@ impl Data {
             collection,
             bounds.limit,
             with_values,
-            move |read, lens| query::page(read, lens, &bounds).map(Ok),
+            move |read, lens| kinds::page(read, lens, &bounds).map(Ok),
             show,
         )
         .await

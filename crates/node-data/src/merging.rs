@@ -6,6 +6,7 @@ use atoll_core::permission::Verb;
 use atoll_core::state::SlotName;
 use atoll_store::command::Request;
 use atoll_store::engine::Read;
+use atoll_store::kinds;
 use bytes::Bytes;
 
 use atoll_core::view::Lens;
@@ -142,7 +143,7 @@ impl Data {
                 now_ms: data.node().time().expiry_time(),
                 ..PageBounds::default()
             };
-            let ((mut keys, next), _) = data.snapshot(|read| query::page(read, &lens, &bounds))?;
+            let ((mut keys, next), _) = data.snapshot(|read| kinds::page(read, &lens, &bounds))?;
             keys.retain(|(_, slots)| slots.iter().any(|(_, slot)| slot.siblings.len() > 1));
             Ok((keys, next))
         })

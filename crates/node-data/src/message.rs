@@ -10,12 +10,13 @@ use prost::Message;
 
 use super::commit::Writer;
 use atoll_api::http::RequestTimeout;
+use atoll_core::constraint::UniqueField;
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::member::RolledBack;
 use atoll_core::revisions::{Answer, Rev};
 use atoll_core::wire::pb;
 use atoll_core::{Dot, Key, ReplicaId, Timestamp, VersionVector};
-use atoll_store::{Command, Written};
+use atoll_store::{Command, Output, Written};
 
 use super::DataError;
 use super::commit::{Receipt, Write, WriteOutcome};
@@ -115,6 +116,9 @@ struct ErrorPb {
     texts: Vec<String>,
     #[prost(uint64, repeated, tag = "3")]
     numbers: Vec<u64>,
+    /// Versions up to 0.3.0 neither send nor read it.
+    #[prost(message, optional, boxed, tag = "4")]
+    unique_field: Option<Box<UniqueField>>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -225,8 +229,7 @@ fn encode_receipt(
         key,
         count,
         tag,
-        answers,
-        replies,
+        output,
     } = written;
     ReceiptPb {
         entry: entry.map(|(dot, time)| EntryPb {
@@ -239,8 +242,8 @@ fn encode_receipt(
         key: key.as_ref().map(Key::bytes),
         count: *count,
         tag: tag.iter().flat_map(|tag| tag.to_le_bytes()).collect(),
-        replies: replies.clone(),
-        answers: answers.iter().map(encode_answer).collect(),
+        replies: output.replies().to_vec(),
+        answers: output.answers().iter().map(encode_answer).collect(),
         home: home.as_ref().map(ToString::to_string),
         seen_by: seen_by.clone().unwrap_or_default(),
     }
@@ -256,12 +259,14 @@ fn decode_receipt(receipt: ReceiptPb) -> Option<Receipt> {
             key: receipt.key.map(Key::new).transpose().ok()?,
             count: receipt.count,
             tag: receipt.tag.try_into().ok().map(u128::from_le_bytes),
-            replies: receipt.replies,
-            answers: receipt
-                .answers
-                .into_iter()
-                .map(decode_answer)
-                .collect::<Option<_>>()?,
+            output: if !receipt.answers.is_empty() {
+                let answers = receipt.answers.into_iter().map(decode_answer);
+                Output::Revisions(answers.collect::<Option<_>>()?)
+            } else if !receipt.replies.is_empty() {
+                Output::Redis(receipt.replies)
+            } else {
+                Output::None
+            },
         },
         home: receipt.home.and_then(|home| home.parse().ok()),
         seen_by: Some(receipt.seen_by).filter(|regions| !regions.is_empty()),
@@ -294,6 +299,7 @@ fn coded(code: &str, texts: &[&String], numbers: &[u64]) -> ErrorPb {
         code: code.to_owned(),
         texts: texts.iter().copied().cloned().collect(),
         numbers: numbers.to_vec(),
+        unique_field: None,
     }
 }
 
@@ -429,11 +435,15 @@ fn encode_rejection(rejection: &Rejection) -> ErrorPb {
             refusal,
             detail,
             operation,
+            unique_field,
         } => {
             let numbers = [*refusal as u64]
                 .into_iter()
                 .chain(operation.map(|n| n as u64));
-            coded("rule", &[detail], &Vec::from_iter(numbers))
+            ErrorPb {
+                unique_field: unique_field.clone(),
+                ..coded("rule", &[detail], &Vec::from_iter(numbers))
+            }
         }
     }
 }
@@ -462,10 +472,12 @@ fn decode_rejection(error: &ErrorPb) -> Option<Rejection> {
             let refusal = Refusal::ALL
                 .into_iter()
                 .find(|refusal| *refusal as u64 == *number)?;
-            refusal.of(
-                operation.first().and_then(|&n| n.try_into().ok()),
-                detail.clone(),
-            )
+            Rejection::Rule {
+                refusal,
+                detail: detail.clone(),
+                operation: operation.first().and_then(|&n| n.try_into().ok()),
+                unique_field: error.unique_field.clone(),
+            }
         }
         _ => return None,
     })

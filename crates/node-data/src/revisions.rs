@@ -105,7 +105,8 @@ impl Database {
             .await
             .result?
             .written
-            .answers)
+            .output
+            .into_answers())
     }
 
     /// See `pacing`.

@@ -13,7 +13,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
 use atoll_core::intent::{Intent, Refusal};
-use atoll_core::rights::{PoolStep, Rights, Share, Supply};
+use atoll_core::rights::{PoolStep, Rights, Share, Supply, Transfer};
 use atoll_core::state::SlotName;
 use atoll_core::{Level, RegionName, types};
 use atoll_node_region::escrow::holders;
@@ -97,7 +97,7 @@ impl<'a> Escrow<'a> {
     async fn serve(self, request: Request, within: Duration) -> Result<Written, DataError> {
         self.check_history().await?;
         if let [intent] = &request.intents[..]
-            && let Some(share) = Share::of(&intent.action)
+            && let Some(Transfer::Share(share)) = intent.action.transfer()
         {
             // Competing sales would pass shares back and forth. Waiting in only one direction cannot deadlock.
             let (root, has_priority) = (
@@ -112,11 +112,14 @@ impl<'a> Escrow<'a> {
                         .await,
                 );
             }
-            return self.give(&root, &share).await;
+            return self.give(&root, share).await;
         }
         self.0.catch_up().await?;
         for intent in &request.intents {
-            if PoolStep::of(&intent.action) == Some(PoolStep::Sync) {
+            if matches!(
+                intent.action.transfer(),
+                Some(Transfer::Pool(PoolStep::Sync))
+            ) {
                 self.state().queue.push(Job::Settle(root_of(intent)));
             }
         }

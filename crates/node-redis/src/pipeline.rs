@@ -88,7 +88,7 @@ impl Client {
         if !fed.is_empty() {
             Box::pin(self.redis.pops.served(&fed)).await;
         }
-        Ok(written.replies)
+        Ok(written.output.into_replies())
     }
 
     pub(crate) async fn run_row(&mut self, batch: &Batch) -> Row {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use atoll_api::access::Administration;
+use atoll_core::constraint::UniqueField;
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::permission::Verb;
 use atoll_core::text::VERSION_KEYS;
@@ -149,13 +150,9 @@ impl Data {
             Err(DataError::Write(WriteError::Rejected(Rejection::Rule {
                 refusal: Refusal::NotUnique,
                 detail,
+                unique_field,
                 ..
-            }))) if !signed.reads_all => {
-                let (which, _) = detail
-                    .split_once(", and key ")
-                    .unwrap_or(("a field is unique", ""));
-                *detail = format!("{which}, and another key has this value");
-            }
+            }))) if !signed.reads_all => *detail = UniqueField::redacted(unique_field.as_deref()),
             Err(DataError::Write(WriteError::Rejected(Rejection::Rule {
                 refusal: Refusal::StillReferenced,
                 detail,

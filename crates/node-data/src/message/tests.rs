@@ -47,8 +47,7 @@ fn receipts() -> [Receipt; 2] {
     let receipt = |entry, repeats, seen_by| Receipt {
         written: Written {
             tag: None,
-            answers: Vec::new(),
-            replies: Vec::new(),
+            output: Output::None,
             entry,
             session: vector(3),
             repeats,
@@ -166,4 +165,18 @@ fn the_bytes_are_pinned() {
         .chain(outcomes)
         .map(|bytes| bytes.escape_ascii().to_string());
     insta::assert_snapshot!(lines.collect::<Vec<_>>().join("\n"));
+}
+
+#[test]
+fn a_forwarded_rejection_keeps_its_unique_field() {
+    let field = UniqueField {
+        collection: "users".into(),
+        pointer: "/email".into(),
+    };
+    let rejection = field.rejection(1, "ann", "");
+    let bytes = encode_rejection(&rejection).encode_to_vec();
+    assert_eq!(
+        decode_rejection(&ErrorPb::decode(&bytes[..]).unwrap()),
+        Some(rejection)
+    );
 }

@@ -13,7 +13,7 @@ use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionName, DataType, Key, expiry};
 use atoll_store::engine::Read;
 use atoll_store::query::{self, PageBounds, Slots};
-use atoll_store::{Catalog, StoreError, restore};
+use atoll_store::{Catalog, StoreError, kinds, restore};
 
 use super::reverting::{self, Change, Newer, Shown};
 use super::scratch::Scratch;
@@ -395,8 +395,8 @@ fn page(
         ..*lens
     };
     let ((old, old_next), (new, new_next)) = (
-        query::page(&**region.engine(), &then, bounds)?,
-        query::page(live, lens, bounds)?,
+        kinds::page(&**region.engine(), &then, bounds)?,
+        kinds::page(live, lens, bounds)?,
     );
     let next = old_next.into_iter().chain(new_next).min();
     let mut keys: BTreeMap<Key, (Slots, Slots)> = old

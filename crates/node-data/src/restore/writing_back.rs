@@ -7,7 +7,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
 use atoll_api::http::Restored;
 use atoll_core::idempotency::{Derived, IdempotencyKey, request_hash};
-use atoll_core::intent::{Action, Intent, PARTS_MAX, Refusal, Rejection};
+use atoll_core::intent::{Intent, PARTS_MAX, Refusal, Rejection};
 use atoll_core::retries::Generation;
 use atoll_core::{CollectionName, Key, Level};
 
@@ -175,11 +175,7 @@ impl WritingBack {
 
 impl KeyWrite {
     fn texts(&self) -> impl Iterator<Item = &[u8]> {
-        self.intents.iter().map(|intent| match &intent.action {
-            Action::Put(value) => &value.data[..],
-            Action::Ops(text) | Action::Patch(text) => &text[..],
-            Action::Delete | Action::Check | Action::Touch | Action::Drop { .. } => &[],
-        })
+        self.intents.iter().map(|intent| intent.action.payload())
     }
 
     fn bytes(&self) -> usize {

@@ -17,8 +17,8 @@ use atoll_core::rights::{Rights, Supply};
 use atoll_core::state::SlotName;
 use atoll_core::{CollectionName, Level, VersionVector};
 use atoll_node_host::chores;
-use atoll_store::Catalog;
-use atoll_store::query::{self, Page, PageBounds};
+use atoll_store::query::{Page, PageBounds};
+use atoll_store::{Catalog, kinds};
 
 use super::{Escrow, Job};
 use crate::{Data, DataError, Write, lens};
@@ -175,7 +175,7 @@ async fn read_page(
     data.run(move |data| {
         let catalog = data.node().catalog();
         let lens = lens(&catalog, &collection)?;
-        Ok(data.snapshot(|read| query::page(read, &lens, &bounds))?.0)
+        Ok(data.snapshot(|read| kinds::page(read, &lens, &bounds))?.0)
     })
     .await
 }
