@@ -5,6 +5,7 @@ use std::time::Duration;
 use atoll_api::http::{RequestTimeout, WriteConcern};
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::{CollectionName, RegionName};
+use atoll_node_region::majority::timed_out;
 
 use super::home::is_not_ready;
 use super::{Data, DataError, Receipt, Write, WriteError};
@@ -109,10 +110,7 @@ impl Data {
         match self.as_node().write(question).await.result {
             Ok(receipt) => self.reach(&receipt.written.session, within).await,
             Err(error) if error.refusal().is_some() => Err(error),
-            Err(_) => {
-                let detail = "a majority of regions did not respond in time; try again later";
-                Err(Refusal::HomeAway.because(detail.into()).into())
-            }
+            Err(_) => Err(timed_out().into()),
         }
     }
 }

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, stream};
 use tokio::time::{Instant, timeout_at};
 
+use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{Call, Keys, Kind, Reply};
 
 use crate::client::Client;
@@ -45,7 +46,7 @@ impl Connection {
         // What is wrong with a name, the first try says.
         let places = Vec::from_iter(names.into_iter().filter_map(|name| {
             let root = client.scope().locate(name).ok()?;
-            Some((name, client.redis.pops.place(root, kind)))
+            Some((name, root.clone(), client.redis.pops.place(root, kind)))
         }));
         let reply = self.client.run_one(call.clone()).await?;
         if is_something(&reply) {
@@ -53,11 +54,12 @@ impl Connection {
         }
         let until = deadline(call.timeout()?);
         let mut chances = stream::SelectAll::new();
-        for (name, place) in places {
+        for (name, root, place) in places {
             chances.push(Box::pin(chances_at(
                 &client,
                 place,
                 name,
+                root,
                 kind,
                 call.keys().nth(sources),
             )?));
@@ -130,12 +132,13 @@ fn chances_at<'a>(
     client: &'a Client,
     place: Place<'a>,
     name: &'a Bytes,
+    root: SlotName,
     kind: Kind,
     target: Option<&Bytes>,
 ) -> Answer<impl Stream<Item = Answer<()>> + use<'a>> {
     let target = target.map(|name| client.scope().locate(name)).transpose()?;
     let rest = Rest {
-        pushes: client.data.pushes(client.scope().locate(name)?),
+        pushes: client.data.pushes(root),
         target,
     };
     let next = move |(mut place, mut rest): (Place<'a>, Rest)| async move {

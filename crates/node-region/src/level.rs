@@ -126,9 +126,7 @@ impl LocalRegion {
 
     /// The nodes and regions that do not know a level, or are not heard.
     pub(crate) fn behind(&self, level: Level) -> Vec<String> {
-        let offers = self.all_offers().into_iter().flatten();
-        let behind = offers.filter(|(_, offer)| offer.level < level);
-        behind.map(|(name, _)| name).collect()
+        level::behind(level, &self.all_offers().unwrap_or_default())
     }
 
     /// `None` at the newest level, and where it is not known.

@@ -236,7 +236,8 @@ impl Driver {
         let Some(round) = &self.under_way else {
             return;
         };
-        let mut pending = inner.raft.catalog().agreement.pending.clone().into_iter();
+        let catalog = inner.raft.catalog();
+        let mut pending = catalog.agreement.pending.iter();
         let fate = if inner.raft.published.is_recovering() || inner.raft.published.is_replacing() {
             Fate::Unknown
         } else if pending.any(|one| one.dot == round.proposed.dot) {
@@ -363,4 +364,10 @@ impl Consensus {
 fn not_now() -> WriteError {
     let detail = "the regions are electing a leader for cross-region consensus; try again";
     Refusal::NotInForce.because(detail.into()).into()
+}
+
+/// The rejection for a request that had no effect, because consensus did not reach it in time.
+pub fn timed_out() -> Rejection {
+    let detail = "a majority of regions did not respond in time; try again later";
+    Refusal::HomeAway.because(detail.into())
 }

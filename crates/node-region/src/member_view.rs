@@ -14,7 +14,7 @@ use futures_util::{StreamExt, future};
 use atoll_api::http::{MemberList, MemberStatus};
 use atoll_api::manifest;
 use atoll_core::member::Member;
-use atoll_core::topology::Role;
+use atoll_core::topology::{LinkedRegion, Role};
 use atoll_core::{Level, MemberState, RegionName};
 use atoll_node_host::config::PeerConfig;
 use atoll_node_host::host::Host;
@@ -105,12 +105,7 @@ impl MemberView {
     /// Where a region's nodes are: first as the file says, then as the log's topology does.
     pub fn addresses_of(&self, region: &RegionName) -> Vec<String> {
         let catalog = self.raft.catalog();
-        let declared_topology = catalog
-            .declared_topology
-            .as_ref()
-            .map(|agreed| &agreed.declared_topology);
-        let known =
-            declared_topology.and_then(|declared_topology| declared_topology.region(region));
+        let known = declared_region(&catalog, region);
         let mut peers = self.host.config.peers.iter();
         let peer = peers.find(|peer| peer.region == region.as_str());
         let mut endpoints = peer.map_or_else(Vec::new, PeerConfig::addresses);
@@ -125,12 +120,7 @@ impl MemberView {
     /// Whether this region takes writes: as its topology says, and its file until there is one.
     pub(crate) fn role(&self) -> manifest::Role {
         let catalog = self.raft.catalog();
-        let declared_topology = catalog
-            .declared_topology
-            .as_ref()
-            .map(|agreed| &agreed.declared_topology);
-        let mine = declared_topology
-            .and_then(|declared_topology| declared_topology.region(&self.raft.identity.region));
+        let mine = declared_region(&catalog, &self.raft.identity.region);
         mine.map_or(self.host.config.role, |region| role_in_api(region.role))
     }
 
@@ -255,4 +245,13 @@ pub(crate) fn role_in_api(role: Role) -> manifest::Role {
         Role::Leader => manifest::Role::Leader,
         Role::ReadOnly => manifest::Role::ReadOnly,
     }
+}
+
+/// A region's entry in the topology of the log.
+pub(crate) fn declared_region<'a>(
+    catalog: &'a Catalog,
+    region: &RegionName,
+) -> Option<&'a LinkedRegion> {
+    let agreed = catalog.declared_topology.as_ref()?;
+    agreed.declared_topology.region(region)
 }

@@ -20,6 +20,7 @@ use atoll_core::{Dot, MemberState, RegionName, ReplicaId, VersionVector};
 use atoll_store::region::NotChanged;
 use atoll_store::{Catalog, Command, Outcome};
 
+use crate::member_view::declared_region;
 use crate::node::LocalRegion;
 use atoll_node_host::chores;
 use atoll_node_raft::Proposal;
@@ -240,9 +241,7 @@ impl LocalRegion {
 
     /// Where a region's nodes are: as the topology says, otherwise as this node was configured.
     pub(crate) fn endpoints(&self, catalog: &Catalog, region: &RegionName) -> Vec<String> {
-        let declared = catalog.declared_topology.as_ref();
-        let declared = declared.and_then(|agreed| agreed.declared_topology.region(region));
-        match declared {
+        match declared_region(catalog, region) {
             Some(declared) if !declared.endpoints.is_empty() => declared.endpoints.clone(),
             Some(_) | None => {
                 let peers = self.host.config.peers.iter();

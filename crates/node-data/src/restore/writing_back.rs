@@ -235,8 +235,7 @@ fn with_idempotency_key(data: &Data, write: &KeyWrite) -> Write {
         let place = format!("{place} {condition:?}");
         request_hash([place.as_bytes()].into_iter().chain(write.texts()))
     } else {
-        let spec = catalog.collections.get(&write.collection);
-        let is_stock = spec.is_some_and(|spec| spec.rules.has_minimum);
+        let is_stock = catalog.has_minimum(&write.collection);
         named.request.derived = Some(Box::new(Derived {
             request: Generation::first(is_stock).request(),
             ..Derived::default()

@@ -62,7 +62,8 @@ end
 
 function cjson.decode(text)
   local value = host.decode(text)
-  check_depth(value, 1)
+  -- The parser already rejects 128 levels.
+  if settings.decode_max_depth < 128 then check_depth(value, 1) end
   return value
 end
 

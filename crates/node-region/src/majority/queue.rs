@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::sync::{Notify, oneshot};
 
-use atoll_core::intent::{Intent, Refusal};
+use atoll_core::intent::Intent;
 use atoll_store::{Request, Written};
 
 use atoll_node_raft::write_error::WriteError;
@@ -54,8 +54,7 @@ impl Queue {
         match tokio::time::timeout(within, answered).await {
             Ok(answer) => answer.unwrap_or(Err(WriteError::Stopped)),
             Err(_) if self.waiting().writes.remove(&number).is_some() => {
-                let detail = "a majority of regions did not respond in time; try again later";
-                Err(Refusal::HomeAway.because(detail.into()).into())
+                Err(super::timed_out().into())
             }
             Err(_) => Err(WriteError::Undecided),
         }
