@@ -97,3 +97,23 @@ impl Admission {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[tokio::test]
+    async fn a_full_disk_admits_only_deletes() {
+        let eu = Fixture::new().await;
+        let may_write = |action| {
+            let intent = Intent::for_collection("pages".parse().unwrap(), action);
+            eu.admission.may_write(&Request::new(vec![intent]))
+        };
+        assert_eq!(may_write(Action::Touch), Ok(()));
+        eu.raft.set_full_disk(Some("full".into()));
+        let full = WriteError::DiskFull("full".into());
+        assert_eq!(may_write(Action::Touch), Err(full));
+        assert_eq!(may_write(Action::Delete), Ok(()));
+    }
+}

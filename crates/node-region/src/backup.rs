@@ -228,3 +228,30 @@ impl Backups {
         }))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_raft::levels::Dropping;
+
+    use super::*;
+    use crate::fixture::{Fixture, ME};
+
+    #[tokio::test]
+    async fn the_archiving_region_keeps_entries_until_they_are_archived() {
+        let eu = Fixture::new().await;
+        let backups = Backups::new(&eu.host, &eu.raft, &eu.members, &eu.rollback, &eu.time);
+        let entries = |count: u64| VersionVector::from_iter([(ME, count)]);
+        let truncatable = || backups.without_unarchived(&entries(9)).get(ME);
+        for (region, expected) in [("us", 9), ("eu", 0)] {
+            let backup = serde_json::json!({ "to": "s3://backups/shop", "region": region });
+            let levels = eu.raft.group.levels();
+            let mut settings = levels.settings();
+            settings.backup = serde_json::from_value(backup).unwrap();
+            levels.set(&settings, Dropping::Meant).unwrap();
+            assert_eq!(truncatable(), expected, "{region}");
+        }
+        let url = backups.archive_url(None).unwrap();
+        backups.with_written(&url, |written| written.archived = entries(4));
+        assert_eq!(truncatable(), 4);
+    }
+}

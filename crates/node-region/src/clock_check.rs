@@ -65,3 +65,19 @@ impl ClockCheck {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, PEER};
+
+    #[tokio::test]
+    async fn a_clock_that_is_an_hour_ahead_of_its_peer_is_not_trusted() {
+        let eu = Fixture::new().await;
+        assert_eq!(eu.time.clock_off_by(), None);
+        let now = eu.host.clock.now();
+        eu.members.peers.read_clock(PEER, -3_600_000, true, now);
+        assert!(eu.time.clock_off_by().is_some_and(|ahead_ms| ahead_ms > 0));
+        assert!(eu.time.expiry_time() < now.wall_ms);
+    }
+}

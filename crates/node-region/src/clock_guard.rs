@@ -271,8 +271,10 @@ fn expiry_of(root: &Slot) -> Option<(u64, Option<Dot>)> {
 #[cfg(test)]
 mod tests {
     use atoll_core::ReplicaId;
+    use atoll_core::intent::{Action, Intent};
 
     use super::*;
+    use crate::fixture::{Fixture, PEER};
 
     #[test]
     fn only_expiry_times_from_another_clock_are_in_doubt() {
@@ -308,5 +310,21 @@ mod tests {
                 "{case}"
             );
         }
+    }
+
+    #[tokio::test]
+    async fn a_deadline_in_the_past_needs_a_confirmed_clock() {
+        let eu = Fixture::new().await;
+        let peers = &eu.members.peers;
+        let guard = ClockGuard::new(&eu.host, &eu.raft, peers, &eu.time, &eu.admission);
+        let mut intent = Intent::for_collection("pages".parse().unwrap(), Action::Touch);
+        intent.expiry = Some(Expiry::At(eu.host.clock.wall_ms() - 1000));
+        let request = Request::new(vec![intent]);
+        let unconfirmed = guard.check(&request).await;
+        assert_eq!(unconfirmed, Err(WriteError::ClockUnconfirmed));
+
+        peers.read_clock(PEER, 0, true, eu.host.clock.now());
+        guard.await_sample().await;
+        assert_eq!(guard.check(&request).await, Ok(()));
     }
 }

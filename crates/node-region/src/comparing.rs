@@ -316,3 +316,25 @@ impl Comparing {
         ))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, ME};
+
+    #[tokio::test]
+    async fn a_node_that_lost_its_own_entries_serves_no_digest() {
+        let eu = Fixture::new().await;
+        let comparing = Comparing::new(&eu.host, &eu.raft, &eu.members, &eu.rollback);
+        let mut question = Question::default();
+        question.range.to = compare::END;
+        let sealed = comparing.answer(question.clone()).await.unwrap();
+        let answer: Answer = copy::unseal(&sealed).unwrap();
+        assert_eq!((answer.replica, answer.records.to), (ME.0, compare::END));
+
+        eu.peer_reports(ME, 100);
+        eu.rollback.compare_with_the_past();
+        let rejected = comparing.answer(question).await;
+        assert!(matches!(rejected, Err(NotGiven::NotNow(_))));
+    }
+}

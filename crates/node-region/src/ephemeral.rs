@@ -196,3 +196,29 @@ pub(crate) async fn exchange(ephemeral: Arc<Ephemeral>) {
         chores::rest(EXCHANGED_EVERY).await;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[tokio::test]
+    async fn a_repeated_exchange_delivers_a_message_once_and_does_not_echo_it() {
+        let eu = Fixture::new().await;
+        let [leader, follower] = [(); 2].map(|()| Ephemeral::new(&eu.host, &eu.raft));
+        let mut listener = leader.listen("room".into());
+        follower.announce("room".into(), "hello".into());
+        let call = Exchange {
+            messages: follower.gather(&mut 0, |_| true),
+            position: None,
+        };
+        for _ in 0..2 {
+            let response = leader.serve_exchange(call.encode_to_vec().into()).unwrap();
+            assert!(Exchange::decode(response).unwrap().messages.is_empty());
+        }
+        assert_eq!(listener.next().now_or_never(), Some(Some("hello".into())));
+        assert_eq!(listener.next().now_or_never(), None);
+    }
+}

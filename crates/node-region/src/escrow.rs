@@ -154,3 +154,19 @@ pub(crate) fn has_counters(raft: &RaftNode) -> bool {
         .values()
         .any(|spec| spec.rules.has_minimum)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, ME};
+
+    #[tokio::test]
+    async fn evidence_of_lost_entries_overrides_an_adopted_verification() {
+        let eu = Fixture::new().await;
+        let escrow = EscrowState::new(&eu.raft, &eu.members, &eu.rollback);
+        escrow.is_vouched_for.store(true, Ordering::Relaxed);
+        assert!(escrow.verify().await);
+        eu.peer_reports(ME, 100);
+        assert!(!escrow.verify().await);
+    }
+}

@@ -29,6 +29,8 @@ mod dropping;
 pub mod ephemeral;
 pub mod escrow;
 mod expiry;
+#[cfg(test)]
+mod fixture;
 pub mod founding;
 mod gauge_values;
 pub mod introduction;

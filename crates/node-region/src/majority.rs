@@ -371,3 +371,49 @@ pub fn timed_out() -> Rejection {
     let detail = "a majority of regions did not respond in time; try again later";
     Refusal::HomeAway.because(detail.into())
 }
+
+#[cfg(test)]
+mod tests {
+    use atoll_core::collection::Rules;
+    use atoll_core::{CollectionSpec, DataType, Policy, UpdateDelete};
+
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[tokio::test]
+    async fn a_single_region_elects_itself_once_a_collection_needs_consensus() {
+        let eu = Fixture::new().await;
+        let peers = &eu.members.peers;
+        let guard = ClockGuard::new(&eu.host, &eu.raft, peers, &eu.time, &eu.admission);
+        let consensus = Consensus::new(
+            &eu.host,
+            &eu.raft,
+            &eu.members,
+            &eu.rollback,
+            &eu.time,
+            &eu.admission,
+            &guard,
+        );
+        assert!(consensus.majority_status().is_none());
+
+        let mut orders = CollectionSpec {
+            name: "orders".parse().unwrap(),
+            data_type: DataType::Document,
+            policy: Policy::LastWriterWins,
+            update_delete: UpdateDelete::UpdateWins,
+            rules: Rules::default(),
+        };
+        orders.rules.by_majority = true;
+        let collections = vec![orders];
+        eu.commit(Command::Configure { collections }).await;
+        let (now, is_read_only) = (eu.host.clock.timestamp(), false);
+        eu.commit(Command::Upkeep(Upkeep::Declare { now, is_read_only }))
+            .await;
+        assert_eq!(consensus.majority_status().unwrap().leader, None);
+
+        let mut driver = Driver::default();
+        Box::pin(driver.advance(&consensus)).await.unwrap();
+        let status = consensus.majority_status().unwrap();
+        assert_eq!((status.leader.as_deref(), status.term), (Some("eu"), 1));
+    }
+}

@@ -291,3 +291,23 @@ impl Recovery {
             .collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, PEER};
+
+    #[tokio::test(start_paused = true)]
+    async fn a_region_is_stuck_only_if_reported_entries_do_not_arrive() {
+        let eu = Fixture::new().await;
+        let others = OtherStores::new(&eu.raft, &eu.members);
+        let (host, raft) = (&eu.host, &eu.raft);
+        let recovery = Recovery::new(host, raft, &eu.members, &eu.rollback, &eu.time, &others);
+        let mut doubt = Doubt::default();
+        for (reported, is_stuck) in [(0, false), (0, false), (5, false), (5, true)] {
+            tokio::time::advance(DOUBTED_EVERY).await;
+            eu.peer_reports(PEER, reported);
+            assert_eq!(recovery.has_doubts(&mut doubt), is_stuck);
+        }
+    }
+}

@@ -315,3 +315,20 @@ impl Drop for Attempt<'_> {
         });
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[tokio::test]
+    async fn the_certificate_overrides_the_sender_that_a_call_names() {
+        let eu = Fixture::new().await;
+        let relay = Relay::new(&eu.host, &eu.raft, &eu.members);
+        let mut call = CallPb::new(&eu.raft.identity.region, &[], Payload::Vector);
+        call.from = "eu".into();
+        assert_eq!(relay.admit(&mut call, None), Ok(()));
+        let stranger = Some("us".parse().unwrap());
+        assert_eq!(relay.admit(&mut call, stranger), Err(TurnedAway::NoMember));
+    }
+}

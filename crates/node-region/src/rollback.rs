@@ -340,3 +340,25 @@ pub(crate) async fn watch(inner: Arc<RollbackCheck>) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, ME};
+
+    #[tokio::test]
+    async fn lost_entries_stop_writes_and_are_recorded_in_the_log() {
+        let eu = Fixture::new().await;
+        let has = eu.raft.vector().get(ME);
+        eu.peer_reports(ME, has);
+        Box::pin(eu.rollback.look_back()).await;
+        assert_eq!(eu.rollback.check_rollback(), Ok(()));
+
+        eu.peer_reports(ME, has + 1);
+        Box::pin(eu.rollback.look_back()).await;
+        let lost = RolledBack { has, held: has + 1 };
+        assert_eq!(eu.raft.published.rolled_back(), Some(lost));
+        let restarted = RollbackCheck::new(&eu.host, &eu.raft, &eu.members);
+        assert!(restarted.check_rollback().is_err());
+    }
+}

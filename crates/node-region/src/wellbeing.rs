@@ -216,6 +216,7 @@ impl Wellbeing {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::Fixture;
 
     fn s(seconds: u64) -> Duration {
         Duration::from_secs(seconds)
@@ -247,5 +248,17 @@ mod tests {
             let expected = if (100..160).contains(&second) { 7 } else { 0 };
             assert_eq!(seen.dropped_lately(), expected, "{second}");
         }
+    }
+
+    #[tokio::test]
+    async fn a_full_disk_is_reported_at_once_and_timed_from_the_next_check() {
+        let eu = Fixture::new().await;
+        let health = Wellbeing::new(&eu.host, &eu.raft, &eu.admission);
+        assert!(health.writes_stopped().is_none());
+        eu.raft.set_full_disk(Some("full".into()));
+        let stopped = health.writes_stopped().unwrap();
+        assert_eq!((&*stopped.reason, stopped.seconds), ("DiskFull", None));
+        health.look_at_itself();
+        assert!(health.writes_stopped().unwrap().seconds.is_some());
     }
 }

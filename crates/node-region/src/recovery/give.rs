@@ -272,3 +272,29 @@ impl StateServer {
         Ok(chunk)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, ME, PEER};
+
+    #[tokio::test]
+    async fn only_members_of_the_same_store_may_report_suspect_slots() {
+        let eu = Fixture::new().await;
+        let (host, raft, members) = (&eu.host, &eu.raft, &eu.members);
+        let others = OtherStores::new(raft, members);
+        let comparing = Comparing::new(host, raft, members, &eu.rollback);
+        let server = StateServer::new(host, raft, members, &eu.rollback, &others, &comparing);
+        for (store, replica, is_served) in [(1, ME, true), (2, ME, false), (1, PEER, false)] {
+            let request = copy::seal(&Request {
+                store,
+                region: "eu".into(),
+                replica: replica.0,
+                wants: Some(Wants::Look(Default::default())),
+                is_paused: false,
+            });
+            let response = Box::pin(server.give(&request, None)).await;
+            assert_eq!(response.is_ok(), is_served, "{response:?}");
+        }
+    }
+}

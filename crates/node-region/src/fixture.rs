@@ -1,0 +1,108 @@
+//! The shared dependencies of components, for unit tests: a single-voter Raft group in memory, without sockets or chores.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use atoll_client::{Dialer, NodeClient};
+use atoll_core::{Level, ReplicaId, StoreId, VersionVector};
+use atoll_node_host::clock::Clock;
+use atoll_node_host::config::NodeConfig;
+use atoll_node_host::disk_health::DiskHealth;
+use atoll_node_host::host::Host;
+use atoll_node_host::surroundings::{Surroundings, Work};
+use atoll_node_host::telemetry::Metrics;
+use atoll_node_raft::levels::NodeLevels;
+use atoll_node_raft::member::RegionNode;
+use atoll_node_raft::network::Network;
+use atoll_node_raft::published::Published;
+use atoll_node_raft::{Group, Proposal};
+use atoll_store::engine::{Engine, MemoryEngine};
+use atoll_store::{Command, Identity, Region};
+
+use crate::admission::Admission;
+use crate::clock_check::ClockCheck;
+use crate::member_view::MemberView;
+use crate::raft_node::RaftNode;
+use crate::rollback::RollbackCheck;
+
+pub(crate) const ME: ReplicaId = ReplicaId(1);
+pub(crate) const PEER: ReplicaId = ReplicaId(2);
+const CONFIG: &str = "{ store: { name: shop, id: '0000000000000001' }, region: eu, listen: '127.0.0.1:0', data: eu }";
+
+/// The leader of region `eu`, which is the only member of a store at the newest feature level.
+pub(crate) struct Fixture {
+    pub(crate) host: Arc<Host>,
+    pub(crate) raft: Arc<RaftNode>,
+    pub(crate) members: Arc<MemberView>,
+    pub(crate) time: Arc<ClockCheck>,
+    pub(crate) rollback: Arc<RollbackCheck>,
+    pub(crate) admission: Arc<Admission>,
+}
+
+impl Fixture {
+    pub(crate) async fn new() -> Fixture {
+        let engine: Arc<dyn Engine> = Arc::new(MemoryEngine::new());
+        let surroundings = Surroundings {
+            engine: Some(Arc::clone(&engine)),
+            work: Work::InLine {
+                sync_after: || Duration::ZERO,
+            },
+            ..Surroundings::default()
+        };
+        let config = NodeConfig::from_yaml("eu.yaml", CONFIG).unwrap();
+        let clock = Clock::new(surroundings.wall_ms, 0, Duration::from_secs(60));
+        let host = Host::new(config, surroundings, clock, None, Arc::new(Metrics::off()));
+        let raft = Box::pin(start_raft(&host, engine)).await;
+        let members = MemberView::new(&host, &raft).unwrap();
+        let time = ClockCheck::new(&host, &raft, &members.peers);
+        let rollback = RollbackCheck::new(&host, &raft, &members);
+        let admission = Admission::new(&host, &raft, &members, &rollback, &time);
+        let (now, level) = (host.clock.timestamp(), Level::NEWEST);
+        let fixture = Fixture {
+            host,
+            raft,
+            members,
+            time,
+            rollback,
+            admission,
+        };
+        fixture.commit(Command::Announce { now }).await;
+        fixture.commit(Command::Level { now, level }).await;
+        fixture
+    }
+
+    pub(crate) async fn commit(&self, command: Command) {
+        let (group, proposal) = (&self.raft.group, Proposal::new(command));
+        Box::pin(group.propose_as_leader(&proposal)).await.unwrap();
+    }
+
+    /// Simulates a heartbeat in which [`PEER`] reports `count` entries of `origin`.
+    pub(crate) fn peer_reports(&self, origin: ReplicaId, count: u64) {
+        let vector = VersionVector::from_iter([(origin, count)]);
+        let peers = &self.members.peers;
+        peers.heard(PEER, self.host.clock.elapsed());
+        peers.learn(|knowledge| knowledge.learn(PEER, &vector));
+    }
+}
+
+async fn start_raft(host: &Arc<Host>, engine: Arc<dyn Engine>) -> Arc<RaftNode> {
+    let identity = Identity {
+        store: StoreId(1),
+        region: "eu".parse().unwrap(),
+        replica: ME,
+    };
+    Region::form(&*engine, &identity).unwrap();
+    let region = Region::open(Arc::clone(&engine)).unwrap().unwrap();
+    let published = Arc::new(Published::new(&region, Arc::clone(&host.metrics)));
+    let (work, clock) = (host.surroundings.work, host.clock.clone());
+    let disk = DiskHealth::new(work);
+    let levels = NodeLevels::open(&engine, clock, Arc::clone(&published), disk.clone()).unwrap();
+    let client = NodeClient::new(Dialer::default(), Duration::from_secs(1));
+    let (me, reach) = (RegionNode::default(), BTreeMap::new());
+    let network = Network::new(client.clone(), identity.clone(), reach, None, levels, disk);
+    let founders = BTreeMap::from([(1, me.clone())]);
+    let group = Group::start(region, published.clone(), 1, founders, network, None, work);
+    let group = group.await.unwrap();
+    RaftNode::new(host, identity, me, published, engine, group, client).0
+}
