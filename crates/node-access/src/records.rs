@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use atoll_api::access::{Issuer, UserSpec};
 use atoll_api::http::Reason;
-use atoll_core::intent::{Action, Intent, Parsed};
+use atoll_core::intent::{Action, Intent};
 use atoll_core::permission::COLLECTION;
 use atoll_core::{Key, Value, VersionVector};
 
@@ -123,16 +123,14 @@ impl Edit {
     /// `context` is the state that it was decided by.
     pub fn intent(self, context: &VersionVector) -> Result<Intent, NoAccess> {
         Ok(Intent {
-            collection: COLLECTION.name.clone(),
-            key: Key::new(self.key.into())
-                .map_err(|error| NoAccess::new(Reason::InvalidValue, error.to_string()))?,
-            action: self
-                .value
-                .map_or(Action::Delete, |json| Action::Put(Value::json(json))),
-            precondition: None,
             context: Some(context.clone()),
-            expiry: None,
-            parsed: Parsed::default(),
+            ..Intent::new(
+                COLLECTION.name.clone(),
+                Key::new(self.key.into())
+                    .map_err(|error| NoAccess::new(Reason::InvalidValue, error.to_string()))?,
+                self.value
+                    .map_or(Action::Delete, |json| Action::Put(Value::json(json))),
+            )
         })
     }
 }

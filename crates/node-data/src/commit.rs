@@ -43,15 +43,8 @@ impl Write {
     /// For a protocol that has neither sessions nor write concerns.
     pub(crate) fn of(intents: Vec<Intent>) -> Write {
         let request = Request {
-            intents,
             trace: otlp::current(),
-            idempotency: None,
-            generates_key: false,
-            is_away: false,
-            keeps_stock: false,
-            deletes_expired: false,
-            derived: None,
-            merged: Vec::new(),
+            ..Request::new(intents)
         };
         Write {
             request,

@@ -1,7 +1,7 @@
 //! Deletes the keys of a prefix, a page at a time.
 
 use atoll_core::idempotency::{Derived, request_hash};
-use atoll_core::intent::{Action, Intent, Parsed, Refusal};
+use atoll_core::intent::{Action, Intent, Refusal};
 use atoll_core::permission::Verb;
 use atoll_core::{CollectionName, Key, Level, VersionVector, expiry};
 use atoll_store::Written;
@@ -100,15 +100,7 @@ impl Data {
             (derived.count, derived.next) = (count.try_into().ok(), next.clone());
         }
         let delete = |keys: Vec<Key>, completes_page: bool| {
-            let intent = |key| Intent {
-                collection: collection.clone(),
-                key,
-                action: Action::Delete,
-                precondition: None,
-                context: None,
-                expiry: None,
-                parsed: Parsed::default(),
-            };
+            let intent = |key| Intent::new(collection.clone(), key, Action::Delete);
             let mut write = like.clone();
             write.request.intents = keys.into_iter().map(intent).collect();
             if write.request.intents.is_empty() {

@@ -167,32 +167,17 @@ async fn commit(group: &Group, proposal: &Proposal, answers: Vec<oneshot::Sender
 mod tests {
     use atoll_core::Value;
     use atoll_core::intent::Action;
-    use atoll_core::intent::Parsed;
 
     use super::*;
 
     fn pending(bytes: usize) -> Pending {
-        let intent = Intent {
-            collection: "pages".parse().unwrap(),
-            key: "k".parse().unwrap(),
-            action: Action::Put(Value::json(vec![b'1'; bytes])),
-            precondition: None,
-            context: None,
-            parsed: Parsed::default(),
-            expiry: None,
-        };
+        let intent = Intent::new(
+            "pages".parse().unwrap(),
+            "k".parse().unwrap(),
+            Action::Put(Value::json(vec![b'1'; bytes])),
+        );
         Pending {
-            request: Request {
-                intents: vec![intent],
-                trace: None,
-                idempotency: None,
-                generates_key: false,
-                is_away: false,
-                keeps_stock: false,
-                deletes_expired: false,
-                derived: None,
-                merged: Vec::new(),
-            },
+            request: Request::new(vec![intent]),
             answer: oneshot::channel().0,
             followed: None,
         }

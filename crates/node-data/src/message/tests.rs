@@ -3,7 +3,7 @@
 
 use atoll_api::http::WriteConcern;
 use atoll_core::TraceContext;
-use atoll_core::intent::{Action, Intent, Parsed, Precondition};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_store::Request;
 
 use super::*;
@@ -14,25 +14,19 @@ fn vector(seq: u64) -> VersionVector {
 
 fn write() -> Write {
     let intent = Intent {
-        collection: "pages".parse().unwrap(),
-        key: "k".parse().unwrap(),
-        action: Action::Delete,
         precondition: Some(Precondition::Present),
         context: Some(vector(1)),
-        parsed: Parsed::default(),
-        expiry: None,
+        ..Intent::new(
+            "pages".parse().unwrap(),
+            "k".parse().unwrap(),
+            Action::Delete,
+        )
     };
     Write {
         request: Request {
-            intents: vec![intent],
             trace: TraceContext::new(5, 6),
             idempotency: Some("once".parse().unwrap()),
-            generates_key: false,
-            is_away: false,
-            keeps_stock: false,
-            deletes_expired: false,
-            derived: None,
-            merged: Vec::new(),
+            ..Request::new(vec![intent])
         },
         seen: vec![vector(2)],
         concern: WriteConcern::Regions(2),

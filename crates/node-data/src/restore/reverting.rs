@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::value::RawValue;
 
 use atoll_core::expiry::{self, Expiry};
-use atoll_core::intent::{Action, Intent, PARTS_MAX, Parsed, Precondition};
+use atoll_core::intent::{Action, Intent, PARTS_MAX, Precondition};
 use atoll_core::text::Text;
 use atoll_core::types::{self, FieldKind};
 use atoll_core::view::{self, Answer, Lens};
@@ -118,13 +118,12 @@ pub(super) fn intents(
     if lens.spec.rules.has_minimum {
         let value = then.map_or("0".into(), |then| String::from_utf8_lossy(&then.value.data));
         return Ok(vec![Intent {
-            collection: lens.spec.name.clone(),
-            key: key.clone(),
-            action: Action::Ops(format!(r#"{{"reset":true,"increment":{value}}}"#).into()),
             precondition: Some(Precondition::Matches(seen)),
-            context: None,
-            expiry: None,
-            parsed: Parsed::default(),
+            ..Intent::new(
+                lens.spec.name.clone(),
+                key.clone(),
+                Action::Ops(format!(r#"{{"reset":true,"increment":{value}}}"#).into()),
+            )
         }]);
     }
     if then.is_none() && lens.spec.rules.has_soft_deletes {
@@ -144,13 +143,9 @@ pub(super) fn intents(
     let stays = lens.spec.rules.expires_after_ms.map(|_| Expiry::Never);
     let expiry = then.and_then(|then| then.expires.map(Expiry::At).or(stays));
     let intent = |(place, action)| Intent {
-        collection: lens.spec.name.clone(),
-        key: key.clone(),
-        action,
         precondition: (place == 0).then_some(Precondition::Matches(seen)),
-        context: None,
         expiry,
-        parsed: Parsed::default(),
+        ..Intent::new(lens.spec.name.clone(), key.clone(), action)
     };
     Ok(actions.into_iter().enumerate().map(intent).collect())
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use atoll_core::intent::{Action, Intent, Parsed};
+use atoll_core::intent::{Action, Intent};
 use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use atoll_store::Request;
 use atoll_store::engine::MemoryEngine;
@@ -18,26 +18,12 @@ pub(crate) async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
 
 /// One change of one key, without conditions.
 pub(crate) fn request(collection: &str, key: &str, action: Action) -> Request {
-    let intent = Intent {
-        collection: collection.parse().expect("a collection's name"),
-        key: key.parse().expect("a key"),
+    let intent = Intent::new(
+        collection.parse().expect("a collection's name"),
+        key.parse().expect("a key"),
         action,
-        precondition: None,
-        context: None,
-        parsed: Parsed::default(),
-        expiry: None,
-    };
-    Request {
-        intents: vec![intent],
-        trace: None,
-        idempotency: None,
-        generates_key: false,
-        is_away: false,
-        keeps_stock: false,
-        deletes_expired: false,
-        derived: None,
-        merged: Vec::new(),
-    }
+    );
+    Request::new(vec![intent])
 }
 
 /// The only node of a store, in memory. `more` are lines of its file.
