@@ -68,7 +68,6 @@ impl ClockCheck {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::fixture::{Fixture, PEER};
 
     #[tokio::test]

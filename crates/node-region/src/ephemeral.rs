@@ -218,7 +218,7 @@ mod tests {
             let response = leader.serve_exchange(call.encode_to_vec().into()).unwrap();
             assert!(Exchange::decode(response).unwrap().messages.is_empty());
         }
-        assert_eq!(listener.next().now_or_never(), Some(Some("hello".into())));
+        assert_eq!(listener.next().now_or_never().flatten().unwrap(), "hello");
         assert_eq!(listener.next().now_or_never(), None);
     }
 }
