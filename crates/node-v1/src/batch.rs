@@ -196,7 +196,7 @@ fn expiry_of(
         (Some(after), None) => Ok(Some(after.into())),
         // Redis takes any time.
         (None, Some(at))
-            if data_type != DataType::Mixed
+            if data_type.limits_expiry()
                 && at.as_millis() > http.node().host().clock.wall_ms() + expiry::AFTER_MS_MAX =>
         {
             invalid("expiresAt is more than 100 years ahead")
@@ -226,7 +226,7 @@ fn action_of(operation: &BatchItem, data_type: DataType) -> Result<Action, Refus
     match (operation.change(), later.next(), later.count()) {
         _ if operation.check && !has_condition => invalid("a check needs ifMatch or ifNoneMatch"),
         // It is many values.
-        (Ok(Change::Put(json)), None, _) if data_type == DataType::Mixed => {
+        (Ok(Change::Put(json)), None, _) if data_type.puts_many_values() => {
             Ok(Action::Put(Value::json(json.get().to_owned())))
         }
         (Ok(change), None, _) => action(change),

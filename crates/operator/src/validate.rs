@@ -5,9 +5,9 @@ use std::net::IpAddr;
 
 use atoll_api::certificate::StoreId;
 use atoll_api::manifest::{
-    ClientTls, Collection, CollectionDefinition, DataType, DeclaredRegion, DeletionPolicy,
-    Endpoint, GeoStore, ManifestError, Names, RegionName, Role, SecretRef, StoreManifest, TimeSpan,
-    TlsMode, TlsSpec, UpdateStrategySpec, declare_store,
+    ClientTls, Collection, CollectionDefinition, DeclaredRegion, DeletionPolicy, Endpoint,
+    GeoStore, ManifestError, Names, RegionName, Role, SecretRef, StoreManifest, TimeSpan, TlsMode,
+    TlsSpec, UpdateStrategySpec, declare_store,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt as _;
@@ -253,7 +253,7 @@ pub(crate) fn judge_all(
     let mut good: Vec<(String, CollectionDefinition)> = Vec::new();
     let documents = by_age
         .iter()
-        .filter(|object| object.spec.data_type == DataType::Document);
+        .filter(|object| object.spec.data_type.can_be_referenced());
     let documents: Vec<_> = documents
         .flat_map(|object| names::collection(object).parse())
         .collect();

@@ -183,7 +183,7 @@ pub(crate) fn indexes_of<'a>(
 ) -> Vec<Index> {
     let fields = specs
         .clone()
-        .filter(|spec| spec.data_type != DataType::Revisions)
+        .filter(|spec| !spec.data_type.has_own_field_index())
         .flat_map(|spec| spec.rules.fields.iter().map(move |field| (spec, field)));
     let mut indexes = Vec::new();
     for (spec, field) in fields {
@@ -217,8 +217,8 @@ pub(crate) fn indexes_of<'a>(
             indexes.push(index(constrained, is_guarded));
         }
     }
-    let mixed = specs.filter(|spec| spec.data_type == DataType::Mixed);
-    indexes.extend(mixed.map(|spec| Index {
+    let by_key = specs.filter(|spec| spec.data_type.has_key_index());
+    indexes.extend(by_key.map(|spec| Index {
         collection: spec.name.clone(),
         field: Field::default(),
         is_guarded: false,

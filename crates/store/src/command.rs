@@ -16,8 +16,8 @@ use atoll_core::merge::Merged;
 use atoll_core::rights::Transfer;
 use atoll_core::wire::{self, EntryFrame, pb};
 use atoll_core::{
-    CollectionSpec, DataType, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId,
-    Timestamp, TraceContext, VersionVector,
+    CollectionSpec, DeclaredTopology, IdempotencyKey, Level, MemberChange, ReplicaId, Timestamp,
+    TraceContext, VersionVector,
 };
 
 pub use self::upkeep::Upkeep;
@@ -232,19 +232,19 @@ impl Command {
         matches!(self, Command::Upkeep(_))
             || self.has_drop()
             || self.declares_rules()
-            || self.declares_revisions()
+            || self.declares_own_field_index()
     }
 
     fn has_drop(&self) -> bool {
         matches!(self, Command::Write { requests, .. } if requests.iter().any(Request::is_drop))
     }
 
-    pub(crate) fn declares_revisions(&self) -> bool {
-        matches!(self, Command::Configure { collections } if collections.iter().any(|spec| spec.data_type == DataType::Revisions))
+    pub(crate) fn declares_own_field_index(&self) -> bool {
+        matches!(self, Command::Configure { collections } if collections.iter().any(|spec| spec.data_type.has_own_field_index()))
     }
 
     pub(crate) fn declares_rules(&self) -> bool {
-        matches!(self, Command::Configure { collections } if collections.iter().any(|spec| !spec.rules.is_empty() || spec.data_type == DataType::Mixed))
+        matches!(self, Command::Configure { collections } if collections.iter().any(|spec| !spec.rules.is_empty() || spec.data_type.has_key_index()))
     }
 
     /// How many entries with data it may add.

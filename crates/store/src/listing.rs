@@ -5,7 +5,7 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use atoll_core::state::SlotName;
-use atoll_core::{CollectionName, DataType, Dot, Key, Timestamp, VersionVector, types};
+use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector, types};
 
 use crate::catalog::Catalog;
 use crate::engine::{Direction, Family, Read, flow, prefix_end};
@@ -68,7 +68,7 @@ pub fn misses_deletes(
         let forgotten = forgotten::read(read, &spec.name)?;
         if !since.covers_all(&forgotten.swept)
             || !since.covers_all(&forgotten.removed) && kinds::of(spec.data_type).shows_removals()
-            || is_early && matches!(spec.data_type, DataType::Set | DataType::Map)
+            || is_early && spec.data_type.has_elements()
         {
             return Ok(true);
         }

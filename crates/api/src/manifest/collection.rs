@@ -210,6 +210,12 @@ impl DataType {
     pub const fn merges(self) -> bool {
         self.in_core().merges()
     }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn can_be_referenced(self) -> bool {
+        self.in_core().can_be_referenced()
+    }
 }
 
 /// What the built-in policies show of concurrent writes: the part of a [`ResolutionSpec`] that every version knows.

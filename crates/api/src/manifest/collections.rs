@@ -28,7 +28,7 @@ pub fn declare_collections(
     let definitions: Vec<CollectionDefinition> = settings.iter().cloned().map(Into::into).collect();
     let documents: Vec<_> = definitions
         .iter()
-        .filter(|one| one.data_type == DataType::Document)
+        .filter(|one| one.data_type.can_be_referenced())
         .map(|one| one.name.clone())
         .collect();
     for (index, definition) in definitions.iter().enumerate() {
@@ -79,7 +79,7 @@ pub(crate) fn declare(
         });
     let targets: Vec<_> = documents
         .iter()
-        .filter(|one| one.object.spec.data_type == DataType::Document)
+        .filter(|one| one.object.spec.data_type.can_be_referenced())
         .map(|one| named(one).0.clone())
         .collect();
     let mut first_places = BTreeMap::<&CollectionName, &Place>::new();

@@ -81,14 +81,12 @@ pub(super) fn declare(
         merge: check.merge(conflicts),
     };
     check.refuse_if(
-        data_type == DataType::Revisions && (rules.homes.is_some() || rules.by_majority),
+        !data_type.in_core().has_plain_keys() && (rules.homes.is_some() || rules.by_majority),
         "writes.at",
-        "not supported for type Revisions, which accepts writes in every region: remove this field",
-    );
-    check.refuse_if(
-        data_type == DataType::Text && (rules.homes.is_some() || rules.by_majority),
-        "writes.at",
-        "not supported for type Text, which accepts writes in every region: remove this field",
+        &format!(
+            "not supported for type {}, which accepts writes in every region: remove this field",
+            data_type.name()
+        ),
     );
     check.refuse_if(
         rules

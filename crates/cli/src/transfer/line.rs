@@ -157,6 +157,28 @@ fn raw(value: &Value) -> Result<RawJson, String> {
     RawJson::try_from(value).map_err(|error| error.to_string())
 }
 
+/// Whether a record replaces its key's value. Records of the other types add to what is there.
+pub(super) fn replaces(data_type: DataType) -> bool {
+    matches!(
+        data_type,
+        DataType::Register | DataType::Document | DataType::Counter
+    )
+}
+
+/// Whether a value is an object of fields, such as a row of a table.
+pub(super) fn holds_objects(data_type: DataType) -> bool {
+    matches!(data_type, DataType::Document | DataType::Map)
+}
+
+/// The size limit of a line. A leaf has its attachments in its line.
+pub(super) fn bytes_max(data_type: DataType) -> usize {
+    if data_type == DataType::Revisions {
+        atoll_client::Client::COUCH_BYTES_MAX
+    } else {
+        super::records::RECORD_BYTES_MAX
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]

@@ -22,12 +22,7 @@ pub(crate) struct Repeats {
 impl Repeats {
     /// Notes a key that is about to be written.
     pub(crate) fn note(&mut self, data_type: DataType, key: &str) {
-        // Records of the other types add to what is there.
-        let replaces = matches!(
-            data_type,
-            DataType::Register | DataType::Document | DataType::Counter
-        );
-        if !replaces {
+        if !super::line::replaces(data_type) {
             return;
         }
         let hash = self.hashes.hasher().hash_one(key);

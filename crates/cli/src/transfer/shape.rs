@@ -161,8 +161,7 @@ impl Known<'_> {
             && (key == "key" || !has(names, "expiresAt"));
         if self.is_table() {
             // A cell is no object: of Documents and Maps, rows are.
-            let holds_objects = matches!(self.data_type, DataType::Document | DataType::Map);
-            return is_nothing_else && !holds_objects;
+            return is_nothing_else && !super::line::holds_objects(self.data_type);
         }
         // Where nobody named the key, `key` means a line of ours, and what else it has is refused.
         let is_strict = self.key.is_none() && key == "key";

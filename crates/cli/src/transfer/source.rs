@@ -8,12 +8,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use atoll_api::manifest::DataType;
-use atoll_client::Client;
 use encoding_rs::Encoding;
 
 use super::elements::{Around, Elements};
 use super::format::{self, Format, Framing};
-use super::records::{Lines, RECORD_BYTES_MAX, Record, Records, unreadable};
+use super::records::{Lines, Record, Records, unreadable};
 use super::shape::{Known, Shape};
 use super::table::Table;
 use crate::failure::Failure;
@@ -98,11 +97,7 @@ impl Origin {
         data_type: DataType,
     ) -> Result<Box<dyn Records>, Failure> {
         Ok(match framing {
-            // A leaf has its attachments in its line.
-            Framing::Lines if data_type == DataType::Revisions => {
-                Box::new(Lines::new(text, Client::COUCH_BYTES_MAX))
-            }
-            Framing::Lines => Box::new(Lines::new(text, RECORD_BYTES_MAX)),
+            Framing::Lines => Box::new(Lines::new(text, super::line::bytes_max(data_type))),
             Framing::Printed => Box::new(Elements::new(text, Around::Nothing)),
             Framing::Array => Box::new(Elements::new(text, Around::Array)),
             Framing::Rows => Box::new(Elements::new(text, Around::Member("rows"))),

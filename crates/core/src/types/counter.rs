@@ -24,6 +24,7 @@ impl Rules for Counter {
     const IS_ONE_SLOT: bool = true;
     const MERGES: bool = true;
     const HAS_EXPIRY_MARKS: bool = true;
+    const HAS_SUMS: bool = true;
 
     fn parse(action: &Action) -> Result<CounterOps, Rejection> {
         counter_ops(&operations(action, DataType::Counter)?.0)

@@ -53,6 +53,7 @@ impl Rules for Document {
     const MERGES: bool = false;
     const PURGES_EXPIRED: bool = true;
     const PUTS_JSON: bool = true;
+    const CAN_BE_REFERENCED: bool = true;
 
     fn parse(action: &Action) -> Result<Change, Rejection> {
         match action {

@@ -32,6 +32,8 @@ impl Rules for Map {
     const IS_ONE_SLOT: bool = false;
     const MERGES: bool = false;
     const HAS_EXPIRY_MARKS: bool = true;
+    const HAS_SUMS: bool = true;
+    const HAS_ELEMENTS: bool = true;
 
     fn parse(action: &Action) -> Result<MapOps, Rejection> {
         let (fields, text) = operations(action, DataType::Map)?;

@@ -50,6 +50,9 @@ impl Rules for Mixed {
     const HAS_DRAFTS: bool = true;
     const LIMITS_PARTS: bool = false;
     const PUTS_JSON: bool = true;
+    const HAS_KEY_INDEX: bool = true;
+    const LIMITS_EXPIRY: bool = false;
+    const PUTS_MANY_VALUES: bool = true;
 
     fn parse(action: &Action) -> Result<Change, Rejection> {
         match action {

@@ -53,37 +53,47 @@ macro_rules! with_rules {
     };
 }
 
-impl DataType {
+/// Exposes constants of [`Rules`] as methods, so that shared code asks for a capability instead of naming a type.
+macro_rules! capabilities {
+    ($($(#[$doc:meta])* $method:ident = $constant:ident;)*) => {
+        impl DataType {$(
+            $(#[$doc])*
+            #[must_use]
+            pub const fn $method(self) -> bool {
+                with_rules!(self, T => T::$constant)
+            }
+        )*}
+    };
+}
+
+capabilities! {
     /// Whether the root slot is all there is of a key.
-    #[must_use]
-    pub const fn is_one_slot(self) -> bool {
-        with_rules!(self, T => T::IS_ONE_SLOT)
-    }
-
+    is_one_slot = IS_ONE_SLOT;
     /// Whether concurrent writes always merge, so that no policy is asked.
-    #[must_use]
-    pub const fn merges(self) -> bool {
-        with_rules!(self, T => T::MERGES)
-    }
-
+    merges = MERGES;
     /// Whether a PUT must be JSON.
-    #[must_use]
-    pub const fn puts_json(self) -> bool {
-        with_rules!(self, T => T::PUTS_JSON)
-    }
-
+    puts_json = PUTS_JSON;
     /// Whether the root has no version of its own, and so needs a mark to carry an expiry.
-    #[must_use]
-    pub const fn has_expiry_marks(self) -> bool {
-        with_rules!(self, T => T::HAS_EXPIRY_MARKS)
-    }
-
+    has_expiry_marks = HAS_EXPIRY_MARKS;
     /// Whether a write to an expired key first deletes the key: see [`crate::expiry::make_way`].
-    #[must_use]
-    pub const fn purges_expired(self) -> bool {
-        with_rules!(self, T => T::PURGES_EXPIRED)
-    }
+    purges_expired = PURGES_EXPIRED;
+    /// Whether a key can hold counters.
+    has_sums = HAS_SUMS;
+    /// Whether a key can hold set elements, which are removed without a tombstone.
+    has_elements = HAS_ELEMENTS;
+    /// Whether a `references` constraint may name a collection of this type.
+    can_be_referenced = CAN_BE_REFERENCED;
+    /// Whether every collection has an index of its keys, even without rules.
+    has_key_index = HAS_KEY_INDEX;
+    /// Whether the type indexes declared fields itself, outside the catalog's indexes.
+    has_own_field_index = HAS_OWN_FIELD_INDEX;
+    /// Whether an expiry may be at most [`crate::expiry::AFTER_MS_MAX`] ahead.
+    limits_expiry = LIMITS_EXPIRY;
+    /// Whether a put in a batch holds many values, so that the size limit of one does not apply.
+    puts_many_values = PUTS_MANY_VALUES;
+}
 
+impl DataType {
     /// Whether an action results from a draft, which has already cleared the key if it had expired.
     #[must_use]
     pub fn is_drafted(self, action: &Action) -> bool {

@@ -16,6 +16,7 @@ impl Rules for Revisions {
     type Change = ();
     const IS_ONE_SLOT: bool = false;
     const MERGES: bool = true;
+    const HAS_OWN_FIELD_INDEX: bool = true;
 
     fn parse(_: &Action) -> Result<(), Rejection> {
         Err(only_by_couch())

@@ -35,6 +35,15 @@ pub(super) trait Rules {
     /// Whether one intent may write at most [`crate::intent::PARTS_MAX`] slots.
     const LIMITS_PARTS: bool = true;
 
+    // The methods of `DataType` with the same names describe these.
+    const HAS_SUMS: bool = false;
+    const HAS_ELEMENTS: bool = false;
+    const CAN_BE_REFERENCED: bool = false;
+    const HAS_KEY_INDEX: bool = false;
+    const HAS_OWN_FIELD_INDEX: bool = false;
+    const LIMITS_EXPIRY: bool = true;
+    const PUTS_MANY_VALUES: bool = false;
+
     /// Reads an action that is no delete, and checks all that needs no state.
     fn parse(action: &Action) -> Result<Self::Change, Rejection>;
 

@@ -28,6 +28,7 @@ impl Rules for Set {
     const IS_ONE_SLOT: bool = false;
     const MERGES: bool = true;
     const HAS_EXPIRY_MARKS: bool = true;
+    const HAS_ELEMENTS: bool = true;
 
     fn parse(action: &Action) -> Result<SetOps, Rejection> {
         set_ops(operations(action, DataType::Set)?.0)

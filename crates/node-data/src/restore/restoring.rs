@@ -374,9 +374,10 @@ impl Restore {
                 Err(error) => writing.count(collection, &key, Err(error.to_string())),
             }
         }
-        match now.spec.data_type {
-            DataType::Counter | DataType::Map => writing.write_sums(writes).await?,
-            _ => writing.write_all(writes).await?,
+        if now.spec.data_type.has_sums() {
+            writing.write_sums(writes).await?;
+        } else {
+            writing.write_all(writes).await?;
         }
         Ok(next)
     }

@@ -128,11 +128,7 @@ pub(super) fn intents(
     }
     if then.is_none() && lens.spec.rules.has_soft_deletes {
         actions.push(Action::Ops(r#"{"purge":true}"#.into()));
-    } else if then.is_none()
-        || matches!(
-            lens.spec.data_type,
-            DataType::Counter | DataType::Set | DataType::Map
-        )
+    } else if then.is_none() || lens.spec.data_type.has_sums() || lens.spec.data_type.has_elements()
     {
         actions.push(Action::Delete);
     }

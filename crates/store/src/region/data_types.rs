@@ -107,7 +107,7 @@ impl Work<'_> {
         if command.declares_rules() {
             self.index(|name| !before.collections.contains_key(name))?;
         }
-        if command.declares_revisions() {
+        if command.declares_own_field_index() {
             self.index_revisions_anew(before);
             self.build_revisions()?;
         }
