@@ -112,9 +112,14 @@ fn decode_transfer(bytes: &[u8]) -> Option<Transfer> {
     }))
 }
 
-/// Whether [`Action::Ops`] with these bytes would decode as another action.
-pub(super) fn is_reserved(bytes: &[u8]) -> bool {
-    bytes.starts_with(REDIS_PREFIX) || decode_transfer(bytes).is_some()
+/// The logged bytes of an [`Action::Ops`], which never decode as another action. Reserved bytes get a leading zero, which is
+/// neither JSON nor Protocol Buffers, so apply rejects them even if a caller has skipped [`Action::check`].
+pub(super) fn encode_ops(ops: &Bytes) -> Bytes {
+    if ops.starts_with(REDIS_PREFIX) || decode_transfer(ops).is_some() {
+        std::iter::once(0).chain(ops.iter().copied()).collect()
+    } else {
+        ops.clone()
+    }
 }
 
 #[cfg(test)]
@@ -176,13 +181,19 @@ mod tests {
     }
 
     #[test]
-    #[cfg(debug_assertions)]
-    #[should_panic(expected = "reserved prefix")]
-    fn operations_with_a_reserved_prefix_are_not_encoded() {
-        let action = Action::Ops("\0Rx".into());
-        drop(pb::Intent::from(&Intent {
-            action,
-            ..decode("")
-        }));
+    fn operations_with_a_reserved_prefix_are_logged_as_invalid_operations() {
+        for ops in [
+            "\0R",
+            "\0R\n\x01c",
+            r#"pool:"Sync""#,
+            r#"{"share":["us",5]}"#,
+        ] {
+            let intent = Intent::for_collection("c".parse().unwrap(), Action::Ops(ops.into()));
+            let logged = Intent::try_from(pb::Intent::from(&intent)).unwrap().action;
+            assert_eq!(logged, Action::Ops(format!("\0{ops}").into()));
+            for data_type in DataType::ALL {
+                assert!(logged.check(data_type).is_err());
+            }
+        }
     }
 }

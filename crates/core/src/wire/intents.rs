@@ -142,13 +142,7 @@ impl From<&Intent> for pb::Intent {
             Action::Check => pb::intent::Action::Check(true),
             Action::Touch => pb::intent::Action::Touch(true),
             Action::Drop { stays_declared } => pb::intent::Action::Drop(*stays_declared),
-            Action::Ops(ops) => {
-                debug_assert!(
-                    !actions::is_reserved(ops),
-                    "operations with a reserved prefix"
-                );
-                pb::intent::Action::Ops(ops.clone())
-            }
+            Action::Ops(ops) => pb::intent::Action::Ops(actions::encode_ops(ops)),
             Action::Redis(batch) => pb::intent::Action::Ops(batch.0.clone()),
             Action::Transfer(encoded) => pb::intent::Action::Ops(encoded.bytes.clone()),
         };
