@@ -43,6 +43,7 @@ pub mod node;
 pub mod nodes;
 mod on_leading;
 pub mod overview;
+mod overview_cache;
 mod pacing;
 pub mod peers;
 pub mod raft_node;

@@ -23,7 +23,7 @@ use crate::ephemeral::Ephemeral;
 use crate::escrow::EscrowState;
 use crate::majority::Consensus;
 use crate::member_view::MemberView;
-use crate::overview::Asking;
+use crate::overview_cache::Asking;
 use crate::peers::Peers;
 use crate::peers::board::LinkBoard;
 use crate::raft_node::RaftNode;

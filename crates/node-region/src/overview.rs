@@ -4,8 +4,7 @@
 pub(crate) mod joining;
 mod probe;
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -31,14 +30,6 @@ const FRESH_FOR: Duration = Duration::from_secs(1);
 const STATUS_WITHIN: Duration = Duration::from_millis(1_200);
 const REST_WITHIN: Duration = Duration::from_millis(700);
 const RELAYED_WITHIN: Duration = Duration::from_millis(1_400);
-
-/// The last overview, and the connections that it is asked over.
-#[derive(Default)]
-pub struct Asking {
-    last: tokio::sync::Mutex<Option<(Instant, Arc<Overview>)>>,
-    regions: Mutex<BTreeMap<RegionName, NodeClient>>,
-    learning: joining::Learning,
-}
 
 impl LocalRegion {
     /// All regions as they are now, and what is wrong.

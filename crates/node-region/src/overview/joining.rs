@@ -1,6 +1,6 @@
 //! A joining region learns its collections from the status of an active region, even over a slow link.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::StreamExt;
@@ -15,14 +15,6 @@ use crate::node::LocalRegion;
 use crate::remote::fetch;
 
 const SLOW_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// What this node has observed since it started.
-#[derive(Default)]
-pub(super) struct Learning {
-    was_joining: AtomicBool,
-    /// The region has had collections, or the other regions have reported that they have none.
-    is_complete: AtomicBool,
-}
 
 /// Whether the region has joined without learning its collections. A join does not wait for them indefinitely.
 pub fn lacks_collections(node: &LocalRegion) -> bool {
