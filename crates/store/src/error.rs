@@ -1,9 +1,12 @@
 //! What can go wrong below a region's state.
 
+mod engine;
+mod record;
+
 use atoll_core::wire::BadFrame;
 
-use crate::engine::EngineError;
-use crate::records::BadRecord;
+pub use self::engine::{EngineError, OpenError};
+pub use self::record::{BadRecord, FORMAT};
 
 /// The state could not be read or written. Nothing of the group at hand was committed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -24,7 +24,7 @@ use std::{
 
 use atoll_core::Level;
 
-use crate::engine::{EngineError, OpenError};
+use crate::error::{EngineError, OpenError};
 
 /// The format of a new directory: every version opens it.
 pub const FIRST: u32 = of(Level::FIRST);

@@ -15,7 +15,6 @@ mod batch;
 mod budget;
 #[cfg(test)]
 mod conformance;
-mod error;
 mod hot;
 mod memory;
 mod rocks;
@@ -32,10 +31,10 @@ pub(crate) use self::hot::HotRecords;
 pub use self::{
     batch::{Batch, Change},
     budget::Budgeted,
-    error::{EngineError, OpenError},
     memory::MemoryEngine,
     rocks::{Memory, RocksEngine, Settings},
 };
+pub use crate::error::{EngineError, OpenError};
 
 /// Reads bytes, from the engine as it is now or from a snapshot of it.
 pub trait Read: Send + Sync {
