@@ -64,13 +64,8 @@ impl Data {
         leader: &RegionName,
         write: &Write,
     ) -> Result<Receipt, DataError> {
-        let is_replaced = || {
-            let catalog = self.node().catalog();
-            let term = catalog.agreement.term();
-            term.and_then(|term| catalog.regions.name(term.leader)) != Some(leader)
-        };
         let replaced = async {
-            while !is_replaced() {
+            while self.node().catalog().consensus_leader() == Some(leader) {
                 tokio::time::sleep(LOOKED_AT_EVERY).await;
             }
         };

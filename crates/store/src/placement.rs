@@ -82,6 +82,12 @@ impl Catalog {
         collections(request).any(|name| self.agreement.holds(name)) && !request.is_share()
     }
 
+    /// The region that leads the current term of cross-region consensus.
+    #[must_use]
+    pub fn consensus_leader(&self) -> Option<&RegionName> {
+        self.regions.name(self.agreement.term()?.leader)
+    }
+
     /// Whether one of a request's collections has a minimum.
     #[must_use]
     pub fn has_minimum_for(&self, request: &Request) -> bool {
@@ -167,11 +173,9 @@ impl Placement<'_> {
         request: &Request,
     ) -> Result<Placed, StoreError> {
         if self.catalog.needs_majority(request) {
-            let term = self.catalog.agreement.term();
-            let leader = term.and_then(|term| self.catalog.regions.name(term.leader));
             match self.is_of_majority(request) {
                 Ok(false) => {}
-                Ok(true) => return Ok(Ok(leader.cloned())),
+                Ok(true) => return Ok(Ok(self.catalog.consensus_leader().cloned())),
                 Err(rejection) => return Ok(Err(rejection)),
             }
         }

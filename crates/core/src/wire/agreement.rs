@@ -2,7 +2,7 @@
 
 use super::{BadFrame, malformed};
 use crate::agreement::{Agreement, Proposal, Round, Scope, Statement, Term, Vote};
-use crate::ids::{Dot, ReplicaId};
+use crate::ids::ReplicaId;
 
 /// The messages.
 pub(super) mod pb {
@@ -76,15 +76,6 @@ pub(super) mod pb {
     }
 }
 
-fn dot_pb(Dot { replica, seq }: Dot) -> super::pb::Dot {
-    let replica = replica.0;
-    super::pb::Dot { replica, seq }
-}
-
-fn dot(dot: &super::pb::Dot) -> Dot {
-    Dot::new(ReplicaId(dot.replica), dot.seq)
-}
-
 impl From<Vote> for pb::Vote {
     fn from(Vote { term, retired }: Vote) -> Self {
         pb::Vote {
@@ -110,7 +101,7 @@ impl From<&Round> for pb::Round {
         let scope = &round.scope;
         pb::Round {
             term: round.term,
-            after: round.after.map(dot_pb),
+            after: round.after.map(Into::into),
             origin: scope.origin.0,
             voters: scope.voters.iter().map(|voter| voter.0).collect(),
             collections: scope.collections.iter().map(ToString::to_string).collect(),
@@ -134,7 +125,7 @@ impl TryFrom<pb::Round> for Round {
             .map(|(name, hash)| name.parse().map(|name| (name, *hash)));
         Ok(Round {
             term: round.term,
-            after: round.after.as_ref().map(dot),
+            after: round.after.as_ref().map(Into::into),
             scope: Scope {
                 origin: ReplicaId(round.origin),
                 voters: round.voters.iter().copied().map(ReplicaId).collect(),
@@ -155,7 +146,7 @@ impl From<&Statement> for pb::Statement {
                 (message.round, message.frames) = (Some(round.into()), frames.clone());
             }
             Statement::Decided { proposal, last } => {
-                (message.decided, message.last) = (*proposal, Some(dot_pb(*last)));
+                (message.decided, message.last) = (*proposal, Some((*last).into()));
             }
         }
         message
@@ -173,7 +164,7 @@ impl TryFrom<pb::Statement> for Statement {
             },
             (None, None, Some(last)) => Statement::Decided {
                 proposal: message.decided,
-                last: dot(&last),
+                last: (&last).into(),
             },
             _ => return Err(malformed("invalid consensus statement")),
         })
@@ -183,7 +174,7 @@ impl TryFrom<pb::Statement> for Statement {
 impl From<&Agreement> for pb::Agreement {
     fn from(agreement: &Agreement) -> Self {
         let proposal = |one: &Proposal| pb::Proposal {
-            dot: dot_pb(one.dot),
+            dot: one.dot.into(),
             dependencies: (&one.dependencies).into(),
             round: (&one.round).into(),
         };
@@ -201,7 +192,7 @@ impl TryFrom<pb::Agreement> for Agreement {
     fn try_from(message: pb::Agreement) -> Result<Self, BadFrame> {
         let proposal = |one: pb::Proposal| {
             Ok::<_, BadFrame>(Proposal {
-                dot: dot(&one.dot),
+                dot: (&one.dot).into(),
                 dependencies: one.dependencies.try_into()?,
                 round: one.round.try_into()?,
             })

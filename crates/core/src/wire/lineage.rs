@@ -106,23 +106,27 @@ impl From<pb::Creation> for Creation {
     }
 }
 
+impl From<Dot> for pb::Dot {
+    fn from(Dot { replica, seq }: Dot) -> Self {
+        let replica = replica.0;
+        pb::Dot { replica, seq }
+    }
+}
+
+impl From<&pb::Dot> for Dot {
+    fn from(dot: &pb::Dot) -> Self {
+        Dot::new(ReplicaId(dot.replica), dot.seq)
+    }
+}
+
 impl From<&Births> for Vec<pb::Dot> {
     fn from(births: &Births) -> Self {
-        births
-            .iter()
-            .map(|birth| pb::Dot {
-                replica: birth.replica.0,
-                seq: birth.seq,
-            })
-            .collect()
+        births.iter().map(pb::Dot::from).collect()
     }
 }
 
 impl From<Vec<pb::Dot>> for Births {
     fn from(births: Vec<pb::Dot>) -> Self {
-        births
-            .into_iter()
-            .map(|dot| Dot::new(ReplicaId(dot.replica), dot.seq))
-            .collect()
+        births.iter().map(Dot::from).collect()
     }
 }

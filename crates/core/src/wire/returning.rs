@@ -101,7 +101,7 @@ pub fn decode_times(frame: &[u8]) -> Result<Times, BadFrame> {
         written: Timestamp(stamp.written.unwrap_or(stamp.time)),
         decides: (stamp.agrees.and_then(|it| it.last))
             .filter(|last| last.seq > 0)
-            .map(|last| Dot::new(ReplicaId(last.replica), last.seq)),
+            .map(|last| Dot::from(&last)),
         returns: (stamp.returns).map(|r| Dot::new(ReplicaId(r.replica), r.seq)),
     })
 }

@@ -117,21 +117,16 @@ pub(super) fn intents(
     let mut actions = Vec::new();
     if lens.spec.rules.has_minimum {
         let value = then.map_or("0".into(), |then| String::from_utf8_lossy(&then.value.data));
-        return Ok(vec![Intent {
-            precondition: Some(Precondition::Matches(seen)),
-            ..Intent::new(
-                lens.spec.name.clone(),
-                key.clone(),
-                Action::Ops(format!(r#"{{"reset":true,"increment":{value}}}"#).into()),
-            )
-        }]);
-    }
-    if then.is_none() && lens.spec.rules.has_soft_deletes {
+        let reset = format!(r#"{{"reset":true,"increment":{value}}}"#);
+        actions.push(Action::Ops(reset.into()));
+    } else if then.is_none() && lens.spec.rules.has_soft_deletes {
         actions.push(Action::Ops(r#"{"purge":true}"#.into()));
     } else if then.is_none() || lens.spec.data_type.has_sums() || lens.spec.data_type.has_elements()
     {
         actions.push(Action::Delete);
     }
+    // The reset is the only write to an escrow counter, and sets no expiry.
+    let then = then.filter(|_| !lens.spec.rules.has_minimum);
     if let Some(then) = then {
         actions.extend(writes(lens.spec.data_type, then)?);
         actions.extend(then.is_soft_deleted.then_some(Action::Delete));

@@ -42,11 +42,9 @@ impl LocalRegion {
             return None;
         }
         let homes = catalog.claims.homes(self.replica(), &spec.name);
-        let leader = (catalog.agreement.term())
-            .filter(|_| {
-                catalog.agreement.holds(&spec.name) && self.consensus.has_working_majority(catalog)
-            })
-            .and_then(|term| catalog.regions.name(term.leader));
+        let leader = catalog.consensus_leader().filter(|_| {
+            catalog.agreement.holds(&spec.name) && self.consensus.has_working_majority(catalog)
+        });
         let building = catalog
             .indexes
             .iter()

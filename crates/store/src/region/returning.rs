@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use atoll_core::wire::{self, pb};
 use atoll_core::{
-    Content, Dot, Entry, Level, MemberState, Operation, ReplicaId, SlotWrite, Timestamp, returning,
+    Content, Dot, Entry, Level, MemberState, Operation, SlotWrite, Timestamp, returning,
 };
 
 use super::{Outcome, Work};
@@ -39,11 +39,7 @@ impl Work<'_> {
             return Ok(Outcome::Done);
         };
         self.tx.set_now(now.millis());
-        let mut forks = former
-            .forks
-            .iter()
-            .map(|dot| Dot::new(ReplicaId(dot.replica), dot.seq))
-            .collect();
+        let mut forks = former.forks.iter().map(Dot::from).collect();
         let end = arrival::key(former.end);
         let part = Part::read(
             self.read,
@@ -70,13 +66,7 @@ impl Work<'_> {
         recovery.former = Some(FormerLog {
             next: arrival::decode_key(&next)?,
             end: former.end,
-            forks: forks
-                .iter()
-                .map(|dot| pb::Dot {
-                    replica: dot.replica.0,
-                    seq: dot.seq,
-                })
-                .collect(),
+            forks: forks.iter().copied().map(pb::Dot::from).collect(),
         });
         Ok(Outcome::Unfinished)
     }
