@@ -12,7 +12,7 @@ use bytes::Bytes;
 use tempfile::TempDir;
 
 use atoll_api::manifest::{ArchiveUrl, Moment, TimeSpan};
-use atoll_core::intent::{Action, Intent, Parsed};
+use atoll_core::intent::{Action, Intent};
 use atoll_core::{
     CollectionSpec, DataType, Level, Policy, ReplicaId, StoreId, Timestamp, UpdateDelete, Value,
 };
@@ -165,26 +165,8 @@ impl Shop {
     fn put(&mut self, key: &str) -> (Wanted, u128) {
         self.now_ms += 10;
         let action = Action::Put(Value::json(format!(r#""secret {}""#, self.now_ms)));
-        let intent = Intent {
-            collection: "pages".parse().unwrap(),
-            key: key.parse().unwrap(),
-            action,
-            precondition: None,
-            context: None,
-            parsed: Parsed::default(),
-            expiry: None,
-        };
-        let request = Request {
-            intents: vec![intent],
-            trace: None,
-            idempotency: None,
-            generates_key: false,
-            is_away: false,
-            keeps_stock: false,
-            deletes_expired: false,
-            derived: None,
-            merged: Vec::new(),
-        };
+        let intent = Intent::new("pages".parse().unwrap(), key.parse().unwrap(), action);
+        let request = Request::new(vec![intent]);
         self.apply(Command::Write {
             now: Timestamp::from_millis(self.now_ms),
             requests: vec![request],

@@ -142,15 +142,10 @@ impl Head {
             within: self.timeout(),
             concern: self.concern.unwrap_or_default(),
             request: Request {
-                intents,
                 trace: otlp::current(),
                 idempotency: self.idempotency,
                 generates_key: self.generates_key,
-                is_away: false,
-                keeps_stock: false,
-                deletes_expired: false,
-                derived: None,
-                merged: Vec::new(),
+                ..Request::new(intents)
             },
             is_at_home: false,
             confirms: None,

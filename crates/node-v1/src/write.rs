@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 
 use atoll_api::http::{Reason, VALUE_BYTES_MAX, media_type};
-use atoll_core::intent::{Action, Intent, Parsed, Precondition};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::permission::Verb;
 use atoll_core::token::TokenKind;
 use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value, expiry};
@@ -202,10 +202,6 @@ impl Target {
     fn unchecked(&self, spec: &CollectionSpec, action: Action) -> Result<Intent, Refused> {
         let (if_match, if_none_match) = (&self.head.if_match, &self.head.if_none_match);
         Ok(Intent {
-            parsed: Parsed::default(),
-            collection: spec.name.clone(),
-            key: self.key.clone(),
-            action,
             precondition: condition::precondition(
                 spec,
                 if_match.as_deref(),
@@ -217,6 +213,7 @@ impl Target {
                 .expiry
                 .map(|said| expiry::check_type(spec.data_type).map(|()| said))
                 .transpose()?,
+            ..Intent::new(spec.name.clone(), self.key.clone(), action)
         })
     }
 }

@@ -3,7 +3,7 @@
 use atoll_api::http::{Conflict, Question, RawJson, Reason};
 use atoll_api::merge::{self, Json, Merged};
 use atoll_core::expiry::{self, Expiry};
-use atoll_core::intent::{Action, Intent, Parsed, Precondition};
+use atoll_core::intent::{Action, Intent, Precondition};
 use atoll_core::{CollectionName, Content, Key, UpdateDelete, Version, types, view};
 use atoll_node_data::{Found, Row, Versions, Wanted};
 use atoll_node_http::Refused;
@@ -37,9 +37,6 @@ pub(super) fn unchanged(found: &Found<'_>, key: &Key) -> Intent {
         .map(|_| Expiry::Never);
     let is_present = types::is_present(found.lens, found.slots);
     Intent {
-        collection: found.lens.spec.name.clone(),
-        key: key.clone(),
-        action: Action::Check,
         precondition: Some(if is_present {
             Precondition::Matches(view::fingerprint(found.slots))
         } else {
@@ -49,7 +46,7 @@ pub(super) fn unchanged(found: &Found<'_>, key: &Key) -> Intent {
         expiry: expiry::of_key(found.slots)
             .map(Expiry::At)
             .or(stays.filter(|_| is_present)),
-        parsed: Parsed::default(),
+        ..Intent::new(found.lens.spec.name.clone(), key.clone(), Action::Check)
     }
 }
 
