@@ -77,9 +77,9 @@ capabilities! {
     has_expiry_marks = HAS_EXPIRY_MARKS;
     /// Whether a write to an expired key first deletes the key: see [`crate::expiry::make_way`].
     purges_expired = PURGES_EXPIRED;
-    /// Whether a key can hold counters.
+    /// Whether the type has an `increment` operation.
     has_sums = HAS_SUMS;
-    /// Whether a key can hold set elements, which are removed without a tombstone.
+    /// Whether the type has an `add` operation, whose elements are removed without a tombstone.
     has_elements = HAS_ELEMENTS;
     /// Whether a `references` constraint may name a collection of this type.
     can_be_referenced = CAN_BE_REFERENCED;
