@@ -24,7 +24,7 @@ use crate::body;
 use crate::compat::Unknown;
 use crate::couch;
 use crate::dialer::{Connector, Dialer};
-use crate::error::ClientError;
+use crate::error::{ClientError, too_slow};
 use crate::options::to_value;
 use crate::redirect;
 use crate::request::{Answer, Request};
@@ -575,13 +575,6 @@ impl Trial {
             Some(open) if last.is_passing() => open,
             _ => last,
         }
-    }
-}
-
-fn too_slow(server: &str, timeout: Duration) -> ClientError {
-    ClientError::Timeout {
-        server: server.to_owned(),
-        timeout,
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::dialer::Dialer;
-use crate::error::{ClientError, innermost};
+use crate::error::{ClientError, innermost, too_slow};
 use crate::network::Network;
 use crate::tls::{Protocols, TlsFault};
 
@@ -159,12 +159,5 @@ fn not_opened(error: &(dyn std::error::Error + 'static), server: &str) -> Client
             server,
             cause: innermost(error),
         },
-    }
-}
-
-fn too_slow(server: &str, timeout: Duration) -> ClientError {
-    ClientError::Timeout {
-        server: server.to_owned(),
-        timeout,
     }
 }

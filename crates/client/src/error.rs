@@ -227,3 +227,10 @@ pub fn innermost(error: &dyn std::error::Error) -> String {
     }
     error.to_string()
 }
+
+pub(crate) fn too_slow(server: &str, timeout: Duration) -> ClientError {
+    ClientError::Timeout {
+        server: server.to_owned(),
+        timeout,
+    }
+}

@@ -90,14 +90,8 @@ async fn put(http: &V1, target: Target, body: Body) -> Answer {
 pub(crate) async fn patch_key(http: V1, request: Request) -> Answer {
     let (target, body) = Target::of(&http, request, path::key).await?;
     target.head.media.patch_only()?;
-    let body = body::read_json(
-        &http,
-        &target.head.media,
-        body,
-        VALUE_BYTES_MAX,
-        JSON_DEPTH_MAX,
-    )
-    .await?;
+    let media = &target.head.media;
+    let body = body::read_json(&http, media, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
     commit(&http, target, |_, _| Ok(Action::Patch(body.clone()))).await
 }
 
@@ -110,14 +104,8 @@ pub(crate) async fn operate_on_key(http: V1, request: Request) -> Answer {
         http.data().check_knows_type(&target.collection)?;
         Err(invalid)
     })?;
-    let body = body::read_json(
-        &http,
-        &target.head.media,
-        body,
-        VALUE_BYTES_MAX,
-        JSON_DEPTH_MAX,
-    )
-    .await?;
+    let media = &target.head.media;
+    let body = body::read_json(&http, media, body, VALUE_BYTES_MAX, JSON_DEPTH_MAX).await?;
     commit(&http, target, |_, _| Ok(operations(body.clone()))).await
 }
 

@@ -251,6 +251,13 @@ pub(crate) mod dot_text {
     }
 }
 
+pub(crate) fn name(collection: &str, key: String) -> Name {
+    Name {
+        collection: collection.to_owned(),
+        key,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]

@@ -12,7 +12,7 @@ use super::clients::json_of;
 use super::cluster::{Cluster, Node};
 use super::collections;
 use super::end::{Changed, End, Held, Row};
-use super::history::Name;
+use super::history::{Name, name};
 
 /// How long regions may take to become equal once everything is healed.
 const EQUAL_WITHIN: Duration = Duration::from_secs(300);
@@ -161,11 +161,4 @@ async fn changes(client: &Client) -> anyhow::Result<Vec<Changed>> {
 /// The feature workloads have their own history and checks.
 fn is_checked(name: &Name) -> bool {
     collections::ALL.contains(&name.collection.as_str())
-}
-
-fn name(collection: &str, key: String) -> Name {
-    Name {
-        collection: collection.to_owned(),
-        key,
-    }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use atoll_dice::Dice;
 
 use super::collections::{CARTS, GROUPS, KEPT, OWN, PAGES, SHARED, VOTES};
-use super::history::{Action, Change, Name};
+use super::history::{Action, Change, Name, name};
 
 const OWN_KEYS: u64 = 40;
 const SHARED_KEYS: u64 = 24;
@@ -207,13 +207,6 @@ impl Workload {
             5 => self.passing(VOTES, now_ms),
             _ => self.passing(CARTS, now_ms),
         }
-    }
-}
-
-fn name(collection: &str, key: String) -> Name {
-    Name {
-        collection: collection.to_owned(),
-        key,
     }
 }
 

@@ -222,7 +222,7 @@ impl Healing {
     }
 }
 
-async fn put(client: &Client, key: &str) {
+pub(crate) async fn put(client: &Client, key: &str) {
     let value = RawJson::from_text("true").unwrap();
     let options = WriteOptions::default();
     client
@@ -231,7 +231,7 @@ async fn put(client: &Client, key: &str) {
         .unwrap();
 }
 
-async fn is_shown(client: &Client, key: &str) -> bool {
+pub(crate) async fn is_shown(client: &Client, key: &str) -> bool {
     let read = client.get("board", key, &ReadOptions::default()).await;
     read.unwrap().content != Content::Absent
 }

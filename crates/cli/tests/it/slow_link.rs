@@ -11,10 +11,11 @@
 
 use std::time::{Duration, Instant};
 
+use crate::healing::{is_shown, put};
 use crate::support::store::{Plan, Store};
 use crate::support::{changes, until};
-use atoll_api::http::{KeyRef, LinkState, RawJson, ReadRequest};
-use atoll_client::{Client, Content, ReadOptions, WriteOptions};
+use atoll_api::http::{KeyRef, LinkState, ReadRequest};
+use atoll_client::{Client, ReadOptions};
 use atoll_testkit::proxy::Proxy;
 use serde_json::json;
 
@@ -96,20 +97,6 @@ impl Slow {
             );
         }
     }
-}
-
-async fn put(client: &Client, key: &str) {
-    let value = RawJson::from_text("true").unwrap();
-    let options = WriteOptions::default();
-    client
-        .put_json("board", key, &value, &options)
-        .await
-        .unwrap();
-}
-
-async fn is_shown(client: &Client, key: &str) -> bool {
-    let read = client.get("board", key, &ReadOptions::default()).await;
-    read.unwrap().content != Content::Absent
 }
 
 /// Looks without pause until both are shown: in one snapshot, and by two requests with the answer first.

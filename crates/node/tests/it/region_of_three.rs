@@ -259,6 +259,10 @@ async fn write(node: &Node) -> Result<Written, WriteError> {
     change(node, "pages", Action::Put(Value::json("1"))).await
 }
 
+async fn until_writable(node: &Node) {
+    until("a write is taken", async || write(node).await.is_ok()).await;
+}
+
 async fn change(node: &Node, collection: &str, action: Action) -> Result<Written, WriteError> {
     node.write(request(collection, "k", action)).await
 }
@@ -277,10 +281,7 @@ impl OneAway {
     async fn new() -> OneAway {
         let region = Region::new();
         let [(first, leader), (away, follower), (_, other)] = region.started().await;
-        until("a write is taken", async || {
-            write(leader.node()).await.is_ok()
-        })
-        .await;
+        until_writable(leader.node()).await;
         follower.stop().await;
         let node = leader.node().clone();
         let writer = tokio::spawn(async move { while write(&node).await.is_ok() {} });
@@ -413,10 +414,7 @@ async fn writes_are_refused_when_a_majority_has_no_room_for_them() {
 async fn a_command_that_takes_long_keeps_nobody_waiting() {
     let region = Region::new();
     let [(first, leader), (_, a), (_, b)] = region.started().await;
-    until("a write is taken", async || {
-        write(leader.node()).await.is_ok()
-    })
-    .await;
+    until_writable(leader.node()).await;
     let disk = &region.disks[first];
     disk.is_held.store(true, Ordering::Relaxed);
     let node = leader.node().clone();
@@ -610,10 +608,7 @@ async fn a_write_on_a_slow_disk_ends_at_its_timeout_before_the_disk_counts_as_st
 async fn a_leader_that_leaves_hands_over_at_once_and_hands_on_what_still_comes() {
     let region = Region::new();
     let [(first, leader), (_, a), (_, b)] = region.started().await;
-    until("a write is taken", async || {
-        write(leader.node()).await.is_ok()
-    })
-    .await;
+    until_writable(leader.node()).await;
     let key = format!(
         "http://{}/v1/collections/pages/keys/k",
         region.ports[first].address
