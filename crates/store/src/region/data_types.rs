@@ -8,7 +8,7 @@ use atoll_core::expand::{Failure, expand};
 use atoll_core::extent::Extent;
 use atoll_core::intent::Intent;
 use atoll_core::rights::Transfer;
-use atoll_core::state::SlotName;
+use atoll_core::state::{ReadState, SlotName};
 use atoll_core::text::Notice;
 use atoll_core::types::mixed::Batch;
 use atoll_core::view::Lens;
