@@ -70,9 +70,15 @@ impl UniqueField {
     }
 
     /// The message for a caller who may not read the other key.
+    ///
+    /// A 0.3.0 leader sends no `field`, so the rule is then taken from its message, `detail`.
     #[must_use]
-    pub fn redacted(field: Option<&UniqueField>) -> String {
-        let rule = field.map_or_else(|| "a field is unique".to_owned(), UniqueField::rule);
+    pub fn redacted(field: Option<&UniqueField>, detail: &str) -> String {
+        let rule = match (field, detail.split_once(", and key ")) {
+            (Some(field), _) => field.rule(),
+            (None, Some((rule, _))) => rule.to_owned(),
+            (None, None) => "a field is unique".to_owned(),
+        };
         format!("{rule}, and another key has this value")
     }
 
@@ -111,12 +117,25 @@ mod tests {
             pointer: "/email".into(),
         };
         assert_eq!(
-            UniqueField::redacted(Some(&field)),
+            UniqueField::redacted(Some(&field), ""),
             "/email is unique in users, and another key has this value"
         );
         assert_eq!(
             field.rejection(0, "ann", "").to_string(),
             r#"/email is unique in users, and key "ann" has this value"#
+        );
+    }
+
+    #[test]
+    fn a_message_from_an_older_leader_is_redacted_too() {
+        let detail = r#"/email is unique in users, and key "ann" has this value"#;
+        assert_eq!(
+            UniqueField::redacted(None, detail),
+            "/email is unique in users, and another key has this value"
+        );
+        assert_eq!(
+            UniqueField::redacted(None, "ann has this value"),
+            "a field is unique, and another key has this value"
         );
     }
 }

@@ -152,7 +152,9 @@ impl Data {
                 detail,
                 unique_field,
                 ..
-            }))) if !signed.reads_all => *detail = UniqueField::redacted(unique_field.as_deref()),
+            }))) if !signed.reads_all => {
+                *detail = UniqueField::redacted(unique_field.as_deref(), detail);
+            }
             Err(DataError::Write(WriteError::Rejected(Rejection::Rule {
                 refusal: Refusal::StillReferenced,
                 detail,
