@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use serde::{Deserialize, Serialize};
 
-use atoll_core::CollectionSpec;
+use atoll_core::{CollectionSpec, DataType};
 
 use crate::http::{Conflict, RawJson};
 use crate::merge::{self, Json};
@@ -153,7 +153,7 @@ impl Tally {
                 Some((Cure::Set, field))
             }
             [Json::Object(one), Json::Object(other)]
-                if self.spec.data_type.is_one_slot() && !self.spec.data_type.merges() =>
+                if self.spec.data_type == DataType::Register =>
             {
                 let names = BTreeSet::from_iter(
                     one.keys()

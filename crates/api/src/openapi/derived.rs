@@ -89,6 +89,15 @@ fn register<T: JsonSchema>(generator: &mut SchemaGenerator) -> String {
     T::schema_name().into_owned()
 }
 
+/// Each documented variant has a schema of its own under `oneOf`. Undocumented variants share an `enum`.
+fn enum_values(schema: &Value) -> Vec<&Value> {
+    let items = |keyword: &str| schema[keyword].as_array().into_iter().flatten();
+    items("enum")
+        .chain(schema.get("const"))
+        .chain(items("oneOf").flat_map(enum_values))
+        .collect()
+}
+
 struct Reducer {
     names: Vec<String>,
     /// The CRD schema of a timestamp, which has a pattern instead of a format.
@@ -109,9 +118,8 @@ impl Reducer {
         if let Some(inner) = schema["anyOf"].get(0) {
             return self.reduce(inner);
         }
-        // Each documented variant of an enum has a schema of its own.
-        if let Some(variants) = schema["oneOf"].as_array() {
-            let values: Vec<&Value> = variants.iter().map(|variant| &variant["const"]).collect();
+        let values = enum_values(schema);
+        if !values.is_empty() {
             return json!({ "type": "string", "enum": values });
         }
         if let Some(properties) = schema["properties"].as_object() {
@@ -147,6 +155,32 @@ impl Reducer {
 mod tests {
     use super::super::schema::{choice, integer, object, text};
     use super::*;
+
+    #[test]
+    fn enums_keep_undocumented_variants() {
+        let reducer = Reducer {
+            names: Vec::new(),
+            moment: Value::Null,
+            definitions: Value::Null,
+        };
+        for schema in [
+            json!({ "type": "string", "enum": ["A", "B"] }),
+            json!({ "oneOf": [{ "enum": ["A"] }, { "const": "B" }] }),
+        ] {
+            assert_eq!(reducer.reduce(&schema), choice(&["A", "B"]), "{schema}");
+        }
+    }
+
+    #[test]
+    fn derived_schemas_keep_their_field_order() {
+        let line = |(name, schema): (String, Value)| {
+            let fields = schema["properties"].as_object().into_iter().flatten();
+            let fields: Vec<&str> = fields.map(|(field, _)| field.as_str()).collect();
+            format!("{name}({})", fields.join(", "))
+        };
+        let lines: Vec<String> = all().into_iter().map(line).collect();
+        insta::assert_snapshot!(lines.join("\n"));
+    }
 
     #[test]
     fn derived_schemas_have_the_released_form() {
