@@ -29,7 +29,15 @@ impl Level {
     pub const NINTH: Level = Level(9);
     /// Every change to apply since 0.3.0.
     pub const TENTH: Level = Level(10);
-    /// Keys expire. New gates name their feature, as these do.
+    /// The log's size is tracked, and the log is truncated. New gates name their feature, as these do.
+    pub const RETENTION: Level = Level::THIRD;
+    /// A region's state can be copied to another region or to an archive.
+    pub const STATE_TRANSFER: Level = Level::THIRD;
+    /// An unreachable region can be removed automatically, and a removed region rejoins.
+    pub const REJOINING: Level = Level::THIRD;
+    /// Collections can have rules.
+    pub const RULES: Level = Level::FOURTH;
+    /// Keys expire.
     pub const EXPIRY: Level = Level::SEVENTH;
     /// Slots have checksums, and nodes compare and repair them.
     pub const COMPARING: Level = Level::SEVENTH;

@@ -36,6 +36,7 @@ use self::jobs::{Failure, Jobs};
 use self::writer_state::WriterState;
 use crate::clock_check::ClockCheck;
 use crate::member_view::MemberView;
+use crate::peers::Peers;
 use crate::raft_node::RaftNode;
 use crate::rollback::RollbackCheck;
 
@@ -43,6 +44,7 @@ use crate::rollback::RollbackCheck;
 pub struct Backups {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
+    peers: Arc<Peers>,
     members: Arc<MemberView>,
     rollback: Arc<RollbackCheck>,
     time: Arc<ClockCheck>,
@@ -79,6 +81,7 @@ impl Backups {
     pub(crate) fn new(
         host: &Arc<Host>,
         raft: &Arc<RaftNode>,
+        peers: &Arc<Peers>,
         members: &Arc<MemberView>,
         rollback: &Arc<RollbackCheck>,
         time: &Arc<ClockCheck>,
@@ -86,6 +89,7 @@ impl Backups {
         Arc::new(Backups {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
+            peers: Arc::clone(peers),
             members: Arc::clone(members),
             rollback: Arc::clone(rollback),
             time: Arc::clone(time),
@@ -239,7 +243,14 @@ mod tests {
     #[tokio::test]
     async fn the_archiving_region_keeps_entries_until_they_are_archived() {
         let eu = Fixture::new().await;
-        let backups = Backups::new(&eu.host, &eu.raft, &eu.members, &eu.rollback, &eu.time);
+        let backups = Backups::new(
+            &eu.host,
+            &eu.raft,
+            &eu.peers,
+            &eu.members,
+            &eu.rollback,
+            &eu.time,
+        );
         let entries = |count: u64| VersionVector::from_iter([(ME, count)]);
         let truncatable = || backups.without_unarchived(&entries(9)).get(ME);
         for (region, expected) in [("us", 9), ("eu", 0)] {

@@ -75,7 +75,7 @@ mod tests {
         let eu = Fixture::new().await;
         assert_eq!(eu.time.clock_off_by(), None);
         let now = eu.host.clock.now();
-        eu.members.peers.read_clock(PEER, -3_600_000, true, now);
+        eu.peers.read_clock(PEER, -3_600_000, true, now);
         assert!(eu.time.clock_off_by().is_some_and(|ahead_ms| ahead_ms > 0));
         assert!(eu.time.expiry_time() < now.wall_ms);
     }

@@ -315,7 +315,7 @@ mod tests {
     #[tokio::test]
     async fn a_deadline_in_the_past_needs_a_confirmed_clock() {
         let eu = Fixture::new().await;
-        let peers = &eu.members.peers;
+        let peers = &eu.peers;
         let guard = ClockGuard::new(&eu.host, &eu.raft, peers, &eu.time, &eu.admission);
         let mut intent = Intent::for_collection("pages".parse().unwrap(), Action::Touch);
         intent.expiry = Some(Expiry::At(eu.host.clock.wall_ms() - 1000));
@@ -325,6 +325,8 @@ mod tests {
 
         peers.read_clock(PEER, 0, true, eu.host.clock.now());
         guard.await_sample().await;
+        let clock = &eu.host.clock;
+        assert!(clock.with_floor(|floor, now| floor.is_witnessed(now)));
         assert_eq!(guard.check(&request).await, Ok(()));
     }
 }

@@ -23,6 +23,7 @@ use atoll_store::records::difference::{self, Difference};
 use atoll_store::{Catalog, StoreError};
 
 use crate::member_view::MemberView;
+use crate::peers::board::LinkBoard;
 use crate::raft_node::RaftNode;
 use crate::rollback::RollbackCheck;
 use crate::state_rpc::comparing::{Answer, Question, Range};
@@ -40,6 +41,7 @@ const DAY_MS: u64 = 86_400_000;
 pub struct Comparing {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
+    board: Arc<LinkBoard>,
     members: Arc<MemberView>,
     rollback: Arc<RollbackCheck>,
     found: Mutex<Found>,
@@ -59,12 +61,14 @@ impl Comparing {
     pub(crate) fn new(
         host: &Arc<Host>,
         raft: &Arc<RaftNode>,
+        board: &Arc<LinkBoard>,
         members: &Arc<MemberView>,
         rollback: &Arc<RollbackCheck>,
     ) -> Arc<Self> {
         Arc::new(Comparing {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
+            board: Arc::clone(board),
             members: Arc::clone(members),
             rollback: Arc::clone(rollback),
             found: Mutex::default(),
@@ -216,7 +220,9 @@ impl Comparing {
             wants_records: false,
             stamps: self.rollback.stamps_for(mine.vector()),
         };
-        let answer: Answer = peer.ask(&self.members, Wants::Compare(question)).await?;
+        let answer: Answer = peer
+            .ask(&self.raft, &self.board, Wants::Compare(question))
+            .await?;
         let theirs = self.reach_vector(answer.records.vector).await?;
         mine.cut(&answer.records.to);
         let compared = range(&mine);
@@ -325,7 +331,7 @@ mod tests {
     #[tokio::test]
     async fn a_node_that_lost_its_own_entries_serves_no_digest() {
         let eu = Fixture::new().await;
-        let comparing = Comparing::new(&eu.host, &eu.raft, &eu.members, &eu.rollback);
+        let comparing = Comparing::new(&eu.host, &eu.raft, &eu.board, &eu.members, &eu.rollback);
         let mut question = Question::default();
         question.range.to = compare::END;
         let sealed = comparing.answer(question.clone()).await.unwrap();

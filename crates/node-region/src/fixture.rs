@@ -23,6 +23,8 @@ use atoll_store::{Command, Identity, Region};
 use crate::admission::Admission;
 use crate::clock_check::ClockCheck;
 use crate::member_view::MemberView;
+use crate::peers::Peers;
+use crate::peers::board::LinkBoard;
 use crate::raft_node::RaftNode;
 use crate::rollback::RollbackCheck;
 
@@ -34,6 +36,8 @@ const CONFIG: &str = "{ store: { name: shop, id: '0000000000000001' }, region: e
 pub(crate) struct Fixture {
     pub(crate) host: Arc<Host>,
     pub(crate) raft: Arc<RaftNode>,
+    pub(crate) peers: Arc<Peers>,
+    pub(crate) board: Arc<LinkBoard>,
     pub(crate) members: Arc<MemberView>,
     pub(crate) time: Arc<ClockCheck>,
     pub(crate) rollback: Arc<RollbackCheck>,
@@ -54,14 +58,19 @@ impl Fixture {
         let clock = Clock::new(surroundings.wall_ms, 0, Duration::from_secs(60));
         let host = Host::new(config, surroundings, clock, None, Arc::new(Metrics::off()));
         let raft = Box::pin(start_raft(&host, engine)).await;
-        let members = MemberView::new(&host, &raft).unwrap();
-        let time = ClockCheck::new(&host, &raft, &members.peers);
-        let rollback = RollbackCheck::new(&host, &raft, &members);
+        let peers = Arc::new(Peers::new(raft.replica()));
+        let max_lag = host.config.objectives.max_lag.as_duration();
+        let board = Arc::new(LinkBoard::new(&host.config.region, max_lag));
+        let members = MemberView::new(&host, &raft, &peers, &board).unwrap();
+        let time = ClockCheck::new(&host, &raft, &peers);
+        let rollback = RollbackCheck::new(&host, &raft, &peers, &members);
         let admission = Admission::new(&host, &raft, &members, &rollback, &time);
         let (now, level) = (host.clock.timestamp(), Level::NEWEST);
         let fixture = Fixture {
             host,
             raft,
+            peers,
+            board,
             members,
             time,
             rollback,
@@ -80,7 +89,7 @@ impl Fixture {
     /// Simulates a heartbeat in which [`PEER`] reports `count` entries of `origin`.
     pub(crate) fn peer_reports(&self, origin: ReplicaId, count: u64) {
         let vector = VersionVector::from_iter([(origin, count)]);
-        let peers = &self.members.peers;
+        let peers = &self.peers;
         peers.heard(PEER, self.host.clock.elapsed());
         peers.learn(|knowledge| knowledge.learn(PEER, &vector));
     }

@@ -153,7 +153,7 @@ impl LocalRegion {
         let others = others.filter(|replica| !catalog.regions.is_retired(*replica));
         let most = others.map(|replica| (lacks(replica), replica)).max();
         // What `retention.maxSize` is compared with; before level 3 nobody counts that.
-        let counted = readings::log_bytes(&self.raft).filter(|_| catalog.level >= Level::THIRD);
+        let counted = readings::log_bytes(&self.raft).filter(|_| catalog.level >= Level::RETENTION);
         LogGauge {
             entries: self
                 .raft

@@ -22,6 +22,7 @@ use crate::admission::Admission;
 use crate::clock_check::ClockCheck;
 use crate::clock_guard::ClockGuard;
 use crate::member_view::MemberView;
+use crate::peers::Peers;
 use crate::raft_node::RaftNode;
 use crate::rollback::RollbackCheck;
 use atoll_node_host::chores;
@@ -38,6 +39,7 @@ const OBSERVE_EVERY: Duration = Duration::from_millis(25);
 pub struct Consensus {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
+    peers: Arc<Peers>,
     members: Arc<MemberView>,
     rollback: Arc<RollbackCheck>,
     time: Arc<ClockCheck>,
@@ -74,10 +76,7 @@ struct UnderWay {
 }
 
 pub(crate) async fn drive(inner: Arc<Consensus>) {
-    let (mut progress, mut revision) = (
-        inner.raft.published.progress(),
-        inner.members.peers.revision(),
-    );
+    let (mut progress, mut revision) = (inner.raft.published.progress(), inner.peers.revision());
     let mut driver = Driver::default();
     loop {
         progress.mark_unchanged();
@@ -139,7 +138,7 @@ impl Driver {
                     .is_ok(),
             failover,
             is_reachable: &|replica| inner.hears(&catalog, replica),
-            has_safely: &|voter, dot| inner.members.peers.knowledge().has_safely(voter, dot),
+            has_safely: &|voter, dot| inner.peers.knowledge().has_safely(voter, dot),
         });
         let statement = match step {
             Step::Vote(term) => Upkeep::Vote { now, term },
@@ -176,7 +175,7 @@ impl Driver {
             agreement: &catalog.agreement,
             members: &catalog.regions,
             claims: &catalog.claims,
-            knowledge: &inner.members.peers.knowledge(),
+            knowledge: &inner.peers.knowledge(),
             reachable: &reachable,
             accepts_writes,
             requests,
@@ -214,7 +213,7 @@ impl Driver {
         let command = Proposal::new(Command::Upkeep(Upkeep::Propose { now, requests }));
         let error = match Box::pin(inner.raft.group.propose_as_leader(&command)).await {
             Ok(Outcome::Proposed(proposed)) => {
-                inner.members.peers.flush();
+                inner.peers.flush();
                 self.under_way = Some(UnderWay {
                     proposed,
                     answers,
@@ -264,9 +263,11 @@ impl Driver {
 }
 
 impl Consensus {
+    #[expect(clippy::too_many_arguments, reason = "one for each dependency")]
     pub(crate) fn new(
         host: &Arc<Host>,
         raft: &Arc<RaftNode>,
+        peers: &Arc<Peers>,
         members: &Arc<MemberView>,
         rollback: &Arc<RollbackCheck>,
         time: &Arc<ClockCheck>,
@@ -276,6 +277,7 @@ impl Consensus {
         Arc::new(Consensus {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
+            peers: Arc::clone(peers),
             members: Arc::clone(members),
             rollback: Arc::clone(rollback),
             time: Arc::clone(time),
@@ -353,7 +355,7 @@ impl Consensus {
         let own = || self.raft.vector().get(self.raft.replica());
         let before = own();
         self.raft.propose_upkeep(upkeep).await?;
-        self.members.peers.flush();
+        self.peers.flush();
         Ok(match own() > before {
             true => Next::AtOnce,
             false => Next::OnWrites(LOOKED_AT_EVERY),
@@ -383,11 +385,12 @@ mod tests {
     #[tokio::test]
     async fn a_single_region_elects_itself_once_a_collection_needs_consensus() {
         let eu = Fixture::new().await;
-        let peers = &eu.members.peers;
+        let peers = &eu.peers;
         let guard = ClockGuard::new(&eu.host, &eu.raft, peers, &eu.time, &eu.admission);
         let consensus = Consensus::new(
             &eu.host,
             &eu.raft,
+            &eu.peers,
             &eu.members,
             &eu.rollback,
             &eu.time,

@@ -31,10 +31,10 @@ use crate::remote::{ANSWER_WITHIN, ask_any};
 
 /// The store's regions, as this node knows them.
 pub struct MemberView {
-    pub(crate) host: Arc<Host>,
-    pub(crate) raft: Arc<RaftNode>,
-    pub(crate) peers: Arc<Peers>,
-    pub(crate) board: Arc<LinkBoard>,
+    host: Arc<Host>,
+    raft: Arc<RaftNode>,
+    peers: Arc<Peers>,
+    board: Arc<LinkBoard>,
     /// The topology of the configuration file.
     pub(crate) declared: Declared,
     /// What was known while this region joins.
@@ -43,13 +43,17 @@ pub struct MemberView {
 
 impl MemberView {
     /// Fails if the configured topology is invalid.
-    pub(crate) fn new(host: &Arc<Host>, raft: &Arc<RaftNode>) -> Result<Arc<Self>, String> {
-        let max_lag = host.config.objectives.max_lag.as_duration();
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        peers: &Arc<Peers>,
+        board: &Arc<LinkBoard>,
+    ) -> Result<Arc<Self>, String> {
         Ok(Arc::new(MemberView {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
-            peers: Arc::new(Peers::new(raft.replica())),
-            board: Arc::new(LinkBoard::new(&host.config.region, max_lag)),
+            peers: Arc::clone(peers),
+            board: Arc::clone(board),
             declared: Declared::by(&host.config)?,
             joining: Mutex::default(),
         }))
@@ -158,7 +162,7 @@ impl MemberView {
     /// The members that were removed in their absence, and are expected back.
     pub(crate) fn let_go<'a>(&'a self, catalog: &'a Catalog) -> impl Iterator<Item = &'a Member> {
         catalog.regions.removed_for_now().filter(|member| {
-            catalog.level >= Level::THIRD && self.is_declared(catalog, &member.region)
+            catalog.level >= Level::REJOINING && self.is_declared(catalog, &member.region)
         })
     }
 
@@ -254,4 +258,20 @@ pub(crate) fn declared_region<'a>(
 ) -> Option<&'a LinkedRegion> {
     let agreed = catalog.declared_topology.as_ref()?;
     agreed.declared_topology.region(region)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[tokio::test]
+    async fn the_configuration_applies_until_the_log_has_a_topology() {
+        let eu = Fixture::new().await;
+        let (members, catalog) = (&eu.members, eu.raft.catalog());
+        assert!(members.is_declared(&catalog, &"eu".parse().unwrap()));
+        assert!(!members.is_declared(&catalog, &"us".parse().unwrap()));
+        assert_eq!(members.role(), manifest::Role::Leader);
+        assert!(!members.joins().await);
+    }
 }

@@ -75,27 +75,41 @@ pub struct LocalRegion {
 impl LocalRegion {
     /// Builds the components, and starts no task. Fails if the configured topology is invalid.
     pub fn new(host: Arc<Host>, raft: Arc<RaftNode>) -> Result<Arc<Self>, String> {
-        let members = MemberView::new(&host, &raft)?;
-        let time = ClockCheck::new(&host, &raft, &members.peers);
-        let rollback = RollbackCheck::new(&host, &raft, &members);
+        let peers = Arc::new(Peers::new(raft.replica()));
+        let max_lag = host.config.objectives.max_lag.as_duration();
+        let board = Arc::new(LinkBoard::new(&host.config.region, max_lag));
+        let members = MemberView::new(&host, &raft, &peers, &board)?;
+        let time = ClockCheck::new(&host, &raft, &peers);
+        let rollback = RollbackCheck::new(&host, &raft, &peers, &members);
         let admission = Admission::new(&host, &raft, &members, &rollback, &time);
-        let clock_guard = ClockGuard::new(&host, &raft, &members.peers, &time, &admission);
-        let other_stores = OtherStores::new(&raft, &members);
-        let comparing = Comparing::new(&host, &raft, &members, &rollback);
+        let clock_guard = ClockGuard::new(&host, &raft, &peers, &time, &admission);
+        let other_stores = OtherStores::new(&host, &raft, &board, &members);
+        let comparing = Comparing::new(&host, &raft, &board, &members, &rollback);
         Ok(Arc::new(LocalRegion {
             state_server: StateServer::new(
                 &host,
                 &raft,
+                &peers,
                 &members,
                 &rollback,
                 &other_stores,
                 &comparing,
             ),
-            recovery: Recovery::new(&host, &raft, &members, &rollback, &time, &other_stores),
-            backups: Backups::new(&host, &raft, &members, &rollback, &time),
+            recovery: Recovery::new(
+                &host,
+                &raft,
+                &peers,
+                &board,
+                &members,
+                &rollback,
+                &time,
+                &other_stores,
+            ),
+            backups: Backups::new(&host, &raft, &peers, &members, &rollback, &time),
             consensus: Consensus::new(
                 &host,
                 &raft,
+                &peers,
                 &members,
                 &rollback,
                 &time,
@@ -104,10 +118,10 @@ impl LocalRegion {
             ),
             wellbeing: Wellbeing::new(&host, &raft, &admission),
             ephemeral: Ephemeral::new(&host, &raft),
-            relay: Relay::new(&host, &raft, &members),
+            relay: Relay::new(&host, &raft, &board, &members),
             escrow: EscrowState::new(&raft, &members, &rollback),
-            peers: Arc::clone(&members.peers),
-            board: Arc::clone(&members.board),
+            peers,
+            board,
             membership: Arc::default(),
             declaring: tokio::sync::Mutex::default(),
             asking: Asking::default(),

@@ -282,3 +282,19 @@ impl RaftNode {
 pub(crate) fn looked_at(config: &NodeConfig) -> Option<&OwnArchive> {
     (config.archive.as_ref()).filter(|own| own.when_empty != WhenEmpty::BeginAnew)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, ME, PEER};
+
+    #[tokio::test]
+    async fn waiting_for_a_vector_reports_only_the_missing_entries() {
+        let eu = Fixture::new().await;
+        let applied = VersionVector::from_iter([(ME, 1)]);
+        assert_eq!(eu.raft.reach(&applied, Duration::ZERO).await, Ok(()));
+        let ahead = VersionVector::from_iter([(ME, 1), (PEER, 3)]);
+        let missing = VersionVector::from_iter([(PEER, 3)]);
+        assert_eq!(eu.raft.reach(&ahead, Duration::ZERO).await, Err(missing));
+    }
+}

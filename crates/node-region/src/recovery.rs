@@ -22,6 +22,8 @@ use atoll_store::{Catalog, Upkeep, query};
 
 use crate::clock_check::ClockCheck;
 use crate::member_view::MemberView;
+use crate::peers::Peers;
+use crate::peers::board::LinkBoard;
 use crate::raft_node::RaftNode;
 use crate::rollback::RollbackCheck;
 use crate::state_rpc::{Peer, ReportPb, Wants};
@@ -37,6 +39,8 @@ const DOUBTED_EVERY: Duration = Duration::from_secs(1);
 pub(crate) struct Recovery {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
+    peers: Arc<Peers>,
+    board: Arc<LinkBoard>,
     members: Arc<MemberView>,
     rollback: Arc<RollbackCheck>,
     time: Arc<ClockCheck>,
@@ -70,9 +74,12 @@ struct Doubt {
 }
 
 impl Recovery {
+    #[expect(clippy::too_many_arguments, reason = "one for each dependency")]
     pub(crate) fn new(
         host: &Arc<Host>,
         raft: &Arc<RaftNode>,
+        peers: &Arc<Peers>,
+        board: &Arc<LinkBoard>,
         members: &Arc<MemberView>,
         rollback: &Arc<RollbackCheck>,
         time: &Arc<ClockCheck>,
@@ -81,6 +88,8 @@ impl Recovery {
         Arc::new(Recovery {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
+            peers: Arc::clone(peers),
+            board: Arc::clone(board),
             members: Arc::clone(members),
             rollback: Arc::clone(rollback),
             time: Arc::clone(time),
@@ -96,7 +105,9 @@ impl Recovery {
             RecoveryPhase::Damaged
         } else if recovery.copying.is_some() {
             RecoveryPhase::Copying
-        } else if catalog.level >= Level::THIRD && catalog.regions.is_removed(self.raft.replica()) {
+        } else if catalog.level >= Level::REJOINING
+            && catalog.regions.is_removed(self.raft.replica())
+        {
             RecoveryPhase::Removed
         } else if self.raft.published.is_recovering() {
             RecoveryPhase::Returning
@@ -159,8 +170,8 @@ impl Recovery {
             seq > mine.get(origin) && mine.get(origin) == doubt.mine.get(origin)
         });
         let mut theirs = VersionVector::new();
-        for peer in self.members.peers.heard_lately(at) {
-            theirs.merge(&self.members.peers.durable(peer).unwrap_or_default());
+        for peer in self.peers.heard_lately(at) {
+            theirs.merge(&self.peers.durable(peer).unwrap_or_default());
         }
         *doubt = Doubt { at, mine, theirs };
         let (me, members) = (self.raft.replica(), &self.raft.catalog().regions);
@@ -193,7 +204,7 @@ impl Recovery {
                 Some(Cause::BehindTheLog) if is_joining && applied.arrival == 1 => former.replica,
                 Some(_) => ReplicaId(rand::random::<u64>().max(1)),
             };
-            self.raft.check_nodes_know(Level::THIRD)?;
+            self.raft.check_nodes_know(Level::STATE_TRANSFER)?;
             tracing::warn!(cause = cause.map(tracing::field::debug), told_by = %region, "this region is joining by copying another region's state");
             let now = self.time.trusted_time();
             return self
@@ -240,8 +251,8 @@ impl Recovery {
             is_removed,
             applied,
             gone,
-        } = Peer::new(&self.members, region)
-            .ask(&self.members, Wants::Report(()))
+        } = Peer::new(&self.host, &self.members, region)
+            .ask(&self.raft, &self.board, Wants::Report(()))
             .await
             .ok()?;
         Some(Report {
@@ -273,7 +284,7 @@ impl Recovery {
                 .present()
                 .map(|member| member.region.clone());
             for region in members.chain(self.host.configured_peers()) {
-                let may_ask = is_rolled_back || !self.members.board.is_paused(&region);
+                let may_ask = is_rolled_back || !self.board.is_paused(&region);
                 if may_ask && region != self.raft.identity.region && !regions.contains(&region) {
                     regions.push(region);
                 }
@@ -283,8 +294,8 @@ impl Recovery {
     }
 
     fn heard_regions(&self) -> Vec<RegionName> {
-        let heard = self.members.peers.heard_lately(self.host.clock.elapsed());
-        let knowledge = self.members.peers.knowledge();
+        let heard = self.peers.heard_lately(self.host.clock.elapsed());
+        let knowledge = self.peers.knowledge();
         heard
             .into_iter()
             .filter_map(|peer| knowledge.region(peer).cloned())
@@ -300,9 +311,18 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_region_is_stuck_only_if_reported_entries_do_not_arrive() {
         let eu = Fixture::new().await;
-        let others = OtherStores::new(&eu.raft, &eu.members);
+        let others = OtherStores::new(&eu.host, &eu.raft, &eu.board, &eu.members);
         let (host, raft) = (&eu.host, &eu.raft);
-        let recovery = Recovery::new(host, raft, &eu.members, &eu.rollback, &eu.time, &others);
+        let recovery = Recovery::new(
+            host,
+            raft,
+            &eu.peers,
+            &eu.board,
+            &eu.members,
+            &eu.rollback,
+            &eu.time,
+            &others,
+        );
         let mut doubt = Doubt::default();
         for (reported, is_stuck) in [(0, false), (0, false), (5, false), (5, true)] {
             tokio::time::advance(DOUBTED_EVERY).await;

@@ -27,6 +27,7 @@ pub use self::message::{CallPb, Payload};
 use self::state::RouteState;
 use crate::member_view::MemberView;
 use crate::member_view::visitors::{OpenTo, TurnedAway, Visitor};
+use crate::peers::board::LinkBoard;
 use crate::raft_node::RaftNode;
 
 pub const PATH: &str = "/internal/v1/writes";
@@ -54,6 +55,7 @@ pub enum Failure {
 pub struct Relay {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
+    board: Arc<LinkBoard>,
     members: Arc<MemberView>,
     /// Connections and routes, by region.
     remotes: Mutex<BTreeMap<RegionName, Arc<Remote>>>,
@@ -70,11 +72,13 @@ impl Relay {
     pub(crate) fn new(
         host: &Arc<Host>,
         raft: &Arc<RaftNode>,
+        board: &Arc<LinkBoard>,
         members: &Arc<MemberView>,
     ) -> Arc<Self> {
         Arc::new(Relay {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
+            board: Arc::clone(board),
             members: Arc::clone(members),
             remotes: Mutex::default(),
         })
@@ -211,7 +215,7 @@ impl Relay {
         let earlier_searches = changes.borrow().searches_started();
         // Ends with the first search that starts from now on, so within about `SEARCH_TIMEOUT`.
         while !self.host.tasks.token.is_cancelled() {
-            let (link, now) = (self.members.board.link_from(target), Instant::now());
+            let (link, now) = (self.board.link_from(target), Instant::now());
             let state = changes.borrow_and_update().clone();
             if state.is_usable(link, now) {
                 if state.needs_refresh(link, now) {
@@ -324,7 +328,7 @@ mod tests {
     #[tokio::test]
     async fn the_certificate_overrides_the_sender_that_a_call_names() {
         let eu = Fixture::new().await;
-        let relay = Relay::new(&eu.host, &eu.raft, &eu.members);
+        let relay = Relay::new(&eu.host, &eu.raft, &eu.board, &eu.members);
         let mut call = CallPb::new(&eu.raft.identity.region, &[], Payload::Vector);
         call.from = "eu".into();
         assert_eq!(relay.admit(&mut call, None), Ok(()));

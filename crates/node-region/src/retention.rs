@@ -32,7 +32,7 @@ pub(crate) async fn truncate(inner: Arc<LocalRegion>) {
         );
         let is_due = now >= last + PAUSE_MAX.min(changes / 10)
             || inner.raft.published.retained().backfill.is_some();
-        if !is_due || inner.catalog().level < Level::THIRD {
+        if !is_due || inner.catalog().level < Level::RETENTION {
             continue;
         }
         last = now;

@@ -27,6 +27,7 @@ use atoll_store::Command;
 
 use self::suspicion::{Evidence, Suspicion};
 use crate::member_view::MemberView;
+use crate::peers::Peers;
 use crate::raft_node::RaftNode;
 use atoll_node_host::chores;
 use atoll_node_host::host::Host;
@@ -41,6 +42,7 @@ const LOOKED_AT_EVERY: Duration = Duration::from_millis(200);
 pub(crate) struct RollbackCheck {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
+    peers: Arc<Peers>,
     members: Arc<MemberView>,
     was_asked_for: AtomicBool,
     /// Whether a region that gets no link, because it has forked, holds nothing of this one that it lacks.
@@ -58,11 +60,13 @@ impl RollbackCheck {
     pub(crate) fn new(
         host: &Arc<Host>,
         raft: &Arc<RaftNode>,
+        peers: &Arc<Peers>,
         members: &Arc<MemberView>,
     ) -> Arc<Self> {
         Arc::new(RollbackCheck {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
+            peers: Arc::clone(peers),
             members: Arc::clone(members),
             was_asked_for: AtomicBool::default(),
             is_confirmed_by_stamps: AtomicBool::default(),
@@ -144,7 +148,7 @@ impl RollbackCheck {
     /// that no dot is used again: until some other member was heard.
     pub(crate) fn is_sure_of_its_past(&self) -> bool {
         let is_alone = self.raft.catalog().regions.present().count() == 1;
-        let has_heard = self.members.peers.knowledge().hears_of_others()
+        let has_heard = self.peers.knowledge().hears_of_others()
             || self.is_confirmed_by_stamps.load(Ordering::Relaxed);
         (is_alone || has_heard)
             && self.missing_of_its_own().is_none()
@@ -161,12 +165,12 @@ impl RollbackCheck {
         let catalog = self.raft.catalog();
         let me = self.raft.replica();
         if catalog.regions.present().any(|member| member.replica != me) {
-            let mut revision = self.members.peers.revision();
+            let mut revision = self.peers.revision();
             let testing = self.host.config.testing.as_ref();
             let within = testing.and_then(|testing| testing.peers_heard_within_ms);
             let within = within.map_or(HEARS_WITHIN, Duration::from_millis);
             let left = within.saturating_sub(self.has_led(true));
-            let heard = revision.wait_for(|_| self.members.peers.knowledge().hears_of_others());
+            let heard = revision.wait_for(|_| self.peers.knowledge().hears_of_others());
             let _ = Box::pin(tokio::time::timeout(left, heard)).await;
             Box::pin(self.look_back()).await;
         }
@@ -255,7 +259,7 @@ impl RollbackCheck {
     }
 
     fn missing_of_its_own(&self) -> Option<(ReplicaId, RolledBack)> {
-        let knowledge = self.members.peers.knowledge();
+        let knowledge = self.peers.knowledge();
         let (me, held) = (knowledge.me(), knowledge.held_elsewhere());
         drop(knowledge);
         let has = self.raft.vector().get(me);
@@ -269,7 +273,7 @@ impl RollbackCheck {
     )]
     fn forgotten(&self) -> u64 {
         // In this order: what is told is applied before.
-        let told = self.members.peers.knowledge().told().clone();
+        let told = self.peers.knowledge().told().clone();
         if self.raft.vector().covers_all(&told) {
             return 0;
         }
@@ -358,7 +362,7 @@ mod tests {
         Box::pin(eu.rollback.look_back()).await;
         let lost = RolledBack { has, held: has + 1 };
         assert_eq!(eu.raft.published.rolled_back(), Some(lost));
-        let restarted = RollbackCheck::new(&eu.host, &eu.raft, &eu.members);
+        let restarted = RollbackCheck::new(&eu.host, &eu.raft, &eu.peers, &eu.members);
         assert!(restarted.check_rollback().is_err());
     }
 }

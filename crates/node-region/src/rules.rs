@@ -51,7 +51,7 @@ impl LocalRegion {
     /// Answers whether there is more to do at once.
     async fn advance_rules(&self) -> Result<bool, WriteError> {
         let catalog = self.catalog();
-        if catalog.level < Level::FOURTH
+        if catalog.level < Level::RULES
             || !self.raft.group.leads()
             || self.raft.published.is_recovering()
         {
@@ -65,7 +65,7 @@ impl LocalRegion {
 
     /// Refuses `what` until the store has reached level 4.
     pub fn check_knows_rules(&self, what: &str) -> Result<(), Rejection> {
-        self.check_level(Level::FOURTH, what)
+        self.check_level(Level::RULES, what)
     }
 
     /// Refuses `what` until the store has reached a level.

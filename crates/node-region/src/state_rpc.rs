@@ -16,6 +16,9 @@ use atoll_store::copy::{self, Question};
 
 use crate::member_view::MemberView;
 use crate::member_view::visitors::TurnedAway;
+use crate::peers::board::LinkBoard;
+use crate::raft_node::RaftNode;
+use atoll_node_host::host::Host;
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
 pub const PATH: &str = "/internal/v1/state";
@@ -95,9 +98,9 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    pub(crate) fn new(members: &MemberView, region: RegionName) -> Peer {
+    pub(crate) fn new(host: &Host, members: &MemberView, region: RegionName) -> Peer {
         let addresses = members.addresses_of(&region);
-        Peer::at(members.host.dialer_to(&region), region, addresses)
+        Peer::at(host.dialer_to(&region), region, addresses)
     }
 
     pub(crate) fn at(dialer: Dialer, region: RegionName, addresses: Vec<String>) -> Peer {
@@ -111,15 +114,16 @@ impl Peer {
     /// Asks its nodes in turn, and a leader that one of them names.
     pub(crate) async fn ask<M: Message + Default>(
         &mut self,
-        members: &MemberView,
+        raft: &RaftNode,
+        board: &LinkBoard,
         wants: Wants,
     ) -> Result<M, String> {
         self.send(&Request {
-            store: members.raft.identity.store.0,
-            region: members.raft.identity.region.to_string(),
-            replica: members.raft.replica().0,
+            store: raft.identity.store.0,
+            region: raft.identity.region.to_string(),
+            replica: raft.replica().0,
             wants: Some(wants),
-            is_paused: members.board.is_paused(&self.region),
+            is_paused: board.is_paused(&self.region),
         })
         .await
     }

@@ -16,16 +16,20 @@ use atoll_replication::sides::{Side, Weight};
 use atoll_store::{Catalog, query};
 
 use crate::member_view::MemberView;
+use crate::peers::board::LinkBoard;
 use crate::raft_node::RaftNode;
 use crate::state_rpc::{NotGiven, Peer, Wants};
 use atoll_node_host::chores;
+use atoll_node_host::host::Host;
 
 const ASKED_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
 
 /// The regions that were found to be another store.
 pub(crate) struct OtherStores {
+    host: Arc<Host>,
     raft: Arc<RaftNode>,
+    board: Arc<LinkBoard>,
     members: Arc<MemberView>,
     endings: Mutex<BTreeMap<RegionName, Ending>>,
 }
@@ -62,9 +66,16 @@ pub(crate) struct SidePb {
 }
 
 impl OtherStores {
-    pub(crate) fn new(raft: &Arc<RaftNode>, members: &Arc<MemberView>) -> Arc<Self> {
+    pub(crate) fn new(
+        host: &Arc<Host>,
+        raft: &Arc<RaftNode>,
+        board: &Arc<LinkBoard>,
+        members: &Arc<MemberView>,
+    ) -> Arc<Self> {
         Arc::new(OtherStores {
+            host: Arc::clone(host),
             raft: Arc::clone(raft),
+            board: Arc::clone(board),
             members: Arc::clone(members),
             endings: Mutex::default(),
         })
@@ -152,10 +163,10 @@ impl OtherStores {
     }
 
     async fn ask_for_its_side(&self, member: &Member) -> Option<(RegionName, Ending)> {
-        let mut peer = Peer::new(&self.members, member.region.clone());
+        let mut peer = Peer::new(&self.host, &self.members, member.region.clone());
         let asked = tokio::time::timeout(
             ANSWER_WITHIN,
-            peer.ask::<SidePb>(&self.members, Wants::Side(())),
+            peer.ask::<SidePb>(&self.raft, &self.board, Wants::Side(())),
         );
         let told = asked
             .await
@@ -182,5 +193,21 @@ impl OtherStores {
             Ending::ByHand
         };
         Some((member.region.clone(), ending))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::{Fixture, ME, PEER};
+
+    #[tokio::test]
+    async fn a_region_that_was_not_removed_is_not_another_store() {
+        let eu = Fixture::new().await;
+        let others = OtherStores::new(&eu.host, &eu.raft, &eu.board, &eu.members);
+        for asking in [ME, PEER] {
+            assert!(matches!(others.tell_side(asking), Err(NotGiven::NotNow(_))));
+        }
+        assert!(!others.is_the_smaller_side(&eu.raft.catalog()));
     }
 }

@@ -37,7 +37,7 @@ impl Backups {
         let (now, members) = (self.host.clock.now(), &self.raft.catalog().regions);
         let ahead_ms = now.wall_ms + self.host.config.objectives.max_clock_skew.as_millis();
         let (applied, mut beats) = (self.raft.vector(), self.beats());
-        let knowledge = self.members.peers.knowledge();
+        let knowledge = self.peers.knowledge();
         for row in knowledge.hearing() {
             let known = beats.last.get(&row.region).copied();
             let beat = known.filter(|known| known.said_ms == row.beat);

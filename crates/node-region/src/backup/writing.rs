@@ -279,7 +279,9 @@ impl Backups {
             catalog.regions.state(self.raft.replica()),
             Some(MemberState::Active | MemberState::Draining)
         );
-        if catalog.level < Level::THIRD || self.raft.published.retained().backfill.is_some() {
+        if catalog.level < Level::STATE_TRANSFER
+            || self.raft.published.retained().backfill.is_some()
+        {
             return Err(Failure::new(
                 Reason::WrongState,
                 "archiving requires feature level 3 and a completed upgrade; see `atoll status`",

@@ -165,10 +165,13 @@ impl Comparing {
         let asked = peers.into_iter().map(|mut peer| {
             let question = Wants::Compare(question.clone());
             async move {
-                tokio::time::timeout(ANSWER_WITHIN, peer.ask::<Answer>(&self.members, question))
-                    .await
-                    .ok()?
-                    .ok()
+                tokio::time::timeout(
+                    ANSWER_WITHIN,
+                    peer.ask::<Answer>(&self.raft, &self.board, question),
+                )
+                .await
+                .ok()?
+                .ok()
             }
         });
         let mut answers: Vec<Answer> = join_all(asked).await.into_iter().flatten().collect();
@@ -240,8 +243,11 @@ impl Comparing {
             .into_iter()
             .filter_map(|replica| catalog.regions.name(replica))
         {
-            self.tell(Peer::new(&self.members, region.clone()), range.clone())
-                .await;
+            self.tell(
+                Peer::new(&self.host, &self.members, region.clone()),
+                range.clone(),
+            )
+            .await;
         }
         Ok(())
     }
@@ -250,7 +256,7 @@ impl Comparing {
     async fn tell(&self, mut leader: Peer, range: Range) {
         let _ = tokio::time::timeout(
             ANSWER_WITHIN,
-            leader.ask::<()>(&self.members, Wants::Look(range)),
+            leader.ask::<()>(&self.raft, &self.board, Wants::Look(range)),
         )
         .await;
     }

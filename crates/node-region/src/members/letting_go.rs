@@ -41,7 +41,7 @@ pub(crate) async fn drive(inner: Arc<LocalRegion>) {
         }
         let (now, catalog) = (inner.host.clock.elapsed(), inner.catalog());
         let is_active = catalog.regions.state(inner.replica()) == Some(MemberState::Active);
-        if !inner.raft.group.leads() || !is_active || catalog.level < Level::THIRD {
+        if !inner.raft.group.leads() || !is_active || catalog.level < Level::REJOINING {
             silence = Silence::new(now);
             continue;
         }

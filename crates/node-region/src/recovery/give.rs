@@ -14,6 +14,7 @@ use atoll_store::engine::Read;
 use crate::comparing::Comparing;
 use crate::member_view::MemberView;
 use crate::member_view::visitors::{OpenTo, Visitor};
+use crate::peers::Peers;
 use crate::peers::declared::Declared;
 use crate::raft_node::RaftNode;
 use crate::rollback::RollbackCheck;
@@ -30,6 +31,7 @@ const FOLLOWED_WITHIN: Duration = Duration::from_secs(10);
 pub struct StateServer {
     host: Arc<Host>,
     raft: Arc<RaftNode>,
+    peers: Arc<Peers>,
     members: Arc<MemberView>,
     rollback: Arc<RollbackCheck>,
     other_stores: Arc<OtherStores>,
@@ -49,6 +51,7 @@ impl StateServer {
     pub(crate) fn new(
         host: &Arc<Host>,
         raft: &Arc<RaftNode>,
+        peers: &Arc<Peers>,
         members: &Arc<MemberView>,
         rollback: &Arc<RollbackCheck>,
         other_stores: &Arc<OtherStores>,
@@ -57,6 +60,7 @@ impl StateServer {
         Arc::new(StateServer {
             host: Arc::clone(host),
             raft: Arc::clone(raft),
+            peers: Arc::clone(peers),
             members: Arc::clone(members),
             rollback: Arc::clone(rollback),
             other_stores: Arc::clone(other_stores),
@@ -163,7 +167,9 @@ impl StateServer {
         if !self.raft.group.leads() {
             return Err(NotGiven::NotLeading);
         }
-        if catalog.level < Level::THIRD || self.raft.published.retained().backfill.is_some() {
+        if catalog.level < Level::STATE_TRANSFER
+            || self.raft.published.retained().backfill.is_some()
+        {
             return Err(NotGiven::NotNow(
                 "this region has not reached feature level 3 yet",
             ));
@@ -181,14 +187,14 @@ impl StateServer {
     /// A region that is told of its removal gives up its state, and gets another only when all members know of it. So it is
     /// told when each of them has just shown that it is there and takes entries.
     async fn check_all_members_follow(&self, asking: &RegionName) -> Result<(), NotGiven> {
-        let (had, rows) = (self.raft.vector(), self.members.peers.knowledge().hearing());
+        let (had, rows) = (self.raft.vector(), self.peers.knowledge().hearing());
         // Regions with fixed links send no rows.
         let rows = (!matches!(self.members.declared(), Declared::Fixed(_))).then_some(&rows[..]);
         let follow = || {
             self.members
                 .standing(|standing| standing.all_follow(asking, &had, rows))
         };
-        let mut revision = self.members.peers.revision();
+        let mut revision = self.peers.revision();
         let followed = tokio::time::timeout(FOLLOWED_WITHIN, async {
             while !follow() && revision.changed().await.is_ok() {}
         });
@@ -282,9 +288,17 @@ mod tests {
     async fn only_members_of_the_same_store_may_report_suspect_slots() {
         let eu = Fixture::new().await;
         let (host, raft, members) = (&eu.host, &eu.raft, &eu.members);
-        let others = OtherStores::new(raft, members);
-        let comparing = Comparing::new(host, raft, members, &eu.rollback);
-        let server = StateServer::new(host, raft, members, &eu.rollback, &others, &comparing);
+        let others = OtherStores::new(&eu.host, raft, &eu.board, members);
+        let comparing = Comparing::new(host, raft, &eu.board, members, &eu.rollback);
+        let server = StateServer::new(
+            host,
+            raft,
+            &eu.peers,
+            members,
+            &eu.rollback,
+            &others,
+            &comparing,
+        );
         for (store, replica, is_served) in [(1, ME, true), (2, ME, false), (1, PEER, false)] {
             let request = copy::seal(&Request {
                 store,

@@ -25,7 +25,7 @@ impl Recovery {
             .and_then(|head| head.source.parse().ok());
         if let Some(source) = &source
             && self
-                .take_chunks(Peer::new(&self.members, source.clone()))
+                .take_chunks(Peer::new(&self.host, &self.members, source.clone()))
                 .await?
         {
             return Ok(());
@@ -41,8 +41,8 @@ impl Recovery {
         });
         let mut problems = vec!["no region can provide a state copy".to_owned()];
         for region in regions {
-            match Peer::new(&self.members, region)
-                .ask::<Head>(&self.members, Wants::Head(()))
+            match Peer::new(&self.host, &self.members, region)
+                .ask::<Head>(&self.raft, &self.board, Wants::Head(()))
                 .await
             {
                 Ok(head) => {
@@ -67,7 +67,10 @@ impl Recovery {
                 .raft
                 .read_aside(move |engine| copy::ask(engine, at))
                 .await?;
-            match source.ask(&self.members, Wants::Chunk(question)).await {
+            match source
+                .ask(&self.raft, &self.board, Wants::Chunk(question))
+                .await
+            {
                 Ok(chunk) => {
                     failures = 0;
                     self.raft.step(Upkeep::Take(chunk)).await?;

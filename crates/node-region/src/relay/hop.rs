@@ -32,7 +32,7 @@ impl Hop {
             sender: relay.raft.identity.clone(),
             remote,
             addresses: relay.members.addresses_of(to),
-            is_paused: relay.members.board.is_paused(to),
+            is_paused: relay.board.is_paused(to),
             metrics: Arc::clone(&relay.host.metrics),
         }
     }
