@@ -3,6 +3,7 @@
 #
 # Needed: clang and clang++ (RocksDB), libclang with its headers (bindgen), cc (Rust's linker).
 # Wanted: python3 with venv, shellcheck (`make verify`), Node.js with npm (`make verify`, `make test`), iso-codes (the demo's data; it falls back on a small sample).
+# `make verify` also uses cargo-deny, which this script does not install.
 # Near-instant when everything is there. `--verbose` says so, and tries wanted packages again.
 # `--install PACKAGE...` installs only the named Debian packages, or fails.
 set -eu
@@ -140,6 +141,7 @@ Install the missing packages, then run the same command again:
   macOS            xcode-select --install
 On other systems, install matching versions of clang, clang++ and libclang. If libclang is in an unusual place, set
 LIBCLANG_PATH to its directory. python3, shellcheck and Node.js are used by `make verify` and `make test`; iso-codes is the demo's data set.
+`make verify` also uses cargo-deny: install it, or install micromamba to have it downloaded (x86-64 Linux).
 END
 }
 
