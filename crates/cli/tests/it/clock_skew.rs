@@ -207,6 +207,13 @@ async fn a_script_gets_an_error_for_writing_a_key_that_an_unconfirmed_clock_hide
     for region in &mut store.regions {
         region.start();
     }
+    // A region that has never replicated from a peer trusts its own clock.
+    let client = store.region("eu").client();
+    until("eu lists us as a member", async || {
+        let members = client.members().await.ok()?.members;
+        members.iter().any(|m| m.name == "us").then_some(())
+    })
+    .await;
     has_newest_level(store.region("eu")).await;
     assert_eq!(
         script_error(&port, "'SET', 'lease', 'a', 'EX', '1800'").await,
