@@ -22,7 +22,9 @@ const QUIET: Duration = Duration::from_secs(21);
 const SETTLES_WITHIN: Duration = Duration::from_secs(240);
 
 pub(super) fn run(seed: u64) -> Log {
-    run_script(seed, phases)
+    // Not random, so that any four consecutive seeds cover both endings.
+    let deletes_namespace = seed % 4 == 3;
+    run_script(seed, async |shared| phases(shared, deletes_namespace).await)
 }
 
 /// Runs the operator until `script` ends.
@@ -62,7 +64,7 @@ async fn operate(shared: &Shared) {
 }
 
 /// This function and those below return `None` after a violation.
-async fn phases(shared: &Shared) -> Option<()> {
+async fn phases(shared: &Shared, deletes_namespace: bool) -> Option<()> {
     edits::install(&mut shared.lock());
     wait_for(shared, readiness::unsettled).await?;
     for focus in [Focus::Collections, Focus::Users] {
@@ -82,12 +84,11 @@ async fn phases(shared: &Shared) -> Option<()> {
         })
         .await?;
     }
-    remove(shared).await
+    remove(shared, deletes_namespace).await
 }
 
 /// Deletes the Collections, followed by the GeoStore or by the rest of the namespace.
-async fn remove(shared: &Shared) -> Option<()> {
-    let deletes_namespace = shared.lock().dice.one_in(4);
+async fn remove(shared: &Shared, deletes_namespace: bool) -> Option<()> {
     {
         let world = &mut *shared.lock();
         if deletes_namespace {
