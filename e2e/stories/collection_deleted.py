@@ -46,6 +46,7 @@ def delete_with_store(story: Story) -> None:
     story.kubectl("delete", "collection/with-store", "geostore/shop")
     shop.wait_for_event(story, "with-store", "DropSkipped", "the GeoStore is deleted too")
     story.eventually("a Collection without a store has no finalizer", lambda: not shop.finalizers(story, "collection/with-namespace"))
+    shop.wait_for_event(story, "with-namespace", "DropSkipped", "the GeoStore no longer exists")
     story.eventually("the pods are gone", lambda: not story.names("pods"), 120)
     shop.opens(story, regions=("eu",), on_own_machines=False)
     story.expect("the retained volume has the deleted Collection's data", shop.has_sample(story, "with-store"))

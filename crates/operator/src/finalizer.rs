@@ -276,7 +276,8 @@ impl Tools {
                 {
                     Some(_) => Ok(()),
                     None if object.is_deleted() => self.abandon(&object, STORE_IS_DELETED).await,
-                    None => self.set_finalizer(&object, false).await.map(drop),
+                    // Without the finalizer, a deletion that follows cannot be reported.
+                    None => self.skip(&object, "the GeoStore no longer exists").await,
                 }
             };
             if let Err(error) = released.await {
