@@ -34,23 +34,30 @@ pub(crate) struct ClockNote {
     floor_ms: Option<u64>,
     #[prost(bool, tag = "3")]
     is_witnessed: bool,
+    #[prost(uint64, optional, tag = "4")]
+    provisional_ms: Option<u64>,
 }
 
 impl NodeClocks {
-    /// Restores the floor of the previous process.
+    /// Restores the floor of the previous process. A new node starts its provisional floor at the wall clock.
     pub(crate) fn open(
         engine: &Arc<dyn Engine>,
         clock: Clock,
         published: &Published,
     ) -> Result<Self, RaftLogError> {
         let log = RaftLog::open(Arc::clone(engine))?;
+        let provisional_ms = log.provisional_floor()?;
         // The log's time serves only right after an upgrade, because writes with an unconfirmed clock advance it.
         let has_peers = published.catalog().regions.present().count() > 1;
         let is_upgraded = (Level::EXPIRY..Level::TENTH).contains(&published.catalog().level);
-        let logged_ms =
-            (has_peers || is_upgraded).then(|| published.time().millis().min(clock.wall_ms()));
+        let logged_ms = (provisional_ms.is_none() && (has_peers || is_upgraded))
+            .then(|| published.time().millis().min(clock.wall_ms()));
         if let Some(passed_ms) = log.clock_floor()?.or(logged_ms) {
             clock.with_floor(|floor, now| floor.raise(passed_ms, now));
+        } else {
+            clock.with_floor(|floor, now| {
+                floor.set_provisional(provisional_ms.unwrap_or(now.wall_ms), now);
+            });
         }
         Ok(NodeClocks {
             clock,
@@ -59,10 +66,14 @@ impl NodeClocks {
         })
     }
 
-    /// Saves the floor. Blocks on the disk.
+    /// Saves the floor, or else the provisional floor. Blocks on the disk.
     pub fn save_floor(&self) -> Result<(), RaftLogError> {
-        let floor_ms = self.clock.with_floor(|floor, now| floor.floor_ms(now));
-        floor_ms.map_or(Ok(()), |ms| self.log.save_clock_floor(ms))
+        let note = self.note();
+        match (note.floor_ms, note.provisional_ms) {
+            (Some(ms), _) => self.log.save_clock_floor(ms),
+            (None, Some(ms)) => self.log.save_provisional_floor(ms),
+            (None, None) => Ok(()),
+        }
     }
 
     /// The times that the clocks of the responsive followers have reached.
@@ -85,10 +96,15 @@ impl NodeClocks {
             wall_ms,
             floor_ms: floor.floor_ms(now),
             is_witnessed: floor.is_witnessed(now),
+            provisional_ms: floor.provisional_ms(now),
         })
     }
 
     pub(crate) fn on_leader_note(&self, note: ClockNote) {
+        if let Some(ms) = note.provisional_ms {
+            self.clock
+                .with_floor(|floor, now| floor.set_provisional(ms, now));
+        }
         self.clock.with_floor(|floor, now| match note.floor_ms {
             Some(ms) if note.is_witnessed => floor.follow(ms, now),
             Some(ms) if !floor.is_witnessed(now) => floor.raise(ms, now),

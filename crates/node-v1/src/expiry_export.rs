@@ -38,10 +38,10 @@ pub async fn run(region: Arc<LocalRegion>) {
     let mut last_gap = None;
     let mut remove_at = KEEP_FOR;
     loop {
-        let gap = region
-            .host()
-            .clock
-            .with_floor(|floor, now| floor.gap_found_at().zip(floor.floor_ms(now)));
+        let gap = region.host().clock.with_floor(|floor, now| {
+            let floor_ms = floor.floor_ms(now).or(floor.provisional_ms(now));
+            floor.gap_found_at().zip(floor_ms)
+        });
         let work = region.host().surroundings.work;
         if let Some((found_at, floor_ms)) = gap
             && last_gap != Some(found_at)

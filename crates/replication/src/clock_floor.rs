@@ -22,6 +22,8 @@ const DELAY_MAX_MS: i64 = 60_000;
 pub struct ClockFloor {
     tolerance_ms: u64,
     floor_ms: Option<i64>,
+    /// Replaces a missing floor while the region is alone. It comes from the region's own clock, so it proves nothing to other regions.
+    provisional_ms: Option<i64>,
     basis: Basis,
 }
 
@@ -67,6 +69,7 @@ impl ClockFloor {
         ClockFloor {
             tolerance_ms: tolerance_ms.max(NOISE_MS),
             floor_ms: None,
+            provisional_ms: None,
             basis: Basis::LowerBound,
         }
     }
@@ -80,7 +83,7 @@ impl ClockFloor {
             is_confirmed: true,
         };
         let wall_ms = now.wall_ms;
-        match self.floor_ms(now) {
+        match self.effective_ms().map(|ms| time_ms(ms, now)) {
             Some(ms) if ms.abs_diff(wall_ms) <= self.tolerance_ms => confirmed(wall_ms, wall_ms),
             Some(ms) if self.is_witnessed(now) => confirmed(ms, ms),
             floor if self.trusts_itself(now) => {
@@ -97,8 +100,20 @@ impl ClockFloor {
     /// The floor in milliseconds since 1970.
     #[must_use]
     pub fn floor_ms(&self, now: Now) -> Option<u64> {
-        let ahead_ms = self.floor_ms?.saturating_sub(now.start_ms());
-        Some(now.wall_ms.saturating_add_signed(ahead_ms))
+        self.floor_ms.map(|ms| time_ms(ms, now))
+    }
+
+    /// The provisional floor in milliseconds since 1970. `None` once there is a floor.
+    #[must_use]
+    pub fn provisional_ms(&self, now: Now) -> Option<u64> {
+        self.provisional_ms
+            .filter(|_| self.floor_ms.is_none())
+            .map(|ms| time_ms(ms, now))
+    }
+
+    /// Sets the provisional floor, such as that of an earlier process or of the region's leader.
+    pub fn set_provisional(&mut self, provisional_ms: u64, now: Now) {
+        self.provisional_ms = Some(start_ms(provisional_ms, now));
     }
 
     /// Whether the floor is the current time, and not only a lower bound.
@@ -125,7 +140,7 @@ impl ClockFloor {
         let Basis::Alone { wall_ms, since } = self.basis else {
             return None;
         };
-        (wall_ms.saturating_sub(self.floor_ms?) > LONG_GAP_MS).then_some(since)
+        (wall_ms.saturating_sub(self.effective_ms()?) > LONG_GAP_MS).then_some(since)
     }
 
     /// Records that a time has passed, such as the floor of an earlier process.
@@ -167,7 +182,7 @@ impl ClockFloor {
         self.basis = Basis::Witnessed { wall_ms };
     }
 
-    /// Relies on the wall clock, because the store has no other. A new node that `expects_peers` leaves its first floor to them.
+    /// Relies on the wall clock, because the store has no other. A new node that `expects_peers` advances only its provisional floor.
     pub fn observe_alone(&mut self, expects_peers: bool, now: Now) {
         let current_ms = now.start_ms();
         let since = match self.basis {
@@ -178,11 +193,22 @@ impl ClockFloor {
             wall_ms: current_ms,
             since,
         };
-        let is_trusted = self.floor_ms.map_or(!expects_peers, |ms| {
-            ms > current_ms || self.agree(ms, current_ms) || now.elapsed >= since + PROBATION
-        });
-        if is_trusted {
-            self.floor_ms = Some(current_ms);
+        let before_ms = self.effective_ms().unwrap_or(current_ms);
+        let is_trusted = before_ms > current_ms
+            || self.agree(before_ms, current_ms)
+            || now.elapsed >= since + PROBATION;
+        let after_ms = if is_trusted { current_ms } else { before_ms };
+        if expects_peers && self.floor_ms.is_none() {
+            self.provisional_ms = Some(after_ms);
+        } else {
+            self.floor_ms = Some(after_ms);
+        }
+    }
+
+    fn effective_ms(&self) -> Option<i64> {
+        match self.basis {
+            Basis::Alone { .. } => self.floor_ms.or(self.provisional_ms),
+            Basis::LowerBound | Basis::Witnessed { .. } => self.floor_ms,
         }
     }
 
@@ -191,8 +217,8 @@ impl ClockFloor {
             return false;
         };
         let current_ms = now.start_ms();
-        self.floor_ms
-            .is_none_or(|ms| current_ms.saturating_sub(ms) <= LONG_GAP_MS)
+        self.effective_ms()
+            .is_some_and(|ms| current_ms.saturating_sub(ms) <= LONG_GAP_MS)
             || (self.agree(wall_ms, current_ms) && now.elapsed >= since + WRITE_PROBATION)
     }
 
@@ -213,6 +239,11 @@ impl ClockFloor {
 fn start_ms(time_ms: u64, now: Now) -> i64 {
     now.start_ms()
         .saturating_add(signed(time_ms) - signed(now.wall_ms))
+}
+
+fn time_ms(start_ms: i64, now: Now) -> u64 {
+    now.wall_ms
+        .saturating_add_signed(start_ms.saturating_sub(now.start_ms()))
 }
 
 #[cfg(test)]
@@ -236,6 +267,12 @@ mod tests {
     fn restarted(saved: i64) -> ClockFloor {
         let mut floor = ClockFloor::new(Duration::from_millis(500));
         floor.raise(ms(saved), at(0, 0));
+        floor
+    }
+
+    fn provisional(saved: i64) -> ClockFloor {
+        let mut floor = ClockFloor::new(Duration::from_millis(500));
+        floor.set_provisional(ms(saved), at(0, 0));
         floor
     }
 
@@ -349,6 +386,36 @@ mod tests {
             floor.observe(&others, at(1, error));
             assert_eq!(floor.error_ms(&others, at(1, error)), expected);
         }
+    }
+
+    #[test]
+    fn a_region_that_never_met_a_peer_treats_gaps_like_a_single_node() {
+        for (saved, error) in [(0, 0), (-30, 0), (-HOUR, 0), (0, HOUR), (0, -HOUR)] {
+            for expects_peers in [true, false] {
+                let (mut region, mut single) = (provisional(saved), restarted(saved));
+                // Before the node leads.
+                region.observe(&[], at(0, error));
+                for now in [0, 19, 20, 299, 300].map(|second| at(second, error)) {
+                    region.observe_alone(expects_peers, now);
+                    single.observe_alone(false, now);
+                    assert_eq!(region.estimate(now), single.estimate(now));
+                    assert_eq!(region.gap_found_at(), single.gap_found_at());
+                    assert_eq!(region.floor_ms(now).is_none(), expects_peers);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_provisional_floor_confirms_nothing_once_a_peer_is_known() {
+        let (mut floor, now) = (provisional(HOUR), at(1, HOUR));
+        floor.observe_alone(true, now);
+        assert_eq!(floor.provisional_ms(now), Some(ms(1 + HOUR)));
+        floor.observe(&[], now);
+        assert_eq!(floor.estimate(now).discardable_ms(), 0);
+        floor.observe(&[ms(1)], now);
+        assert_eq!(floor.estimate(now), range(1, 1 + HOUR, false));
+        assert_eq!(floor.provisional_ms(now), None);
     }
 
     #[test]

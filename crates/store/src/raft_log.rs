@@ -328,7 +328,27 @@ impl RaftLog {
     /// # Errors
     /// [`RaftLogError`] when the record is corrupt.
     pub fn clock_floor(&self) -> Result<Option<u64>, RaftLogError> {
-        let saved = self.get(Record::ClockFloor)?;
+        self.get_time(Record::ClockFloor)
+    }
+
+    /// Saves a time that has passed according to this region's clock alone. Does not sync.
+    ///
+    /// # Errors
+    /// [`RaftLogError::Engine`] when the disk fails.
+    pub fn save_provisional_floor(&self, floor_ms: u64) -> Result<(), RaftLogError> {
+        self.save(Record::ProvisionalFloor, &floor_ms.to_be_bytes(), false)
+    }
+
+    /// The time that [`RaftLog::save_provisional_floor`] saved, in milliseconds since 1970.
+    ///
+    /// # Errors
+    /// [`RaftLogError`] when the record is corrupt.
+    pub fn provisional_floor(&self) -> Result<Option<u64>, RaftLogError> {
+        self.get_time(Record::ProvisionalFloor)
+    }
+
+    fn get_time(&self, record: Record) -> Result<Option<u64>, RaftLogError> {
+        let saved = self.get(record)?;
         Ok(saved.and_then(|bytes| bytes.first_chunk().copied().map(u64::from_be_bytes)))
     }
 

@@ -207,7 +207,7 @@ async fn a_script_gets_an_error_for_writing_a_key_that_an_unconfirmed_clock_hide
     for region in &mut store.regions {
         region.start();
     }
-    // A region that has never replicated from a peer trusts its own clock.
+    // A region that has never replicated from a peer trusts its own clock after 20 seconds.
     let client = store.region("eu").client();
     until("eu lists us as a member", async || {
         let members = client.members().await.ok()?.members;
@@ -242,6 +242,38 @@ async fn a_script_gets_an_error_for_writing_a_key_that_an_unconfirmed_clock_hide
             expected,
             "{call}"
         );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_region_that_never_met_its_peer_keeps_and_exports_leases_when_it_restarts_ahead() {
+    let collections = json!([{"name": "cache", "type": "Mixed"}]);
+    let mut store = Plan::new(&["eu", "us"], collections).lay_down();
+    let (eu, port) = (store.region_mut("eu"), Port::take());
+    eu.reconfigure(|config| {
+        config["redis"] = json!({"listen": port.address.to_string(), "databases": ["cache"]});
+    });
+    eu.start();
+    has_newest_level(eu).await;
+    let acquire = "'SET', 'lease', 'a', 'NX', 'EX', '1800'";
+    assert_eq!(script_error(&port, acquire).await, None);
+
+    eu.reconfigure(|config| config["testing"] = json!({"clockShiftMs": HOUR_MS}));
+    // The second restart finds timestamps of the wrong clock in the log.
+    for restart in 1..=2 {
+        eu.kill();
+        eu.start();
+        assert_eq!(
+            script_error(&port, acquire).await.as_deref(),
+            Some("MISCONF")
+        );
+        assert_eq!(script_error(&port, "'INCR', 'visits'").await, None);
+        let export = eu.data.join(format!("expiring/{restart}/cache.ndjson"));
+        until("the lease is exported", async || {
+            let lines = std::fs::read_to_string(&export).ok()?;
+            lines.contains("lease").then_some(())
+        })
+        .await;
     }
 }
 

@@ -7,6 +7,7 @@
 //! | `n` | node: the caller's bytes, which node this is |
 //! | `p` | purged: index (u64, big-endian) of the last entry purged, then the caller's bytes |
 //! | `r` | the state is being replaced: nothing; [`crate::transfer`]'s, the log leaves it alone |
+//! | `s` | provisional clock floor: as `t`, which takes precedence |
 //! | `t` | clock floor: milliseconds since 1970 (u64, big-endian). 0.3.0 ignores this key |
 //! | `u` | upgrade: the caller's bytes, what this node keeps about upgrades |
 //! | `v` | vote: the caller's bytes |
@@ -38,6 +39,8 @@ pub enum Record {
     Upgrade,
     /// A time that has certainly passed.
     ClockFloor,
+    /// A time that has passed according to this region's clock alone.
+    ProvisionalFloor,
 }
 
 impl Record {
@@ -48,6 +51,7 @@ impl Record {
             Self::Node => b"n".to_vec(),
             Self::Purged => b"p".to_vec(),
             Self::Replacing => b"r".to_vec(),
+            Self::ProvisionalFloor => b"s".to_vec(),
             Self::ClockFloor => b"t".to_vec(),
             Self::Upgrade => b"u".to_vec(),
             Self::Vote => b"v".to_vec(),
@@ -104,6 +108,7 @@ impl fmt::Display for Record {
         match self {
             Self::Entry(index) => write!(f, "entry {index}"),
             Self::ClockFloor => f.write_str("clock floor"),
+            Self::ProvisionalFloor => f.write_str("provisional clock floor"),
             Self::Upgrade => f.write_str("upgrade record"),
             Self::Vote => f.write_str("vote"),
             Self::Committed => f.write_str("commit mark"),
