@@ -47,12 +47,12 @@ impl NodeClocks {
     ) -> Result<Self, RaftLogError> {
         let log = RaftLog::open(Arc::clone(engine))?;
         let provisional_ms = log.provisional_floor()?;
-        // The log's time serves only right after an upgrade, because writes with an unconfirmed clock advance it.
+        // The log's time serves only right after an upgrade or the first contact with a peer, because writes with an unconfirmed clock advance it.
         let has_peers = published.catalog().regions.present().count() > 1;
         let is_upgraded = (Level::EXPIRY..Level::TENTH).contains(&published.catalog().level);
-        let logged_ms = (provisional_ms.is_none() && (has_peers || is_upgraded))
-            .then(|| published.time().millis().min(clock.wall_ms()));
-        if let Some(passed_ms) = log.clock_floor()?.or(logged_ms) {
+        let logged_ms =
+            (has_peers || is_upgraded).then(|| published.time().millis().min(clock.wall_ms()));
+        if let Some(passed_ms) = restored_floor(log.clock_floor()?, logged_ms, provisional_ms) {
             clock.with_floor(|floor, now| floor.raise(passed_ms, now));
         } else {
             clock.with_floor(|floor, now| {
@@ -119,5 +119,34 @@ impl NodeClocks {
         };
         let mut samples = self.samples.lock().unwrap_or_else(PoisonError::into_inner);
         samples.insert(node, sample);
+    }
+}
+
+/// Without any floor, expired keys would stay unwritable for a whole partition, so the log's time replaces a missing one.
+/// The provisional floor caps it, which excludes timestamps from an earlier restart with a wrong clock.
+fn restored_floor(
+    saved_ms: Option<u64>,
+    logged_ms: Option<u64>,
+    provisional_ms: Option<u64>,
+) -> Option<u64> {
+    let cap_ms = provisional_ms.unwrap_or(u64::MAX);
+    saved_ms.or(logged_ms.map(|ms| ms.min(cap_ms)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_provisional_floor_only_caps_the_time_of_the_log() {
+        for (saved, logged, provisional, expected) in [
+            (None, Some(5), None, Some(5)),
+            (None, Some(5), Some(3), Some(3)),
+            (None, Some(5), Some(9), Some(5)),
+            (None, None, Some(3), None),
+            (Some(7), Some(5), Some(3), Some(7)),
+        ] {
+            assert_eq!(restored_floor(saved, logged, provisional), expected);
+        }
     }
 }
