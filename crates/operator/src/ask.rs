@@ -108,7 +108,7 @@ pub(crate) async fn ask(
     observed.has_new_node = overview.as_ref().is_some_and(diagnosis::has_new_node);
     observed.unreported = overview
         .as_ref()
-        .map(diagnosis::unreported)
+        .map(diagnosis::unexplained)
         .unwrap_or_default();
     for region in overview.iter().flat_map(|overview| &overview.regions) {
         if let (Ok(name), Some(status)) = (region.region.parse::<RegionName>(), &region.status)

@@ -28,7 +28,7 @@ pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
 pub use self::slow_disks::slow_disk;
 pub use self::stock::unsellable_stock;
-pub use self::unknown::{findings_or_unknown, is_unidentified, unreported};
+pub use self::unknown::{findings_or_unknown, is_unidentified, unexplained, unreported};
 pub use self::views::{has_new_node, is_cut_off_from_more, may_be_of_a_start, together};
 use self::world::World;
 

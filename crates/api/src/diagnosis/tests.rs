@@ -590,6 +590,33 @@ fn a_list_of_findings_is_not_empty_while_a_region_is_unreported() {
 }
 
 #[test]
+fn only_a_finding_that_explains_an_incomplete_response_replaces_unknown_health() {
+    let mut overview = store();
+    region(&mut overview, "eu").error = Some("timed out".to_owned());
+    for (name, subject, expected) in [
+        ("CollectionsDiffer", "eu", vec!["HealthUnknown eu"]),
+        ("CertificateExpiring", "eu-0", vec!["HealthUnknown eu"]),
+        ("RegionSilent", "ap", vec!["HealthUnknown eu"]),
+        ("LeaderMissing", "eu", vec![]),
+        ("DiskStalled", "eu-0", vec![]),
+        ("HealthUnknown", "ap, eu", vec![]),
+    ] {
+        overview.findings = vec![Finding {
+            name: name.to_owned(),
+            subject: subject.to_owned(),
+            ..Finding::default()
+        }];
+        let found = findings_or_unknown(&overview);
+        assert_eq!(found[0], overview.findings[0]);
+        let added = found[1..]
+            .iter()
+            .map(|f| format!("{} {}", f.name, f.subject));
+        assert_eq!(added.collect::<Vec<_>>(), expected, "{name}");
+        assert_eq!(unexplained(&overview).len(), expected.len(), "{name}");
+    }
+}
+
+#[test]
 fn an_unresponsive_region_does_not_hide_a_lagging_link() {
     let mut overview = store();
     region(&mut overview, "us").status = None;

@@ -8,6 +8,21 @@ use crate::http::{Finding, Overview, RegionOverview, fault};
 use super::world::World;
 use super::{Found, Kind, Subject, explain};
 
+/// Findings that account for a missing or incomplete response from the region that they are about.
+const CAUSES: &[Kind] = &[
+    Kind::TwoStores,
+    Kind::UnknownCa,
+    Kind::WrongEndpoint,
+    Kind::MajorityLost,
+    Kind::VolumePending,
+    Kind::DiskStalled,
+    Kind::LeaderMissing,
+    Kind::RegionSilent,
+    Kind::HealthUnknown,
+    Kind::RegionLetGo,
+    Kind::RegionsCutOff,
+];
+
 pub(super) fn look(overview: &Overview, world: &World<'_>) -> Vec<Found> {
     let regions = &overview.regions;
     if !regions.is_empty() && regions.iter().all(|region| region.status.is_none()) {
@@ -21,24 +36,61 @@ pub(super) fn look(overview: &Overview, world: &World<'_>) -> Vec<Found> {
 pub fn unreported(overview: &Overview) -> Vec<String> {
     let regions = overview.regions.iter();
     regions
-        .filter(|region| region.status.is_none() || region.error.is_some())
+        .filter(|region| is_unreported(region))
         .map(|region| region.region.clone())
         .collect()
 }
 
-/// The findings or, without any, one for each region with a missing or incomplete response. For output that consists only of
-/// findings, where an empty list reads as healthy.
+/// The entries of [`unreported`] that no finding accounts for.
+#[doc(hidden)]
+#[must_use]
+pub fn unexplained(overview: &Overview) -> Vec<String> {
+    let regions = overview.regions.iter();
+    regions
+        .filter(|region| is_unexplained(overview, region))
+        .map(|region| region.region.clone())
+        .collect()
+}
+
+/// The findings, followed by one for each [`unexplained`] region. For output that consists only of findings, where a region
+/// that is not listed reads as healthy.
 #[doc(hidden)]
 #[must_use]
 pub fn findings_or_unknown(overview: &Overview) -> Vec<Finding> {
-    if !overview.findings.is_empty() {
-        return overview.findings.clone();
-    }
-    let names = unreported(overview);
     let regions = overview.regions.iter();
     let unknown =
-        regions.filter(|region| names.contains(&region.region) && !is_unidentified(region));
-    explain::grouped(unknown.map(incomplete).collect())
+        regions.filter(|region| is_unexplained(overview, region) && !is_unidentified(region));
+    let mut findings = overview.findings.clone();
+    findings.extend(explain::grouped(unknown.map(incomplete).collect()));
+    findings
+}
+
+fn is_unreported(region: &RegionOverview) -> bool {
+    region.status.is_none() || region.error.is_some()
+}
+
+fn is_unexplained(overview: &Overview, region: &RegionOverview) -> bool {
+    let is_cause = |name: &str, subject: &str| {
+        CAUSES.iter().any(|kind| kind.as_str() == name)
+            && subject
+                .split(", ")
+                .any(|part| belongs_to(overview, region, part))
+    };
+    let has_cause = |finding: &Finding| {
+        let mut grouped = finding.explains.iter();
+        is_cause(&finding.name, &finding.subject)
+            || grouped.any(|one| is_cause(&one.name, &one.subject))
+    };
+    is_unreported(region) && !overview.findings.iter().any(has_cause)
+}
+
+/// Whether `name` is the region, one of its nodes or one of its pending pods.
+fn belongs_to(overview: &Overview, region: &RegionOverview, name: &str) -> bool {
+    let mut nodes = region.status.iter().chain(&region.others);
+    let mut pods = overview.pending.iter();
+    region.region == name
+        || nodes.any(|status| status.node == name)
+        || pods.any(|pending| pending.pod == name && pending.region == region.region)
 }
 
 fn incomplete(region: &RegionOverview) -> Found {

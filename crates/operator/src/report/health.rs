@@ -13,6 +13,7 @@ pub(super) fn healthy(found: &Found<'_>) -> ConditionState {
     let new = |holds, reason, message: String| {
         ConditionState::new(ConditionKind::Healthy, holds, reason, message)
     };
+    let unreported = &found.observed.unreported;
     match found.observed.findings.as_deref() {
         None => {
             let message = "no region is reachable to report the store's health".to_owned();
@@ -28,14 +29,11 @@ pub(super) fn healthy(found: &Found<'_>) -> ConditionState {
                 STARTING.to_owned(),
             )
         }
-        Some([]) if !found.observed.unreported.is_empty() => {
-            let regions = found.observed.unreported.join(", ");
-            new(
-                Holds::Unknown,
-                ConditionReason::NotKnown,
-                format!("missing or incomplete response from {regions}"),
-            )
-        }
+        Some([]) if !unreported.is_empty() => new(
+            Holds::Unknown,
+            ConditionReason::NotKnown,
+            missing_responses(unreported),
+        ),
         Some([]) => {
             let message = "the regions report no problems".to_owned();
             new(Holds::True, ConditionReason::Well, message)
@@ -53,12 +51,16 @@ pub(super) fn healthy(found: &Found<'_>) -> ConditionState {
             new(
                 Holds::Unknown,
                 ConditionReason::NotKnown,
-                told(first, others),
+                told(first, others, unreported),
             )
         }
         Some([worst, others @ ..]) => ConditionState {
             finding: Some(worst.name.clone()),
-            ..new(Holds::False, ConditionReason::Well, told(worst, others))
+            ..new(
+                Holds::False,
+                ConditionReason::Well,
+                told(worst, others, unreported),
+            )
         },
     }
 }
@@ -74,12 +76,16 @@ pub(super) fn stalled_disk(found: &Found<'_>) -> Option<ConditionState> {
             ConditionKind::StorageHealthy,
             Holds::False,
             ConditionReason::NodesNotReady,
-            told(stalled, &[]),
+            told(stalled, &[], &[]),
         )
     })
 }
 
-fn told(worst: &Finding, others: &[Finding]) -> String {
+fn missing_responses(regions: &[String]) -> String {
+    format!("missing or incomplete response from {}", regions.join(", "))
+}
+
+fn told(worst: &Finding, others: &[Finding], unreported: &[String]) -> String {
     let mut words = vec![worst.summary.clone()];
     words.extend(worst.remedies.iter().cloned());
     if !others.is_empty() {
@@ -90,6 +96,9 @@ fn told(worst: &Finding, others: &[Finding]) -> String {
         words.push(format!(
             "other findings: {names}; run `kubectl atoll doctor` for details"
         ));
+    }
+    if !unreported.is_empty() {
+        words.push(missing_responses(unreported));
     }
     words.join("; ")
 }
@@ -108,6 +117,20 @@ mod tests {
         let plan = plan(&declared, &observed);
         let state = healthy(&Found::of(&declared, &observed, &plan));
         assert_eq!(state.holds, Holds::Unknown);
+        assert!(state.message.ends_with("from us"), "{}", state.message);
+    }
+
+    #[test]
+    fn an_unrelated_finding_does_not_hide_an_unreported_region() {
+        let (declared, mut observed) = (declared(STORE), world(&at_rest()));
+        observed.findings = Some(vec![Finding {
+            name: "ConstraintBroken".to_owned(),
+            ..Finding::default()
+        }]);
+        observed.unreported = vec!["us".to_owned()];
+        let plan = plan(&declared, &observed);
+        let state = healthy(&Found::of(&declared, &observed, &plan));
+        assert_eq!(state.holds, Holds::False);
         assert!(state.message.ends_with("from us"), "{}", state.message);
     }
 
