@@ -36,7 +36,6 @@ pub struct Observed {
     pub findings: Option<Vec<Finding>>,
     /// The regions that `findings` does not cover, because their response was missing or incomplete.
     #[serde(skip)]
-    /// Regions whose response is missing or incomplete, unless a finding explains why.
     pub unreported: Vec<String>,
     /// The status of regions that the operator cannot reach, as other regions report it.
     #[serde(skip)]
