@@ -10,6 +10,7 @@ use atoll_core::RegionName;
 
 use crate::clock::Clock;
 use crate::config::NodeConfig;
+use crate::memory::MemoryBudget;
 use crate::surroundings::Surroundings;
 use crate::tasks::Tasks;
 use crate::telemetry::Metrics;
@@ -23,6 +24,7 @@ pub struct Host {
     /// The certificates; `None` where everything is plain.
     pub tls: Option<NodeTls>,
     pub metrics: Arc<Metrics>,
+    pub memory: MemoryBudget,
     pub tasks: Tasks,
     /// Set as soon as this node is told to stop: clients are to go elsewhere, and those who come are answered.
     pub leaving: AtomicBool,
@@ -39,6 +41,7 @@ impl Host {
         clock: Clock,
         tls: Option<NodeTls>,
         metrics: Arc<Metrics>,
+        memory: MemoryBudget,
     ) -> Arc<Self> {
         Arc::new(Host {
             config,
@@ -46,6 +49,7 @@ impl Host {
             clock,
             tls,
             metrics,
+            memory,
             tasks: Tasks::default(),
             leaving: AtomicBool::new(false),
             draining: AtomicBool::new(false),

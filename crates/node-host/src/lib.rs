@@ -4,6 +4,7 @@
 //! - [`tasks`] end with the node; [`chores`] are those that it needs for as long as it runs
 //! - [`config`]: what it is told; [`tls`]: certificates, who is taken, and who was not; [`telemetry`]: the instruments
 //! - [`disk_health`] detects a stalled disk; [`guarded_engine`] and [`spare_worker`] keep such a disk from freezing the node
+//! - [`memory`]: the budget that requests, reads, scripts, links and apply share
 //! - [`subscribers`]: who listens to what; [`limits`]: what the storage can do at best; [`sizing`]: what it takes
 #![allow(
     missing_docs,
@@ -18,6 +19,7 @@ pub mod disk_health;
 pub mod guarded_engine;
 pub mod host;
 pub mod limits;
+pub mod memory;
 pub mod sizing;
 pub mod spare_worker;
 pub mod subscribers;

@@ -1,4 +1,4 @@
-//! What storage takes of the pod or machine: cache, write buffers, background jobs and open files.
+//! Finds the resources of the pod or machine, and derives the memory plan and RocksDB's settings from them.
 
 use std::fs;
 use std::path::Path;
@@ -9,12 +9,13 @@ use atoll_api::manifest::ByteSize;
 use atoll_api::node_config::{MEMORY_VARIABLE, NodeConfig};
 use atoll_store::engine::{Memory, Settings};
 
+use crate::memory::Plan;
+use crate::surroundings::Surroundings;
+
 /// Of the cache, and of the buffers.
 pub const LEAST_BYTES: usize = 32 << 20;
-/// Left to requests, links and the allocator before storage grows.
-const RESERVED_BYTES: usize = 512 << 20;
-/// Their flush, and the compaction that follows, must fit into the reserve of a full disk.
-const BUFFER_BYTES_MAX: usize = 64 << 20;
+/// Declares a memory limit that the node cannot find in its control group.
+const LIMIT_VARIABLE: &str = "ATOLL_MEMORY_LIMIT";
 const FILES_WANTED: u64 = 1 << 16;
 
 /// What the process may use.
@@ -30,19 +31,35 @@ struct Resources {
     files: u64,
 }
 
+/// Divides the node's memory. A node with an injected engine ignores the machine, so simulations are reproducible.
+///
+/// # Errors
+/// When an environment variable is not a size.
+pub fn memory_plan(config: &NodeConfig, surroundings: &Surroundings) -> Result<Plan, String> {
+    let plan = match (surroundings.memory_limit_bytes, &surroundings.engine) {
+        (None, None) => Resources::find()?.plan(),
+        (limit_bytes, _) => Plan::new(None, limit_bytes),
+    };
+    Ok(Plan {
+        cache_bytes: config.memory.cache_bytes.unwrap_or(plan.cache_bytes),
+        buffer_bytes: config.memory.buffer_bytes.unwrap_or(plan.buffer_bytes),
+        ..plan
+    })
+}
+
 /// The engine's settings: what the configuration says, and the rest by the resources. Raises the soft limit of open files.
 ///
 /// # Errors
 /// When [`MEMORY_VARIABLE`] is no size.
-pub fn settings(config: &NodeConfig) -> Result<Settings, String> {
-    let (found, memory, limits) = (Resources::find()?, &config.memory, &config.limits);
-    let cache_bytes = memory.cache_bytes.unwrap_or(found.cache_bytes());
-    let buffer_bytes = memory.buffer_bytes.unwrap_or(found.buffer_bytes());
+pub fn settings(config: &NodeConfig, plan: &Plan) -> Result<Settings, String> {
+    let (found, limits) = (Resources::find()?, &config.limits);
+    let (cache_bytes, buffer_bytes) = (plan.cache_bytes, plan.buffer_bytes);
     let background_jobs = limits
         .background_jobs
         .map_or(found.background_jobs(), Into::into);
     let open_files = limits.open_files.map_or(found.open_files(), Into::into);
     tracing::info!(
+        budget_bytes = plan.total_bytes,
         cache_bytes,
         buffer_bytes,
         background_jobs,
@@ -59,17 +76,12 @@ pub fn settings(config: &NodeConfig) -> Result<Settings, String> {
 
 impl Resources {
     fn find() -> Result<Resources, String> {
-        let granted = std::env::var(MEMORY_VARIABLE)
-            .ok()
-            .map(|text| text.parse::<ByteSize>());
-        let granted = granted
-            .transpose()
-            .map_err(|error| format!("{MEMORY_VARIABLE}: {error}"))?;
+        let declared_limit = size_variable(LIMIT_VARIABLE)?;
         let read = |path: &Path| fs::read_to_string(path).ok();
         let is_pod = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some();
         Ok(Resources {
-            granted_bytes: granted.and_then(|size| size.as_bytes().try_into().ok()),
-            limit_bytes: limit_bytes(read),
+            granted_bytes: size_variable(MEMORY_VARIABLE)?,
+            limit_bytes: limit_bytes(read).into_iter().chain(declared_limit).min(),
             machine_bytes: machine_bytes(read).filter(|_| !is_pod),
             cpus: std::thread::available_parallelism().map_or(1, usize::from),
             files: raise_file_limit(),
@@ -77,19 +89,10 @@ impl Resources {
     }
 
     /// A machine may be shared, so a node plans with a quarter of it.
-    fn spare_bytes(self) -> usize {
-        let own = self.granted_bytes.into_iter().chain(self.limit_bytes).min();
-        let bytes = own.or(self.machine_bytes.map(|bytes| bytes / 4));
-        bytes.unwrap_or_default().saturating_sub(RESERVED_BYTES)
-    }
-
-    /// The rest serves the kernel's page cache, which holds blocks compressed.
-    fn cache_bytes(self) -> usize {
-        LEAST_BYTES + self.spare_bytes() / 3
-    }
-
-    fn buffer_bytes(self) -> usize {
-        BUFFER_BYTES_MAX.min(LEAST_BYTES + self.spare_bytes() / 16)
+    fn plan(self) -> Plan {
+        let quarter = self.machine_bytes.map(|bytes| bytes / 4);
+        let granted = self.granted_bytes.or(self.limit_bytes).or(quarter);
+        Plan::new(granted, self.limit_bytes)
     }
 
     /// Workers have the other half.
@@ -103,6 +106,15 @@ impl Resources {
             .unwrap_or(u16::MAX)
             .clamp(256, 16_384)
     }
+}
+
+fn size_variable(name: &str) -> Result<Option<usize>, String> {
+    let Ok(text) = std::env::var(name) else {
+        return Ok(None);
+    };
+    let size = text.parse::<ByteSize>();
+    let size = size.map_err(|error| format!("{name}: {error}"))?;
+    Ok(size.as_bytes().try_into().ok())
 }
 
 fn machine_bytes(read: impl Fn(&Path) -> Option<String>) -> Option<usize> {
@@ -167,12 +179,14 @@ mod tests {
             machine_bytes,
             ..Resources::default()
         };
-        [found.cache_bytes() >> 20, found.buffer_bytes() >> 20]
+        let plan = found.plan();
+        [plan.cache_bytes >> 20, plan.buffer_bytes >> 20]
     }
 
     #[test]
     fn memory_follows_the_request_or_limit_and_only_then_the_machine() {
         assert_eq!(sizes(None, None, None), [32, 32]);
+        assert_eq!(sizes(None, Some(256), None), [16, 16]);
         assert_eq!(sizes(Some(256), Some(8192), None), [32, 32]);
         assert_eq!(sizes(Some(8192), Some(1024), Some(65_536)), [202, 64]);
         assert_eq!(sizes(None, Some(8192), Some(16_384)), [2592, 64]);

@@ -25,6 +25,8 @@ pub struct Surroundings {
     pub listen: Option<Arc<dyn Listen>>,
     /// Its disk; absent: RocksDB in the directory of its configuration.
     pub engine: Option<Arc<dyn Engine>>,
+    /// A memory limit to plan with, instead of the limit of the process.
+    pub memory_limit_bytes: Option<usize>,
     /// Milliseconds since 1970.
     pub wall_ms: fn() -> u64,
     /// Where work that blocks is done.
@@ -81,6 +83,7 @@ impl Default for Surroundings {
             network: Network::Tcp,
             listen: None,
             engine: None,
+            memory_limit_bytes: None,
             wall_ms: system_ms,
             work: Work::Threads,
             has_spare_worker: false,

@@ -10,6 +10,7 @@ use atoll_node_host::clock::Clock;
 use atoll_node_host::config::NodeConfig;
 use atoll_node_host::disk_health::DiskHealth;
 use atoll_node_host::host::Host;
+use atoll_node_host::memory::MemoryBudget;
 use atoll_node_host::surroundings::{Surroundings, Work};
 use atoll_node_host::telemetry::Metrics;
 use atoll_node_raft::levels::NodeLevels;
@@ -56,7 +57,14 @@ impl Fixture {
         };
         let config = NodeConfig::from_yaml("eu.yaml", CONFIG).unwrap();
         let clock = Clock::new(surroundings.wall_ms, 0, Duration::from_secs(60));
-        let host = Host::new(config, surroundings, clock, None, Arc::new(Metrics::off()));
+        let host = Host::new(
+            config,
+            surroundings,
+            clock,
+            None,
+            Arc::new(Metrics::off()),
+            MemoryBudget::default(),
+        );
         let raft = Box::pin(start_raft(&host, engine)).await;
         let peers = Arc::new(Peers::new(raft.replica()));
         let max_lag = host.config.objectives.max_lag.as_duration();

@@ -26,6 +26,7 @@ use atoll_node_host::config::NodeConfig;
 use atoll_node_host::disk_health::DiskHealth;
 use atoll_node_host::guarded_engine::guarded;
 use atoll_node_host::host::Host;
+use atoll_node_host::memory::MemoryBudget;
 use atoll_node_host::sizing;
 use atoll_node_host::surroundings::{Listener, Surroundings};
 use atoll_node_host::tls::{self, NodeTls};
@@ -246,8 +247,10 @@ impl Node {
             address: config.listen,
             source,
         })?;
+        let plan = sizing::memory_plan(&config, &surroundings).map_err(StartError::Config)?;
+        let memory = MemoryBudget::new(plan);
         let (engine, set_aside) =
-            Box::pin(open_engine(&config, &surroundings, tls.as_ref())).await?;
+            Box::pin(open_engine(&config, &memory, &surroundings, tls.as_ref())).await?;
         raft::spool::clear(&config.data);
         restore::scratch::clear(&config.data);
         let for_nodes = match config.node.as_ref().and_then(|node| node.listen) {
@@ -310,7 +313,7 @@ impl Node {
         )
         .await
         .map_err(StartError::Raft)?;
-        let host = Host::new(config, surroundings, clock, tls, metrics);
+        let host = Host::new(config, surroundings, clock, tls, metrics, memory);
         let (raft, waiting) = RaftNode::new(
             &host,
             identity,
@@ -472,13 +475,14 @@ fn clock(config: &NodeConfig, surroundings: &Surroundings) -> Clock {
 
 async fn open_engine(
     config: &NodeConfig,
+    memory: &MemoryBudget,
     surroundings: &Surroundings,
     tls: Option<&NodeTls>,
 ) -> Result<(Arc<dyn Engine>, Vec<SetAside>), StartError> {
     if let Some(engine) = &surroundings.engine {
         return Ok((Arc::clone(engine), Vec::new()));
     }
-    let settings = sizing::settings(config).map_err(StartError::Config)?;
+    let settings = sizing::settings(config, memory.plan()).map_err(StartError::Config)?;
     let failed = |error: std::io::Error| StartError::Data {
         data: config.data.clone(),
         problem: error.to_string(),

@@ -1,0 +1,283 @@
+//! The node's memory budget, from which everything that holds much memory reserves it first.
+//!
+//! - The budget is divided into [`Pool`]s, so clients can never use the memory of apply or replication.
+//! - A task waits for a pool only while it holds reservations of earlier pools, in the order of [`Pool::ALL`]. Growing a reservation
+//!   never waits. Together, these rules exclude deadlock.
+//! - Waiting is first come, first served. Part of each pool is kept for small reservations, which never queue behind large ones.
+//! - A reservation that exceeds its pool excludes all other large ones, so a committed or replicated entry of any size makes progress.
+//! - The budget decides when work runs, and whether a request is accepted. It never affects the result of apply.
+
+mod plan;
+#[cfg(test)]
+mod tests;
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+pub use self::plan::{Plan, Pool, STANDARD_BYTES};
+
+/// How long a client's request waits for memory before it gets a retryable error.
+pub const WAIT: Duration = Duration::from_secs(10);
+/// The largest reservation that counts as small.
+const SMALL_BYTES: usize = 2 << 20;
+/// What one semaphore permit stands for.
+const UNIT_BYTES: usize = 1 << 10;
+
+/// A handle to the memory budget of one node.
+#[derive(Debug, Clone)]
+pub struct MemoryBudget(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    plan: Plan,
+    pools: [PoolState; Pool::ALL.len()],
+}
+
+#[derive(Debug)]
+struct PoolState {
+    small: Lane,
+    large: Lane,
+    reserved_bytes: AtomicUsize,
+    rejections: AtomicU64,
+}
+
+#[derive(Debug)]
+struct Lane {
+    free: Arc<Semaphore>,
+    units: u32,
+}
+
+/// Memory that returns to its pool on drop.
+#[derive(Debug)]
+#[must_use]
+pub struct Reservation {
+    budget: MemoryBudget,
+    pool: Pool,
+    bytes: usize,
+    permit: Option<OwnedSemaphorePermit>,
+}
+
+/// Why a request got no memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MemoryError {
+    /// Other requests hold the memory. A retry can succeed.
+    Busy,
+    /// The request needs a node with a memory limit of `needed_bytes`.
+    NodeTooSmall {
+        limit_bytes: usize,
+        needed_bytes: usize,
+    },
+}
+
+impl MemoryBudget {
+    pub fn new(plan: Plan) -> MemoryBudget {
+        let pools = Pool::ALL.map(|pool| {
+            let bytes = plan.pool_bytes(pool);
+            PoolState {
+                small: Lane::new(bytes / 8),
+                large: Lane::new(bytes - bytes / 8),
+                reserved_bytes: AtomicUsize::new(0),
+                rejections: AtomicU64::new(0),
+            }
+        });
+        MemoryBudget(Arc::new(Shared { plan, pools }))
+    }
+
+    pub fn plan(&self) -> &Plan {
+        &self.0.plan
+    }
+
+    /// The size of a pool in bytes, from which a component can derive the size of a window, group or cache.
+    pub fn capacity(&self, pool: Pool) -> usize {
+        self.0.plan.pool_bytes(pool)
+    }
+
+    pub fn reserved_bytes(&self, pool: Pool) -> usize {
+        self.state(pool).reserved_bytes.load(Ordering::Relaxed)
+    }
+
+    /// How many requests were rejected for lack of memory in this pool.
+    pub fn rejections(&self, pool: Pool) -> u64 {
+        self.state(pool).rejections.load(Ordering::Relaxed)
+    }
+
+    /// A reservation of nothing, to be [resized](Reservation::try_resize).
+    pub fn empty(&self, pool: Pool) -> Reservation {
+        Reservation {
+            budget: self.clone(),
+            pool,
+            bytes: 0,
+            permit: None,
+        }
+    }
+
+    /// Waits for memory without a deadline, for work that cannot be rejected. Cancel-safe.
+    pub async fn reserve(&self, pool: Pool, bytes: usize) -> Reservation {
+        let mut reservation = self.empty(pool);
+        if !reservation.try_resize(bytes) {
+            let lane = self.state(pool).lane_for(bytes);
+            let acquiring = Arc::clone(&lane.free).acquire_many_owned(lane.units_for(bytes));
+            // The semaphores are never closed.
+            reservation.permit = acquiring.await.ok();
+            reservation.record(bytes);
+        }
+        reservation
+    }
+
+    /// Waits up to [`WAIT`] for the memory of a client's request.
+    ///
+    /// # Errors
+    /// If the node is too small for the request, or the memory stays in use.
+    pub async fn admit(&self, pool: Pool, bytes: usize) -> Result<Reservation, MemoryError> {
+        self.check(pool, bytes)?;
+        let reserved = tokio::time::timeout(WAIT, self.reserve(pool, bytes)).await;
+        reserved.map_err(|_| self.reject(pool, MemoryError::Busy))
+    }
+
+    /// Like [`MemoryBudget::admit`], without waiting.
+    ///
+    /// # Errors
+    /// If the node is too small for the request, or the memory is in use.
+    pub fn admit_now(&self, pool: Pool, bytes: usize) -> Result<Reservation, MemoryError> {
+        let mut reservation = self.empty(pool);
+        reservation.resize_or_reject(bytes)?;
+        Ok(reservation)
+    }
+
+    /// Checks that a request of this size fits into the node when it runs alone.
+    ///
+    /// # Errors
+    /// [`MemoryError::NodeTooSmall`].
+    pub fn check(&self, pool: Pool, bytes: usize) -> Result<(), MemoryError> {
+        let checked = self.0.plan.check(bytes);
+        checked.map_err(|error| self.reject(pool, error))
+    }
+
+    fn reject(&self, pool: Pool, error: MemoryError) -> MemoryError {
+        self.state(pool).rejections.fetch_add(1, Ordering::Relaxed);
+        error
+    }
+
+    fn state(&self, pool: Pool) -> &PoolState {
+        &self.0.pools[pool as usize]
+    }
+}
+
+/// The budget of a node of the standard size without a hard limit.
+impl Default for MemoryBudget {
+    fn default() -> MemoryBudget {
+        MemoryBudget::new(Plan::new(None, None))
+    }
+}
+
+impl Reservation {
+    pub fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    /// Changes the size without waiting. Returns `false`, and changes nothing, if the memory is in use. Shrinking always succeeds.
+    pub fn try_resize(&mut self, bytes: usize) -> bool {
+        if bytes == self.bytes {
+            return true;
+        }
+        let (state, permit) = (self.budget.state(self.pool), &mut self.permit);
+        let is_resized =
+            state.lane_for(bytes).try_hold(permit, bytes) || state.large.try_hold(permit, bytes);
+        if is_resized {
+            self.record(bytes);
+        }
+        is_resized
+    }
+
+    /// Like [`Reservation::try_resize`], for a client's request that fails without the memory.
+    ///
+    /// # Errors
+    /// If the node is too small for the request, or the memory is in use.
+    pub fn resize_or_reject(&mut self, bytes: usize) -> Result<(), MemoryError> {
+        self.budget.check(self.pool, bytes)?;
+        if self.try_resize(bytes) {
+            return Ok(());
+        }
+        Err(self.budget.reject(self.pool, MemoryError::Busy))
+    }
+
+    fn record(&mut self, bytes: usize) {
+        let before = std::mem::replace(&mut self.bytes, bytes);
+        if before != bytes {
+            let reserved = &self.budget.state(self.pool).reserved_bytes;
+            reserved.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        }
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.record(0);
+    }
+}
+
+impl PoolState {
+    fn lane_for(&self, bytes: usize) -> &Lane {
+        if bytes <= SMALL_BYTES.min(self.small.units as usize * UNIT_BYTES) {
+            &self.small
+        } else {
+            &self.large
+        }
+    }
+}
+
+impl Lane {
+    fn new(bytes: usize) -> Lane {
+        let units = u32::try_from(bytes / UNIT_BYTES).unwrap_or(u32::MAX).max(1);
+        Lane {
+            free: Arc::new(Semaphore::new(units as usize)),
+            units,
+        }
+    }
+
+    fn units_for(&self, bytes: usize) -> u32 {
+        let units = u32::try_from(bytes.div_ceil(UNIT_BYTES));
+        units.unwrap_or(u32::MAX).min(self.units)
+    }
+
+    /// Makes `permit` cover `bytes` in this lane. A permit of the other lane is released on success.
+    fn try_hold(&self, permit: &mut Option<OwnedSemaphorePermit>, bytes: usize) -> bool {
+        let wanted = self.units_for(bytes);
+        let acquire = |units| Arc::clone(&self.free).try_acquire_many_owned(units);
+        let is_here = |held: &&mut OwnedSemaphorePermit| Arc::ptr_eq(held.semaphore(), &self.free);
+        let Some(held) = permit.as_mut().filter(is_here) else {
+            return acquire(wanted).map(|new| *permit = Some(new)).is_ok();
+        };
+        let units = u32::try_from(held.num_permits()).unwrap_or(u32::MAX);
+        if wanted > units {
+            return acquire(wanted - units).map(|more| held.merge(more)).is_ok();
+        }
+        drop(held.split((units - wanted) as usize));
+        true
+    }
+}
+
+impl fmt::Display for MemoryError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MemoryError::Busy => {
+                f.write_str("other requests are using the node's memory budget; try again later")
+            }
+            MemoryError::NodeTooSmall {
+                limit_bytes,
+                needed_bytes,
+            } => write!(
+                f,
+                "the request needs a node with at least {} MiB of memory, but this node has {} MiB; split the request, or raise the memory limit",
+                needed_bytes.div_ceil(1 << 20),
+                limit_bytes >> 20
+            ),
+        }
+    }
+}
+
+impl std::error::Error for MemoryError {}

@@ -1,0 +1,133 @@
+//! Divides a node's memory among the process itself, RocksDB and the pools.
+
+use super::MemoryError;
+
+/// The documented pod size, which accepts every request within the documented limits.
+pub const STANDARD_BYTES: usize = 512 << 20;
+/// Code, stacks, connections, small requests and the allocator's overhead.
+const BASE_BYTES: usize = 64 << 20;
+/// A flush of the write buffers, and the compaction that follows, must fit into the reserve of a full disk.
+const BUFFER_BYTES_MAX: usize = 64 << 20;
+
+/// A part of the memory budget.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Pool {
+    /// Request bodies and unread responses. Only this pool is held for as long as a client chooses.
+    Clients,
+    /// Parsed requests, until their writes are applied.
+    Requests,
+    /// The engines that run users' code.
+    Scripts,
+    /// Data that a read has loaded, until the response is built.
+    Reads,
+    /// Entries in transit between regions or nodes.
+    Replication,
+    /// The effects of committed commands.
+    Apply,
+    /// Data that can be discarded. Nothing waits for this pool.
+    Caches,
+}
+
+impl Pool {
+    /// In the order in which a task may wait for them.
+    pub const ALL: [Pool; 7] = [
+        Pool::Clients,
+        Pool::Requests,
+        Pool::Scripts,
+        Pool::Reads,
+        Pool::Replication,
+        Pool::Apply,
+        Pool::Caches,
+    ];
+
+    /// The value of the metrics' `pool` label.
+    pub fn name(self) -> &'static str {
+        match self {
+            Pool::Clients => "clients",
+            Pool::Requests => "requests",
+            Pool::Scripts => "scripts",
+            Pool::Reads => "reads",
+            Pool::Replication => "replication",
+            Pool::Apply => "apply",
+            Pool::Caches => "caches",
+        }
+    }
+
+    fn twenty_fourths(self) -> usize {
+        match self {
+            Pool::Clients | Pool::Requests | Pool::Reads | Pool::Scripts | Pool::Apply => 4,
+            Pool::Replication => 3,
+            Pool::Caches => 1,
+        }
+    }
+}
+
+/// The sizes that follow from a node's memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Plan {
+    /// The whole budget.
+    pub total_bytes: usize,
+    /// The size at which the process is killed, if there is one.
+    pub limit_bytes: Option<usize>,
+    /// RocksDB's block cache.
+    pub cache_bytes: usize,
+    /// RocksDB's write buffers.
+    pub buffer_bytes: usize,
+}
+
+impl Plan {
+    /// `granted_bytes` is what the node may use permanently, such as a pod's request, and sizes RocksDB. The pools are used only in
+    /// bursts, so they may extend to twice that size if a limit permits it.
+    pub fn new(granted_bytes: Option<usize>, limit_bytes: Option<usize>) -> Plan {
+        let steady = granted_bytes.into_iter().chain(limit_bytes).min();
+        let steady = steady.unwrap_or_default();
+        let total_bytes = match limit_bytes {
+            Some(limit) => limit.min(steady.saturating_mul(2).max(STANDARD_BYTES)),
+            None => steady.max(STANDARD_BYTES),
+        };
+        let least = total_bytes.min(STANDARD_BYTES) / 16;
+        let spare = steady.saturating_sub(STANDARD_BYTES);
+        Plan {
+            total_bytes,
+            limit_bytes,
+            cache_bytes: least + spare / 3,
+            buffer_bytes: BUFFER_BYTES_MAX.min(least + spare / 16),
+        }
+    }
+
+    pub fn pool_bytes(&self, pool: Pool) -> usize {
+        let pooled = self.total_bytes.saturating_sub(self.fixed_bytes());
+        pooled.max(self.total_bytes / 4) / 24 * pool.twenty_fourths()
+    }
+
+    /// The most that one request may use: two thirds of what the limit leaves. The rest serves apply and replication.
+    pub fn request_bytes_max(&self) -> usize {
+        self.limit_bytes.map_or(usize::MAX, |limit| {
+            limit.saturating_sub(self.fixed_bytes()).max(limit / 4) / 3 * 2
+        })
+    }
+
+    pub(super) fn check(&self, bytes: usize) -> Result<(), MemoryError> {
+        let is_exceeded = |_: &usize| bytes > self.request_bytes_max();
+        let Some(limit_bytes) = self.limit_bytes.filter(is_exceeded) else {
+            return Ok(());
+        };
+        // RocksDB grows with the limit, unless it is configured to be larger already.
+        let suffices = |limit: &usize| {
+            let mut larger = Plan::new(None, Some(*limit));
+            larger.cache_bytes = larger.cache_bytes.max(self.cache_bytes);
+            larger.buffer_bytes = larger.buffer_bytes.max(self.buffer_bytes);
+            *limit > limit_bytes && bytes <= larger.request_bytes_max()
+        };
+        let mut limits = (1..=1_usize << 14).map(|step| step * (64 << 20));
+        Err(MemoryError::NodeTooSmall {
+            limit_bytes,
+            needed_bytes: limits.find(suffices).unwrap_or(bytes),
+        })
+    }
+
+    fn fixed_bytes(&self) -> usize {
+        let storage = self.cache_bytes.saturating_add(self.buffer_bytes);
+        storage.saturating_add(BASE_BYTES)
+    }
+}

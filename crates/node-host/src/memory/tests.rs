@@ -1,0 +1,67 @@
+//! Tests of the budget's progress guarantees and of its division.
+
+use futures_util::FutureExt as _;
+
+use super::*;
+
+const MIB: usize = 1 << 20;
+
+fn limited(mib: usize) -> MemoryBudget {
+    MemoryBudget::new(Plan::new(None, Some(mib * MIB)))
+}
+
+#[test]
+fn pools_and_storage_fit_into_the_limit() {
+    for mib in [128, 256, 512, 1024, 65_536] {
+        let plan = *limited(mib).plan();
+        let pools: usize = Pool::ALL.map(|pool| plan.pool_bytes(pool)).iter().sum();
+        assert!(pools + plan.cache_bytes + plan.buffer_bytes <= (mib - 64) * MIB);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_requests_delay_neither_small_ones_nor_other_pools() {
+    let budget = limited(512);
+    let held = budget.admit_now(Pool::Clients, 200 * MIB).unwrap();
+    let mut queued = Box::pin(budget.reserve(Pool::Clients, 8 * MIB));
+    assert!(queued.as_mut().now_or_never().is_none());
+    assert!(budget.admit_now(Pool::Clients, MIB).is_ok());
+    assert!(
+        budget
+            .reserve(Pool::Apply, 4096 * MIB)
+            .now_or_never()
+            .is_some()
+    );
+    let late = budget.admit(Pool::Clients, 8 * MIB).await;
+    assert_eq!(late.unwrap_err(), MemoryError::Busy);
+    assert_eq!(budget.rejections(Pool::Clients), 1);
+    drop(held);
+    assert_eq!(queued.await.bytes(), 8 * MIB);
+    assert_eq!(budget.reserved_bytes(Pool::Clients), 0);
+}
+
+#[test]
+fn a_failed_resize_changes_nothing_and_shrinking_frees_memory() {
+    let budget = limited(512);
+    let mut first = budget.admit_now(Pool::Reads, 50 * MIB).unwrap();
+    let mut second = budget.admit_now(Pool::Reads, MIB).unwrap();
+    assert!(!second.try_resize(20 * MIB));
+    assert_eq!(budget.reserved_bytes(Pool::Reads), 51 * MIB);
+    assert!(first.try_resize(30 * MIB) && second.try_resize(20 * MIB));
+    assert!(first.try_resize(0) && second.try_resize(200 * MIB));
+}
+
+#[test]
+fn a_rejection_names_a_limit_that_suffices() {
+    for bytes in [120 * MIB, 256 * MIB, 3000 * MIB] {
+        let checked = limited(256).check(Pool::Requests, bytes);
+        let Err(MemoryError::NodeTooSmall { needed_bytes, .. }) = checked else {
+            panic!("{checked:?}");
+        };
+        assert_eq!(
+            limited(needed_bytes / MIB).check(Pool::Requests, bytes),
+            Ok(())
+        );
+        assert_eq!(MemoryBudget::default().check(Pool::Requests, bytes), Ok(()));
+    }
+}
