@@ -7,8 +7,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use atoll_api::access::{
-    AccessChange, AccessState, AccessStatus, Issuer, IssuerList, Me, NewPassword, NewToken,
-    TokenRequest, User, UserList, UserSpec,
+    AccessChange, AccessState, AccessStatus, Issuer, IssuerDefinition, IssuerList, Me, NewPassword,
+    NewToken, StoredIssuers, TokenRequest, User, UserList, UserSpec,
 };
 use atoll_api::compat::Document;
 use atoll_api::http::{Receipt, media_type};
@@ -168,8 +168,17 @@ impl Client {
         .await
     }
 
-    /// Those whose JWTs count.
+    /// The trusted issuers, with only the settings of version 0.3.0. See [`Client::stored_issuers`].
     pub async fn issuers(&self) -> Result<IssuerList, ClientError> {
+        self.list_issuers().await
+    }
+
+    /// The trusted issuers.
+    pub async fn stored_issuers(&self) -> Result<StoredIssuers, ClientError> {
+        self.list_issuers().await
+    }
+
+    async fn list_issuers<T: DeserializeOwned>(&self) -> Result<T, ClientError> {
         let request = self.about_access(Method::GET, &["issuers"])?;
         let answer = self.ask(request).await?;
         for one in elements(&self.json::<Value>(&answer)?["issuers"]) {
@@ -179,11 +188,22 @@ impl Client {
         self.json(&answer)
     }
 
-    /// Lets the JWTs of an issuer count.
+    /// Creates or changes an issuer. Settings that [`Issuer`] lacks keep their stored values.
     pub async fn put_issuer(
         &self,
         name: &str,
         issuer: &Issuer,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        let issuer = self.stored_issuers().await?.complete(name, issuer);
+        self.define_issuer(name, &issuer, options).await
+    }
+
+    /// Creates or replaces an issuer.
+    pub async fn define_issuer(
+        &self,
+        name: &str,
+        issuer: &IssuerDefinition,
         options: &WriteOptions,
     ) -> Result<Receipt, ClientError> {
         let request = self.changing(Method::PUT, &["issuers", name], options)?;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use http::Method;
 use serde::Serialize;
 
-use atoll_api::access::{Issuer, NewToken, Token, TokenRequest, User};
+use atoll_api::access::{Issuer, IssuerDefinition, NewToken, Token, TokenRequest, User};
 use atoll_api::compat::Document;
 use atoll_api::http::Receipt;
 use atoll_api::manifest::DeclaredUser;
@@ -152,7 +152,24 @@ impl Client {
         manager: &str,
         wanted: &BTreeMap<String, Option<Issuer>>,
     ) -> Result<Vec<String>, ClientError> {
-        let (has, mut failures) = (self.issuers().await?.issuers, Vec::new());
+        let (stored, mut definitions) = (self.stored_issuers().await?, BTreeMap::new());
+        for (name, issuer) in wanted {
+            let definition = issuer.as_ref().map(|issuer| stored.complete(name, issuer));
+            definitions.insert(name.clone(), definition);
+        }
+        self.declare_issuer_definitions(manager, &definitions).await
+    }
+
+    /// Like [`Client::declare_issuers`], but declares all settings.
+    ///
+    /// # Errors
+    /// When the store's issuers cannot be read.
+    pub async fn declare_issuer_definitions(
+        &self,
+        manager: &str,
+        wanted: &BTreeMap<String, Option<IssuerDefinition>>,
+    ) -> Result<Vec<String>, ClientError> {
+        let (has, mut failures) = (self.stored_issuers().await?.issuers, Vec::new());
         let ours = || {
             has.iter()
                 .filter(|one| one.managed_by.as_deref() == Some(manager))

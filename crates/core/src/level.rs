@@ -83,6 +83,8 @@ impl Level {
     pub const ESCROW_EXPIRY: Level = Level::TENTH;
     /// A write that replaces one copy of a retried request replaces all copies.
     pub const RETRIES: Level = Level::TENTH;
+    /// Issuers have settings that 0.3.0 cannot read, and a revocation can include the tokens that a token created.
+    pub const IDENTITIES: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
 use atoll_api::access::{
-    AccessStatus, Identity, Issuer, IssuerStatus, Token, User, UserList, UserSpec,
+    AccessStatus, Identity, IssuerDefinition, StoredIssuer, Token, User, UserList, UserSpec,
 };
 use atoll_api::manifest::Moment;
 
@@ -45,7 +45,7 @@ pub(crate) struct Account {
 /// An issuer whose versions agree.
 pub struct Trusted {
     pub name: String,
-    pub issuer: Issuer,
+    pub issuer: IssuerDefinition,
     pub(crate) keys: Vec<Jwk>,
 }
 
@@ -276,7 +276,7 @@ impl Book {
     }
 
     /// Those that all versions have.
-    fn fetched_keys(&self, name: &str, issuer: &Issuer) -> Vec<Jwk> {
+    fn fetched_keys(&self, name: &str, issuer: &IssuerDefinition) -> Vec<Jwk> {
         let versions = self
             .versions::<KeysRecord>(&format!("{KEYS}{name}"))
             .into_iter();
@@ -296,7 +296,7 @@ impl Book {
     }
 
     /// Also those that only some of their versions remove.
-    pub fn issuers(&self) -> Vec<IssuerStatus> {
+    pub fn issuers(&self) -> Vec<StoredIssuer> {
         let shown = |name: &str| {
             let records = self.versions::<IssuerRecord>(&format!("{ISSUERS}{name}"));
             let (last, trusted) = (
@@ -306,20 +306,19 @@ impl Book {
                     .rfind(|one| one.issuer.is_some())?,
                 self.trusted(name),
             );
-            Some(IssuerStatus {
-                name: name.to_owned(),
-                keys: trusted.as_ref().map_or(0, |one| one.keys.len()),
-                issuer: trusted.map(|one| one.issuer),
-                managed_by: last.managed_by,
-                problem: None,
-            })
+            let mut stored = StoredIssuer::default();
+            name.clone_into(&mut stored.name);
+            stored.keys = trusted.as_ref().map_or(0, |one| one.keys.len());
+            stored.issuer = trusted.map(|one| one.issuer);
+            stored.managed_by = last.managed_by;
+            Some(stored)
         };
         self.names(ISSUERS, "").filter_map(shown).collect()
     }
 }
 
 /// Where an issuer's keys are asked for.
-pub(crate) fn source(issuer: &Issuer) -> &str {
+pub(crate) fn source(issuer: &IssuerDefinition) -> &str {
     issuer.jwks_url.as_deref().unwrap_or(&issuer.url)
 }
 

@@ -1,8 +1,8 @@
 //! What a change of users writes. Pure: the time and what is random are given.
 
 use atoll_api::access::{
-    self, ANONYMOUS, Administration, FieldFault, Issuer, NewToken, RECORD_BYTES_MAX, TOKEN_PREFIX,
-    TOKENS_MAX, TokenRequest, USERS_MAX, UserSpec,
+    self, ANONYMOUS, Administration, FieldFault, IssuerDefinition, NewToken, RECORD_BYTES_MAX,
+    TOKEN_PREFIX, TOKENS_MAX, TokenRequest, USERS_MAX, UserSpec,
 };
 use atoll_api::http::Reason;
 use atoll_api::manifest::Moment;
@@ -296,7 +296,7 @@ impl Book {
             .collect()
     }
 
-    pub fn put_issuer(&self, name: &str, issuer: Issuer, author: Author<'_>) -> Edited {
+    pub fn put_issuer(&self, name: &str, issuer: IssuerDefinition, author: Author<'_>) -> Edited {
         access::check_name(name)
             .and_then(|()| FieldFault::none_of(&issuer.faults()))
             .map_err(invalid)?;

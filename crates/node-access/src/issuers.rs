@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde_json::Value;
 
-use atoll_api::access::Issuer;
+use atoll_api::access::{Issuer, IssuerDefinition};
 use atoll_client::Web;
 
 use crate::jwt::{self, Jwk};
@@ -14,7 +14,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// By OpenID's discovery, unless the issuer says where they are.
-pub async fn fetch_keys(issuer: &Issuer) -> Result<Vec<Jwk>, String> {
+pub async fn fetch_keys(issuer: &IssuerDefinition) -> Result<Vec<Jwk>, String> {
     let variable = |name: &str| {
         std::env::var(name)
             .or_else(|_| std::env::var(name.to_lowercase()))

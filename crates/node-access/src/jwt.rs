@@ -10,7 +10,7 @@ use ring::signature::{self, RsaPublicKeyComponents, UnparsedPublicKey, Verificat
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use atoll_api::access::Issuer;
+use atoll_api::access::IssuerDefinition;
 
 use crate::actor::JwtProof;
 use crate::book::Trusted;
@@ -159,7 +159,7 @@ impl Jwk {
     }
 
     /// Another one once the key, or what its issuer has to say, is another.
-    pub(crate) fn stamp(&self, issuer: &Issuer) -> String {
+    pub(crate) fn stamp(&self, issuer: &IssuerDefinition) -> String {
         digest(&serde_json::json!([self, issuer.url, issuer.audience]).to_string())
     }
 }

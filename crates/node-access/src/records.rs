@@ -17,7 +17,7 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use atoll_api::access::{Issuer, UserSpec};
+use atoll_api::access::{IssuerDefinition, UserSpec};
 use atoll_api::http::Reason;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::permission::COLLECTION;
@@ -95,7 +95,7 @@ pub(crate) struct TokenRecord {
 #[serde(rename_all = "camelCase")]
 pub(crate) struct IssuerRecord {
     /// `None`: removed.
-    pub(crate) issuer: Option<Issuer>,
+    pub(crate) issuer: Option<IssuerDefinition>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) managed_by: Option<String>,
 }

@@ -22,6 +22,8 @@ const SIGN_IN: &str = "send a token as `Authorization: Bearer`, or a user name a
 pub struct Standing {
     /// The subject; `None` without credentials.
     pub name: Option<String>,
+    /// The name of the issuer of a JWT. A subject is unique only within its issuer.
+    pub issuer: Option<String>,
     /// How they signed in, as metrics say it.
     pub by: &'static str,
     /// The users that they are, and the roles of these.
@@ -29,6 +31,10 @@ pub struct Standing {
     pub rights: Rights,
     pub administration: Option<Administration>,
     pub until_ms: Option<u64>,
+    /// The expiry of the token, password or JWT, also behind a cookie. Credentials that the caller creates expire no later.
+    pub credential_until_ms: Option<u64>,
+    /// The IDs of the tokens that led to the caller's token, oldest first, followed by that token's ID. Also set behind a cookie.
+    pub lineage: Vec<String>,
     pub requests_per_second: Option<u32>,
 }
 
@@ -144,6 +150,8 @@ impl Book {
         }
         Ok(Standing {
             until_ms: Some(jwt.until_ms),
+            credential_until_ms: Some(jwt.until_ms),
+            issuer: Some(jwt.issuer.clone()),
             ..self.of_users(users, Some(&jwt.subject), "jwt")
         })
     }
@@ -246,6 +254,15 @@ impl Standing {
     /// Whether it gives all that another one did.
     pub fn covers(&self, other: &Standing) -> bool {
         self.administration >= other.administration && self.rights.lacks(&other.rights).is_none()
+    }
+
+    /// The caller in the audit log: `ISSUER#SUBJECT` for a JWT, and otherwise the name. `None` without credentials.
+    pub fn principal(&self) -> Option<String> {
+        let name = self.name.as_ref()?;
+        Some(match &self.issuer {
+            Some(issuer) => format!("{issuer}#{name}"),
+            None => name.clone(),
+        })
     }
 
     /// What people call them.

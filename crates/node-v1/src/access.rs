@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use atoll_api::access::{AccessChange, IssuerList, RECORD_BYTES_MAX, UserSpec};
+use atoll_api::access::{AccessChange, RECORD_BYTES_MAX, StoredIssuer, UserSpec};
 use atoll_api::compat::{Document, Release};
 use atoll_api::http::Reason;
 use atoll_node_data::{Receipt, UserChange};
@@ -219,20 +219,27 @@ pub(super) async fn put_password(http: V1, Path(name): Path<String>, request: Re
 
 pub(super) async fn list_issuers(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    reply::json(
-        StatusCode::OK,
-        &IssuerList {
-            issuers: http.data().issuers()?,
-        },
-    )
+    let issuers = readable_issuers(&http, &request)?;
+    reply::json(StatusCode::OK, &serde_json::json!({ "issuers": issuers }))
+}
+
+/// The Rust client of 0.3.0 rejects an issuer with unknown fields.
+fn readable_issuers(http: &V1, request: &Request) -> Result<Vec<StoredIssuer>, Refused> {
+    let mut issuers = http.data().issuers()?;
+    let release = compat::release(request.headers());
+    if Program::new(Document::Issuer, release, &Value::Null).is_outdated() {
+        for issuer in issuers.iter_mut().filter_map(|one| one.issuer.as_mut()) {
+            *issuer = issuer.basic().into();
+        }
+    }
+    Ok(issuers)
 }
 
 pub(super) async fn get_issuer(http: V1, Path(name): Path<String>, request: Request) -> Answer {
     query::none(request.uri())?;
     found(
         "issuer",
-        http.data()
-            .issuers()?
+        readable_issuers(&http, &request)?
             .into_iter()
             .find(|one| one.name == name),
     )

@@ -56,9 +56,14 @@ impl Program {
         shape(&request.to_string().into())
     }
 
+    /// Whether the program names a release that lacks some of the document's fields.
+    pub(super) fn is_outdated(&self) -> bool {
+        self.release.is_some() && !self.vocabulary.is_complete()
+    }
+
     /// Responds with the document. Released Rust clients reject unknown fields here, so they get only the fields that they know.
     pub(super) fn respond(&self, document: &impl Serialize) -> Answer {
-        if self.release.is_none() || self.vocabulary.is_complete() {
+        if !self.is_outdated() {
             return reply::json(StatusCode::OK, document);
         }
         reply::json(

@@ -205,7 +205,7 @@ fn salvage(skeleton: &GeoStore, spec: &Value, settings: &Settings) -> Option<Dec
     }
     for issuer in written["issuers"].as_array().into_iter().flatten() {
         match read::<atoll_api::manifest::IssuerSpec>(issuer)
-            .filter(|issuer| issuer.issuer(None).faults().is_empty())
+            .filter(|issuer| issuer.definition(None).faults().is_empty())
         {
             Some(issuer) => access.issuers.push(issuer),
             None => declared

@@ -2,12 +2,14 @@
 
 mod binding;
 mod issuer;
+mod issuer_definition;
 mod requests;
 mod supplied_token;
 mod user;
 
 pub use self::binding::Binding;
 pub use self::issuer::{Issuer, IssuerList, IssuerStatus};
+pub use self::issuer_definition::{IssuerDefinition, StoredIssuer, StoredIssuers};
 pub use self::requests::{
     AccessChange, AccessState, AccessStatus, AnonymousUse, Me, NewPassword, NewToken, Refusal,
     SignIn, Token, TokenRequest, User, UserList,

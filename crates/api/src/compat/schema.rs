@@ -10,6 +10,7 @@ pub struct Release(u32, u32);
 pub(super) const V0_1: Release = Release(0, 1);
 pub(super) const V0_2: Release = Release(0, 2);
 pub(super) const V0_3: Release = Release(0, 3);
+const V0_4: Release = Release(0, 4);
 
 impl Release {
     /// The release in the first `atoll/MAJOR.MINOR` product of a `User-Agent` header.
@@ -85,7 +86,10 @@ const USER: &[Row] = &[
     (V0_3, ".limits", "requestsPerSecond"),
 ];
 
-const ISSUER: &[Row] = &[(V0_3, "", "url audience jwksUrl jwks ca serviceAccounts")];
+const ISSUER: &[Row] = &[
+    (V0_3, "", "url audience jwksUrl jwks ca serviceAccounts"),
+    (V0_4, "", "audiences subjectPrefix sharedSubjects"),
+];
 
 impl Document {
     /// Every field (`.a.b`) and enum value (`.a.b=Value`) with its release. A field repeats in each release that added values.

@@ -7,7 +7,8 @@ use atoll_core::permission::Rights;
 use super::names::{RegionName, StoreName};
 use super::tls::SecretRef;
 use crate::access::{
-    self, Administration, FieldFault, Identity, Issuer, Limits, Permission, UserSpec,
+    self, Administration, FieldFault, Identity, Issuer, IssuerDefinition, Limits, Permission,
+    UserSpec,
 };
 
 /// Who may use the store.
@@ -45,8 +46,20 @@ pub struct IssuerSpec {
     pub name: String,
     /// Expected `iss` claim. Signing keys are fetched from this URL through OIDC discovery.
     pub url: String,
-    /// Required `aud` claim.
+    /// Required `aud` claim. A JWT without `aud` must have this value in `client_id`.
     pub audience: String,
+    /// Audiences that are accepted in addition to `audience`. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub audiences: Vec<String>,
+    /// Prefix for the `sub` claim, which keeps this provider's `{subject}` keys apart from those of other providers and local users.
+    /// Changing the prefix does not move existing keys. Default: none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "k8s", schemars(length(max = 64)))]
+    pub subject_prefix: Option<String>,
+    /// Allow this provider's subjects to share `{subject}` keys with equally named subjects of other providers, and with local users.
+    /// Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shared_subjects: Option<bool>,
     /// URL of the provider's JSON Web Key Set. Default: found through OIDC discovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jwks_url: Option<String>,
@@ -204,7 +217,18 @@ pub struct UserPlace<'a> {
 }
 
 impl IssuerSpec {
-    /// With the CAs that its Secret holds.
+    /// All settings, with the CA bundle from the Secret.
+    #[must_use]
+    pub fn definition(&self, ca: Option<String>) -> IssuerDefinition {
+        IssuerDefinition {
+            audiences: self.audiences.clone(),
+            subject_prefix: self.subject_prefix.clone(),
+            shared_subjects: self.shared_subjects.unwrap_or_default(),
+            ..IssuerDefinition::from(self.issuer(ca))
+        }
+    }
+
+    /// Only the settings of version 0.3.0. See [`IssuerSpec::definition`].
     #[must_use]
     pub fn issuer(&self, ca: Option<String>) -> Issuer {
         Issuer {
@@ -251,7 +275,7 @@ impl AccessSpec {
                 .err()
                 .or(taken)
                 .map(|why| FieldFault::new("name", why));
-            let wrong = name.into_iter().chain(one.issuer(None).faults());
+            let wrong = name.into_iter().chain(one.definition(None).faults());
             faults.extend(wrong.map(|one| below("issuers", at, one)));
         }
         faults

@@ -17,9 +17,9 @@ use crate::{access, http};
 const NAMED: &[fn(&mut SchemaGenerator) -> String] = &[
     register::<access::AccessChange>,
     register::<access::AccessState>,
-    register::<access::Issuer>,
-    register::<access::IssuerList>,
-    register::<access::IssuerStatus>,
+    register::<access::IssuerDefinition>,
+    register::<access::StoredIssuers>,
+    register::<access::StoredIssuer>,
     register::<access::Me>,
     register::<access::NewPassword>,
     register::<access::NewToken>,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::iter::once;
 
-use atoll_api::access::{Issuer, UserSpec};
+use atoll_api::access::{IssuerDefinition, UserSpec};
 use atoll_api::compat::{Document, Release, Vocabulary, decode_leniently};
 use atoll_api::http::{
     BatchItems, BatchRequest, ClockState, CollectionList, DefinitionList, JobState, KeyPage,
@@ -114,7 +114,7 @@ fn every_writable_field_and_enum_value_names_its_release() {
         (Document::Settings, terms_of::<RegionSettings>("")),
         (Document::Topology, terms_of::<TopologyDeclaration>("")),
         (Document::User, terms_of::<UserSpec>("")),
-        (Document::Issuer, terms_of::<Issuer>("")),
+        (Document::Issuer, terms_of::<IssuerDefinition>("")),
     ] {
         let (releases, listed): (Vec<_>, BTreeSet<_>) = document.terms().into_iter().unzip();
         assert_eq!(

@@ -414,7 +414,7 @@ fn of_access() -> [(&'static str, Value); 14] {
     user.as_object_mut()
         .unwrap()
         .extend(spec.as_object().unwrap().clone());
-    let issuer = json!({"url": "https://a", "audience": "b", "jwksUrl": "https://c", "jwks": {}, "ca": "d", "serviceAccounts": true});
+    let issuer = json!({"url": "https://a", "audience": "b", "jwksUrl": "https://c", "jwks": {}, "ca": "d", "serviceAccounts": true, "audiences": ["e"], "subjectPrefix": "f-", "sharedSubjects": true});
     let known = json!({"name": "company", "issuer": issuer, "keys": 1, "managedBy": "operator", "problem": "e"});
     let used = json!({"collection": "pages", "verb": "Read", "count": 1});
     // The released struct has no field for a supplied token.
@@ -455,9 +455,9 @@ fn of_access() -> [(&'static str, Value); 14] {
             "Me",
             &json!({"name": "ann", "by": "token", "users": ["ann"], "permissions": [permission], "administration": "Grant", "closed": true}),
         ),
-        of::<access::Issuer>("Issuer", &issuer),
-        of::<access::IssuerStatus>("IssuerStatus", &known),
-        of::<access::IssuerList>("IssuerList", &json!({"issuers": [known]})),
+        of::<access::IssuerDefinition>("Issuer", &issuer),
+        of::<access::StoredIssuer>("IssuerStatus", &known),
+        of::<access::StoredIssuers>("IssuerList", &json!({"issuers": [known]})),
     ]
 }
 

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use atoll_api::access::{AccessState, IssuerStatus, Permission, User, UserSpec, Verb, rights_of};
+use atoll_api::access::{AccessState, Permission, StoredIssuer, User, UserSpec, Verb, rights_of};
 use atoll_api::http::Reason;
 use atoll_client::Client;
 
@@ -57,7 +57,7 @@ struct RegionAccess {
 #[derive(Serialize)]
 struct StoreAccess {
     regions: Vec<RegionAccess>,
-    issuers: Vec<IssuerStatus>,
+    issuers: Vec<StoredIssuer>,
 }
 
 impl AccessCommand {
@@ -88,7 +88,10 @@ impl AccessCommand {
 }
 
 async fn ask(target: &TargetArguments) -> Result<StoreAccess, Failure> {
-    let (issuers, mut regions) = (target.client().await?.issuers().await?.issuers, Vec::new());
+    let (issuers, mut regions) = (
+        target.client().await?.stored_issuers().await?.issuers,
+        Vec::new(),
+    );
     for place in target.whole_store().await? {
         let state = place.client.access().await;
         regions.push(RegionAccess {
@@ -138,7 +141,7 @@ fn told(store: &StoreAccess) -> String {
             output::table(["REGION", "COLLECTION", "VERB", "COUNT"], &used)
         ));
     }
-    let issuer = |one: &IssuerStatus| {
+    let issuer = |one: &StoredIssuer| {
         let url = one
             .issuer
             .as_ref()

@@ -1,5 +1,6 @@
 //! What the operator does with `spec.access` and StoreUsers, on this machine: a binding is a directory of files.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -70,19 +71,27 @@ pub(super) async fn declare(
     ensure_token(manifest, store, entry).await?;
     let regions = writable_first(manifest, entry);
     let client = entry.client(&regions[0].server)?;
+    let issuers = manifest.access.issuers.iter();
+    let issuers =
+        BTreeMap::from_iter(issuers.map(|one| (one.name.clone(), Some(one.definition(None)))));
     let wanted = AccessDeclaration {
         manager: MANAGER,
         users: Some(manifest.users.iter().collect()),
         unread: Vec::new(),
-        issuers: manifest
-            .access
-            .issuers
-            .iter()
-            .map(|one| (one.name.clone(), Some(one.issuer(None))))
-            .collect(),
+        issuers: issuers.keys().map(|name| (name.clone(), None)).collect(),
         closed: manifest.access.closed,
     };
-    let done = client.declare_access(&wanted).await?;
+    let apply = || async {
+        let failures = client.declare_issuer_definitions(MANAGER, &issuers).await?;
+        let mut done = client.declare_access(&wanted).await?;
+        done.failures.extend(failures);
+        Ok::<_, Failure>(done)
+    };
+    let mut done = Box::pin(apply()).await?;
+    // A change may be valid only after another one, for example if two issuers would share keys in between.
+    if !(done.failures.is_empty() && done.refused.is_empty()) {
+        done = Box::pin(apply()).await?;
+    }
     let refused = done
         .refused
         .iter()

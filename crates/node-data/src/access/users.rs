@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use atoll_api::access::{
-    AccessState, Administration, Issuer, IssuerStatus, NewPassword, NewToken, TokenRequest, User,
-    UserList, UserSpec,
+    AccessState, Administration, IssuerDefinition, NewPassword, NewToken, StoredIssuer,
+    TokenRequest, User, UserList, UserSpec,
 };
 use atoll_api::http::{Reason, WriteConcern};
 use atoll_core::Level;
@@ -60,7 +60,7 @@ impl Data {
             .user(name, self.node().host().clock.wall_ms()))
     }
 
-    pub fn issuers(&self) -> Result<Vec<IssuerStatus>, DataError> {
+    pub fn issuers(&self) -> Result<Vec<StoredIssuer>, DataError> {
         let mut issuers = self.read_users(Book::issuers)?;
         for one in &mut issuers {
             one.problem = self.problem_of(&one.name);
@@ -217,8 +217,14 @@ impl Data {
     }
 
     /// It stands also if its keys cannot be fetched now. [`Data::issuers`] says why.
-    pub async fn put_issuer(&self, name: &str, issuer: Issuer, how: Change) -> Changed {
+    pub async fn put_issuer(&self, name: &str, issuer: IssuerDefinition, how: Change) -> Changed {
         self.check_administers(Administration::Grant)?;
+        if !issuer.is_basic() {
+            self.node().check_level(
+                Level::IDENTITIES,
+                "issuer settings that were added in 0.4.0",
+            )?;
+        }
         let manager = how.manager.clone();
         let author = author("", manager.as_deref());
         let receipt = self

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use atoll_api::access::{Issuer, IssuerStatus, Permission, User, UserSpec};
+use atoll_api::access::{IssuerDefinition, Permission, StoredIssuer, User, UserSpec};
 use atoll_client::BindingOwner;
 
 use super::MANAGER;
@@ -27,7 +27,7 @@ pub(super) struct Desired {
     /// The uids of StoreUsers that cannot be evaluated, by user name. Only the tokens of their deleted predecessors are revoked.
     pub(super) untouched_users: BTreeMap<String, String>,
     /// The manager and the definition, by issuer name. An issuer without a definition is left as it is.
-    pub(super) issuers: BTreeMap<String, (String, Option<Issuer>)>,
+    pub(super) issuers: BTreeMap<String, (String, Option<IssuerDefinition>)>,
 }
 
 /// The access rules that one region enforces.
@@ -38,7 +38,7 @@ pub(super) struct Enforced {
     /// Whether only the responding node's configuration file requires authentication.
     pub(super) closed_by_config: bool,
     pub(super) users: BTreeMap<String, User>,
-    pub(super) issuers: Vec<IssuerStatus>,
+    pub(super) issuers: Vec<StoredIssuer>,
 }
 
 /// One request to a region.
@@ -57,7 +57,7 @@ pub(super) enum Change<'a> {
     PutIssuer {
         name: &'a str,
         manager: &'a str,
-        issuer: &'a Issuer,
+        issuer: &'a IssuerDefinition,
     },
 }
 

@@ -9,7 +9,7 @@ use kube::Api;
 use serde_json::Value;
 use tokio::time::Instant;
 
-use atoll_api::access::Issuer;
+use atoll_api::access::{Issuer, IssuerDefinition};
 use atoll_api::manifest::AccessSpec;
 
 use crate::pass::Tools;
@@ -36,13 +36,13 @@ impl Tools {
         &self,
         declared: &Declared,
         failures: &mut Vec<String>,
-    ) -> BTreeMap<String, Option<Issuer>> {
+    ) -> BTreeMap<String, Option<IssuerDefinition>> {
         let (api, mut all) = (
             Api::<Secret>::namespaced(self.applier.client.clone(), &declared.namespace),
             BTreeMap::new(),
         );
         for one in &declared.manifest.access.issuers {
-            let mut issuer = Some(one.issuer(None));
+            let mut issuer = Some(one.definition(None));
             if let Some(named) = &one.ca_secret_ref {
                 let secret = self
                     .applier
@@ -57,7 +57,7 @@ impl Tools {
                         one.name, named.name
                     )
                 }));
-                issuer = ca.map(|ca| one.issuer(Some(ca)));
+                issuer = ca.map(|ca| one.definition(Some(ca)));
             }
             all.insert(one.name.clone(), issuer);
         }
@@ -68,7 +68,7 @@ impl Tools {
     pub(super) async fn cluster_issuer(
         &self,
         declared: &Declared,
-    ) -> Result<(String, Issuer), String> {
+    ) -> Result<(String, IssuerDefinition), String> {
         let Discovered { url, keys, .. } = self.discover().await?;
         let issuer = Issuer {
             url,
@@ -83,7 +83,7 @@ impl Tools {
                 .chain(declared.cluster.as_deref()),
         )
         .join(".");
-        Ok((name, issuer))
+        Ok((name, issuer.into()))
     }
 
     async fn discover(&self) -> Result<Discovered, String> {

@@ -178,7 +178,7 @@ async fn read(client: &Client) -> Result<Enforced, ClientError> {
             .collect();
     }
     if state.issuers > 0 {
-        enforced.issuers = client.issuers().await?.issuers;
+        enforced.issuers = client.stored_issuers().await?.issuers;
     }
     Ok(enforced)
 }
