@@ -5,6 +5,8 @@ use std::str::FromStr;
 
 use chrono::DateTime;
 use croner::Cron;
+use croner::errors::CronError;
+use croner::parser::CronParser;
 
 use super::moment::Moment;
 use super::text::{shown, text_value};
@@ -26,11 +28,16 @@ pub struct InvalidSchedule {
 }
 
 impl Schedule {
+    /// Accepts steps with a start, such as `0/6`, as Kubernetes does.
+    fn cron(&self) -> Result<Cron, CronError> {
+        CronParser::builder().sloppy_ranges(true).build().parse(&self.0)
+    }
+
     /// Its first time after a moment.
     #[must_use]
     pub fn next_after(&self, moment: Moment) -> Option<Moment> {
         let after = DateTime::from_timestamp((moment.as_millis() / 1000).try_into().ok()?, 0)?;
-        let next = Cron::from_str(&self.0).ok()?;
+        let next = self.cron().ok()?;
         let next = next.find_next_occurrence(&after, false).ok()?;
         next.timestamp_millis()
             .try_into()
@@ -55,7 +62,7 @@ impl FromStr for Schedule {
             return Err(invalid("it is too long"));
         }
         let schedule = Schedule(fields.join(" "));
-        Cron::from_str(&schedule.0).map_err(|error| invalid(&error.to_string()))?;
+        schedule.cron().map_err(|error| invalid(&error.to_string()))?;
         let first = schedule.next_after(Moment::from_millis(0));
         first
             .map(|_| schedule)
@@ -88,6 +95,8 @@ mod tests {
             ("30 3 * * *", "2026-12-28T03:30"),
             (" 0\t4 * * sun\r\n", "2026-12-27T04:00"),
             ("0 0 2 1 * *", "2027-01-01T02:00"),
+            ("0 0/6 * * *", "2026-12-27T06:00"),
+            ("5/20 * * * *", "2026-12-27T03:45"),
             ("@daily", "2026-12-28T00:00"),
         ] {
             let found = text.parse::<Schedule>().unwrap().next_after(sunday);
