@@ -13,12 +13,15 @@ use super::error::Error;
 use super::index::Indexes;
 use super::params::Params;
 use super::{Result, incoming, json};
+use atoll_node_data::memory::Reservation;
 use atoll_node_data::{DataError, Database};
 use atoll_node_http::{self as v1, Http};
 
 pub(super) const REQUEST_BYTES_MAX: usize = 64 << 20;
 /// Of a body without documents.
 pub(super) const QUERY_BYTES_MAX: usize = 4 << 20;
+/// A selector keeps its arguments both as given and sorted.
+const QUERY_COPIES: usize = 2;
 const QUERIES_MAX: usize = 1000;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
@@ -34,6 +37,8 @@ pub(super) struct Call {
     pub(super) indexes: Arc<Indexes>,
     pub(super) params: Params,
     pub(super) headers: HeaderMap,
+    /// The memory of the parsed query.
+    pub(super) retained: v1::sending::Retained,
 }
 
 impl Call {
@@ -81,7 +86,9 @@ impl Call {
     }
 
     pub(super) async fn members(&self, body: Body) -> Result<Params> {
-        members(&self.http, body).await
+        let (members, memory) = members(&self.http, body).await?;
+        self.retained.replace(memory);
+        Ok(members)
     }
 
     /// The members of a body, if there is one, count as parameters.
@@ -145,9 +152,12 @@ impl Call {
     }
 }
 
-/// Of a body that is empty or an object.
-pub(super) async fn members(http: &Http, body: Body) -> Result<Params> {
+/// Of a body that is empty or an object. A long body comes with the memory to parse the members' values.
+pub(super) async fn members(http: &Http, body: Body) -> Result<(Params, Option<Reservation>)> {
     let held = v1::body::read(http, body, QUERY_BYTES_MAX).await?;
+    let memory = (held.len() > v1::UNCOUNTED_BYTES)
+        .then(|| http.body_share(QUERY_COPIES * v1::depth::tree_bytes(&held)))
+        .transpose()?;
     let bytes = Bytes::clone(&held);
     let is_short = bytes.len() <= PARSED_AT_ONCE_BYTES;
     let parse = move || match str::from_utf8(&v1::json::text(bytes, json::DEPTH_MAX)?)
@@ -156,7 +166,7 @@ pub(super) async fn members(http: &Http, body: Body) -> Result<Params> {
         "" => Ok(Params::default()),
         text => Params::of_members(text),
     };
-    parsed(http, is_short, parse).await
+    Ok((parsed(http, is_short, parse).await?, memory))
 }
 
 async fn parsed<T: Send + 'static>(

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
-use atoll_core::lenient;
 use atoll_core::revisions::keys;
 use atoll_functions::design::{Role, Source};
 
@@ -14,7 +13,7 @@ use super::call::Call;
 use super::changes::Row;
 use super::design::{self, Design};
 use super::error::Error;
-use super::mango::Selector;
+use super::mango::{Projection, Selector};
 use super::shown::Shown;
 use atoll_node_data::Database;
 
@@ -78,11 +77,13 @@ impl Filter {
                 retain(rows, |id| id.starts_with(keys::DESIGN));
                 return Ok(());
             }
-            Filter::Selector(selector) => documents()
-                .map(|text| {
-                    lenient::parse(text.as_bytes()).is_some_and(|json| selector.matches(&json))
+            Filter::Selector(selector) => {
+                let (data, texts) = (&database.data, Vec::from_iter(documents()));
+                let projection = Projection::of(data, texts, selector.paths()).await?;
+                projection.map(data, |_, json| {
+                    json.is_some_and(|json| selector.matches(&json))
                 })
-                .collect(),
+            }
             Filter::Function(source) => {
                 let outcomes = design::run(database, source, documents().collect()).await?;
                 outcomes

@@ -54,6 +54,7 @@ use http::Method;
 
 use atoll_api::openapi::Matter;
 
+use atoll_node_http::sending::Retained;
 use atoll_node_http::{Http, Mounted, Protocol, Refused, mount};
 
 type Result<T, E = error::Error> = std::result::Result<T, E>;
@@ -87,9 +88,13 @@ async fn serve(State(couch): State<Couch>, request: Request) -> Response {
         true => Box::pin(session::answer(&http, request))
             .await
             .into_response(),
-        false => route::answer(Couch { http, ..couch }, request)
-            .await
-            .into_response(),
+        false => {
+            let retained = Retained::default();
+            let answer = route::answer(Couch { http, ..couch }, retained.clone(), request);
+            let mut response = answer.await.into_response();
+            response.extensions_mut().insert(retained);
+            response
+        }
     }
 }
 

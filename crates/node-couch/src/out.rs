@@ -13,6 +13,8 @@ use http::{HeaderName, HeaderValue, StatusCode};
 use serde_json::Value as Json;
 use tokio::sync::mpsc;
 
+use atoll_node_http::sending::FirstFrame;
+
 use super::Result;
 
 pub(super) const JSON: &str = "application/json";
@@ -99,11 +101,13 @@ pub(super) async fn streamed<F: Future<Output = Result<Out>> + Send + 'static>(
             None => Ok(None),
         }
     });
+    let first_frame = FirstFrame(first.len());
     let mut response = whole(
         200,
         media_type,
         Body::from_stream(stream::iter([Ok(first)]).chain(rest)),
     );
+    response.extensions_mut().insert(first_frame);
     // nginx would keep heartbeats back.
     response
         .headers_mut()

@@ -25,6 +25,7 @@ use super::{
 };
 use atoll_node_data::{DataError, Database, lens};
 use atoll_node_http::Http;
+use atoll_node_http::sending::Retained;
 
 /// Each is boxed alone, so that a request is no larger than its own handler.
 type Handler = BoxFuture<'static, Result<Response>>;
@@ -70,7 +71,11 @@ pub(crate) fn template(path: &str) -> &'static str {
     }
 }
 
-pub(super) async fn answer(Couch { http, indexes }: Couch, request: Request) -> Result<Response> {
+pub(super) async fn answer(
+    Couch { http, indexes }: Couch,
+    retained: Retained,
+    request: Request,
+) -> Result<Response> {
     let (parts, body) = request.into_parts();
     let encoding = parts
         .headers
@@ -128,6 +133,7 @@ pub(super) async fn answer(Couch { http, indexes }: Couch, request: Request) -> 
             indexes,
             params,
             headers: parts.headers,
+            retained,
         },
         body,
         method,

@@ -45,7 +45,7 @@ pub(super) async fn answer(
             ("GET", ["_all_dbs"]) => return databases.list(&params, false).await,
             ("GET", ["_dbs_info"]) => return databases.list(&params, true).await,
             ("POST", ["_dbs_info"]) => {
-                let members = call::members(http, body).await?;
+                let (members, _memory) = call::members(http, body).await?;
                 members
                     .text("keys")
                     .ok_or_else(|| Error::bad_request("`keys` member must exist."))?;

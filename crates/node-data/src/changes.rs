@@ -134,10 +134,11 @@ impl Changes {
             data.check_whole()?;
             return Ok(read?);
         }
-        data.run(move |data| {
-            let (read, _) = data.snapshot(|state| feed.read(data.node(), state, write))?;
-            read.ok_or(DataError::CursorExpired)
-        })
+        Box::pin(data.long_read(
+            crate::Retains::Response,
+            move |data, state| feed.clone().read(data.node(), state, write),
+            |_, read, _| read.ok_or(DataError::CursorExpired),
+        ))
         .await
     }
 

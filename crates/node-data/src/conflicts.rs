@@ -321,7 +321,11 @@ impl Data {
         }
         let (declared, listed) = (catalog.clone(), wanted.clone());
         let (ConflictPage { mut rows, next }, vector) = self
-            .run(move |data| data.snapshot(|read| listed.list(read, &declared)))
+            .long_read(
+                crate::Retains::Response,
+                move |_, read| listed.list(read, &declared),
+                |_, page, vector| Ok((page, vector)),
+            )
             .await?;
         rows.retain_mut(|row| row.narrow(bounds.as_deref()));
         for row in &mut rows {

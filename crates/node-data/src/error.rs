@@ -7,6 +7,7 @@ use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::{CollectionName, Dot};
 use atoll_store::StoreError;
 
+use atoll_node_host::memory::MemoryError;
 use atoll_node_raft::write_error::WriteError;
 
 /// Why there is no answer.
@@ -75,6 +76,9 @@ pub enum DataError {
          without `since`, and discard the keys that are not returned"
     )]
     CursorExpired,
+    /// Nothing was written.
+    #[error(transparent)]
+    Memory(#[from] MemoryError),
     #[error("the merge functions are busy; try again")]
     FunctionsBusy,
     #[error("cannot merge this text: its updates contradict each other")]
@@ -125,6 +129,8 @@ impl DataError {
             DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
                 Reason::NoLeader
             }
+            DataError::Memory(MemoryError::Busy) => Reason::Overloaded,
+            DataError::Memory(MemoryError::NodeTooSmall { .. }) => Reason::TooLarge,
             DataError::Recovering => Reason::Joining,
             DataError::CursorExpired => Reason::CursorExpired,
             DataError::Unanswered => Reason::OutcomeUnknown,

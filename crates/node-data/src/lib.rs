@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`access`] | for whom it acts: every read and write is checked against their rights |
 //! | [`read`] | one key, or several, as they are at one instant |
+//! | [`metered`] | reserves memory for long reads |
 //! | [`list`] | keys in order |
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
@@ -49,6 +50,7 @@ mod list;
 mod majority;
 mod merging;
 mod message;
+mod metered;
 mod mixed;
 mod new_conflicts;
 mod process;
@@ -82,6 +84,7 @@ pub use self::error::DataError;
 pub use self::feed::Change;
 use self::leader::CallError;
 pub use self::merging::Difference;
+use self::metered::Retains;
 pub use self::mixed::Trial;
 pub use self::new_conflicts::NewConflicts;
 pub use self::process::Health;
@@ -89,6 +92,7 @@ pub use self::read::{Found, Wanted};
 pub use self::revisions::Database;
 pub use self::texts::Text;
 use atoll_node_access::{Actor, Proof};
+pub use atoll_node_host::memory;
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::rounds::Rounds;
 pub use atoll_node_raft::write_error::{WriteError, reason_of_rejection};
@@ -198,10 +202,11 @@ impl Data {
         {
             return Ok((show(found)?, vector));
         }
-        self.run(move |data| {
-            let (found, vector) = data.snapshot(read)?;
-            Ok((show(found)?, vector))
-        })
+        Box::pin(self.long_read(
+            Retains::Response,
+            move |_, state| read(state),
+            move |_, found, vector| Ok((show(found)?, vector)),
+        ))
         .await
     }
 

@@ -69,6 +69,7 @@ impl Data {
             &String::from_utf8_lossy(&bounds.prefix),
         )?;
         bounds.now_ms = now_ms;
+        bounds.names_only = !with_values;
         self.page(
             collection,
             bounds.limit,

@@ -130,23 +130,33 @@ impl Data {
         start: Bytes,
     ) -> Result<query::Page, DataError> {
         spec.update_delete = UpdateDelete::UpdateWins; // shows every key that any policy does
-        self.run(move |data| {
-            let catalog = data.node().catalog();
-            let lens = Lens {
-                spec: &spec,
-                ..lens(&catalog, &spec.name)?
-            };
-            let bounds = PageBounds {
-                start,
-                limit: PREVIEW_KEYS,
-                bytes_max: PREVIEW_BYTES,
-                now_ms: data.node().time().expiry_time(),
-                ..PageBounds::default()
-            };
-            let ((mut keys, next), _) = data.snapshot(|read| kinds::page(read, &lens, &bounds))?;
-            keys.retain(|(_, slots)| slots.iter().any(|(_, slot)| slot.siblings.len() > 1));
-            Ok((keys, next))
-        })
+        let catalog = self.node().catalog();
+        lens(&catalog, &spec.name)?;
+        let bounds = PageBounds {
+            start,
+            limit: PREVIEW_KEYS,
+            bytes_max: PREVIEW_BYTES,
+            now_ms: self.node().time().expiry_time(),
+            ..PageBounds::default()
+        };
+        self.long_read(
+            crate::Retains::Response,
+            move |_, read| match catalog.lens(&spec.name) {
+                Some(declared) => kinds::page(
+                    read,
+                    &Lens {
+                        spec: &spec,
+                        ..declared
+                    },
+                    &bounds,
+                ),
+                None => Ok((Vec::new(), None)),
+            },
+            |_, (mut keys, next): query::Page, _| {
+                keys.retain(|(_, slots)| slots.iter().any(|(_, slot)| slot.siblings.len() > 1));
+                Ok((keys, next))
+            },
+        )
         .await
     }
 }

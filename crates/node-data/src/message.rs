@@ -328,6 +328,10 @@ fn encode_error(error: &DataError) -> ErrorPb {
         DataError::NoLeader | DataError::LeaderOutdated | DataError::Lagging => {
             encode_write_error(&WriteError::NoLeader)
         }
+        DataError::Memory(crate::memory::MemoryError::Busy) => {
+            encode_write_error(&WriteError::Overloaded)
+        }
+        DataError::Memory(error) => encode_rejection(&Rejection::TooLarge(error.to_string())),
         // Errors of reads: a commit does not end in them.
         DataError::UnknownCollection(_)
         | DataError::NoDatabase

@@ -16,7 +16,10 @@ use atoll_store::engine::{Budgeted, Read};
 use atoll_store::mixed::Space;
 use atoll_store::{StoreError, Written};
 
-use super::{Data, DataError, Write};
+use super::{Data, DataError, Retains, Write};
+
+/// A draft limits its own memory.
+const DRAFT: Retains = Retains::UpTo(256 << 20);
 
 /// Commands that are chosen one by one, as a script does. They see one instant, and change nothing yet.
 pub struct Trial<'a> {
@@ -98,11 +101,11 @@ impl Data {
             return replies.map_err(failed);
         }
         let batch = batch.clone();
-        Box::pin(self.run(move |data| {
-            data.snapshot(|read| Ok(run(data, read, &batch)))?
-                .0
-                .map_err(failed)
-        }))
+        Box::pin(self.long_read(
+            DRAFT,
+            move |data, read| Ok(run(data, read, &batch)),
+            |_, replies, _| replies.map_err(failed),
+        ))
         .await
     }
 
@@ -163,24 +166,21 @@ impl Data {
         scope: Arc<Scope>,
         work: impl FnOnce(Trial<'_>) -> Outcome<T> + Send + 'static,
     ) -> Result<T, DataError> {
-        let tried = self.run(move |data| {
+        let tried = self.long_read_once(DRAFT, move |data, read| {
             let (catalog, scope) = (data.catalog(), &scope);
             let floor_ms = data.expiry_in_doubt_since_ms();
-            let (made, _) = data.snapshot(|read| {
-                let work = |draft: Draft<'_>| {
-                    work(Trial {
-                        data,
-                        scope,
-                        draft,
-                        writes: Vec::new(),
-                        floor_ms,
-                    })
-                };
-                Ok(Space::stored(read, &catalog).draft(scope, now_ms(data), work))
-            })?;
-            made.map_err(failed)
+            let work = |draft: Draft<'_>| {
+                work(Trial {
+                    data,
+                    scope,
+                    draft,
+                    writes: Vec::new(),
+                    floor_ms,
+                })
+            };
+            Ok(Space::stored(read, &catalog).draft(scope, now_ms(data), work))
         });
-        Box::pin(tried).await
+        Box::pin(tried).await?.0.map_err(failed)
     }
 
     /// Changes when a list or sorted set may have got elements.

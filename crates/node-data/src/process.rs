@@ -11,6 +11,7 @@ use atoll_store::engine::{Engine, OpenError};
 use atoll_store::{Catalog, Identity};
 
 use super::Data;
+use atoll_node_host::memory::MemoryBudget;
 use atoll_node_host::subscribers::Subscription;
 use atoll_node_host::surroundings::Work;
 use atoll_node_host::telemetry::Metrics;
@@ -45,6 +46,10 @@ impl Data {
 
     pub fn metrics(&self) -> &Metrics {
         &self.node().host().metrics
+    }
+
+    pub fn memory(&self) -> &MemoryBudget {
+        &self.node().host().memory
     }
 
     pub fn work(&self) -> Work {

@@ -12,7 +12,7 @@ use atoll_store::query::{self, Slots};
 use atoll_store::records::slot_key;
 use atoll_store::{Catalog, StoreError};
 
-use super::{Data, DataError, lens};
+use super::{Data, DataError, Retains, lens};
 
 /// Slots that are read on the threads that serve requests: going to another one takes as long as reading some of them.
 const READ_AT_ONCE_BYTES: usize = 64 << 10;
@@ -58,20 +58,27 @@ impl Data {
         if let Some(answer) = self.read_at_once(&view, &key, &show)? {
             return Ok(answer);
         }
-        Box::pin(self.run(move |data| {
-            let lens = lens(&catalog, &collection)?;
-            let (mut slots, vector) = data
-                .snapshot(|read| slots_of(read, &lens, &key))
-                .inspect_err(|error| data.suspect(error, &collection, &key))?;
-            data.hide_expired(&mut slots);
-            Ok(show(&Found {
-                lens: &lens,
-                slots: &slots,
-                vector: &vector,
-                failure: None,
-            }))
-        }))
-        .await
+        let (declared, name, asked) = (Arc::clone(&catalog), collection.clone(), key.clone());
+        let shown_name = collection.clone();
+        let read = self.long_read(
+            Retains::Response,
+            move |_, read| {
+                declared
+                    .lens(&name)
+                    .map_or(Ok(Vec::new()), |lens| slots_of(read, &lens, &asked))
+            },
+            move |data, mut slots: Slots, vector| {
+                data.hide_expired(&mut slots);
+                Ok(show(&Found {
+                    lens: &lens(&catalog, &shown_name)?,
+                    slots: &slots,
+                    vector: &vector,
+                    failure: None,
+                }))
+            },
+        );
+        let shown = Box::pin(read).await;
+        shown.inspect_err(|error| self.suspect(error, &collection, &key))
     }
 
     /// For slots that are changed before they are shown.

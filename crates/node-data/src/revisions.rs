@@ -10,7 +10,7 @@ use atoll_store::StoreError;
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::revisions::{self, Reader, Span, Totals};
 
-use super::{Data, DataError, Write};
+use super::{Data, DataError, Retains, Write};
 
 /// A database, which need not exist.
 #[derive(Clone)]
@@ -91,7 +91,14 @@ impl Database {
         };
         match node.raft().published.if_unchanged(at_once) {
             Some((Ok(Some(answer)), _)) => answer?,
-            _ => Box::pin(self.data.run(move |data| data.snapshot(read)?.0)).await,
+            _ => {
+                Box::pin(self.data.long_read(
+                    Retains::Response,
+                    move |_, state| read(state),
+                    |_, answer, _| answer,
+                ))
+                .await
+            }
         }
     }
 

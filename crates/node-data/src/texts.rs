@@ -6,7 +6,7 @@ use atoll_core::text::{Change, Notice};
 use atoll_core::{CollectionName, DataType, Key, VersionVector};
 use atoll_store::texts::Reader;
 
-use super::{Data, DataError, Write, lens};
+use super::{Data, DataError, Retains, Write, lens};
 use atoll_node_host::subscribers::Subscription;
 
 /// A text, which need not exist.
@@ -64,12 +64,13 @@ impl Text {
     ) -> Result<(T, VersionVector), DataError> {
         self.check(Verb::Read)?;
         let (collection, key) = self.name();
-        Box::pin(self.data.run(move |data| {
-            let (answer, vector) =
-                data.snapshot(|state| Ok(read(&Reader::open(state, &collection, &key)?)))?;
-            Ok((answer?, vector))
-        }))
-        .await
+        let reading = self
+            .data
+            .long_read_once(Retains::Response, move |_, state| {
+                Ok(read(&Reader::open(state, &collection, &key)?))
+            });
+        let (answer, vector) = Box::pin(reading).await?;
+        Ok((answer?, vector))
     }
 
     /// Commits one entry.

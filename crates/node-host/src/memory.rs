@@ -23,7 +23,9 @@ pub use self::plan::{Plan, Pool, STANDARD_BYTES};
 /// How long a client's request waits for memory before it gets a retryable error.
 pub const WAIT: Duration = Duration::from_secs(10);
 /// The largest reservation that counts as small.
-const SMALL_BYTES: usize = 2 << 20;
+pub const SMALL_BYTES: usize = 2 << 20;
+/// Copies of a write that exist at once: as received, as parsed, as a command, and in the write-ahead log.
+pub const WRITE_COPIES: usize = 4;
 /// What one semaphore permit stands for.
 const UNIT_BYTES: usize = 1 << 10;
 
@@ -135,7 +137,8 @@ impl MemoryBudget {
     pub async fn admit(&self, pool: Pool, bytes: usize) -> Result<Reservation, MemoryError> {
         self.check(pool, bytes)?;
         let reserved = tokio::time::timeout(WAIT, self.reserve(pool, bytes)).await;
-        reserved.map_err(|_| self.reject(pool, MemoryError::Busy))
+        let reserved = reserved.ok().filter(|_| !self.is_overdrawn(pool, bytes, 0));
+        reserved.ok_or_else(|| self.reject(pool, MemoryError::Busy))
     }
 
     /// Like [`MemoryBudget::admit`], without waiting.
@@ -157,7 +160,18 @@ impl MemoryBudget {
         checked.map_err(|error| self.reject(pool, error))
     }
 
-    fn reject(&self, pool: Pool, error: MemoryError) -> MemoryError {
+    /// Whether a request that exceeds its pool would, together with those of other pools, leave too little for apply.
+    fn is_overdrawn(&self, pool: Pool, bytes: usize, unrecorded_bytes: usize) -> bool {
+        bytes > self.capacity(pool) && {
+            let pools = [Pool::Clients, Pool::Requests, Pool::Reads];
+            let reserved: usize = pools.map(|pool| self.reserved_bytes(pool)).iter().sum();
+            let most = self.0.plan.request_bytes_max();
+            reserved + unrecorded_bytes > most.saturating_add(most / 3)
+        }
+    }
+
+    /// Counts a rejected request.
+    pub fn reject(&self, pool: Pool, error: MemoryError) -> MemoryError {
         self.state(pool).rejections.fetch_add(1, Ordering::Relaxed);
         error
     }
@@ -198,11 +212,27 @@ impl Reservation {
     /// # Errors
     /// If the node is too small for the request, or the memory is in use.
     pub fn resize_or_reject(&mut self, bytes: usize) -> Result<(), MemoryError> {
-        self.budget.check(self.pool, bytes)?;
-        if self.try_resize(bytes) {
-            return Ok(());
+        let resized = self.resize_within_limit(bytes);
+        resized.map_err(|error| self.budget.reject(self.pool, error))
+    }
+
+    /// Like [`Reservation::resize_or_reject`], but counts no rejection, because the caller may start again.
+    ///
+    /// # Errors
+    /// If the node is too small for the request, or the memory is in use.
+    pub fn resize_within_limit(&mut self, bytes: usize) -> Result<(), MemoryError> {
+        if bytes > self.bytes {
+            self.budget.0.plan.check(bytes)?;
+            if self
+                .budget
+                .is_overdrawn(self.pool, bytes, bytes - self.bytes)
+            {
+                return Err(MemoryError::Busy);
+            }
         }
-        Err(self.budget.reject(self.pool, MemoryError::Busy))
+        self.try_resize(bytes)
+            .then_some(())
+            .ok_or(MemoryError::Busy)
     }
 
     fn record(&mut self, bytes: usize) {

@@ -150,6 +150,16 @@ impl Work {
         }
     }
 
+    /// Like [`Work::run_here`], unless `work` processes so few bytes that switching threads is not worthwhile.
+    pub fn run_sized<T>(self, bytes: usize, work: impl FnOnce() -> T) -> T {
+        const SHORT_BYTES: usize = 64 << 10;
+        if bytes <= SHORT_BYTES {
+            work()
+        } else {
+            self.run_here(work)
+        }
+    }
+
     /// Does `work`, away from the threads that serve requests where there are others.
     ///
     /// # Errors

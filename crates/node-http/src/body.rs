@@ -1,27 +1,35 @@
 //! Request bodies: bounded in size, in time and in the memory that all of them may take.
 
 use std::ops::Deref;
-use std::sync::Arc;
 
 use axum::body::Body;
 use bytes::{Bytes, BytesMut};
 use http_body::Body as _;
 use http_body_util::BodyExt;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use atoll_api::http::{Reason, media_type};
+use atoll_node_host::memory::{Pool, Reservation, WRITE_COPIES};
 
 use super::media::Media;
 use super::problem::Refused;
-use super::{Http, json, media};
+use super::{Http, depth, json, media};
 
 /// Bodies up to this size are not counted: many small ones are bounded by the number of requests.
 pub const UNCOUNTED_BYTES: usize = 64 << 10;
+/// The values of a request are parsed one at a time. This is the parsed size of the largest one.
+const TREE_BYTES_MAX: usize = 48 << 20;
 
 /// A body, and its share of the memory while it is held.
 pub struct Held {
     bytes: Bytes,
-    _share: Option<OwnedSemaphorePermit>,
+    share: Option<Reservation>,
+}
+
+impl Held {
+    /// Returns the memory to the budget, before the body is passed to a handler that reserves it again.
+    pub fn release(&mut self) {
+        self.share = None;
+    }
 }
 
 impl Deref for Held {
@@ -31,8 +39,22 @@ impl Deref for Held {
     }
 }
 
-/// Reads a body of at most `bytes_max` bytes.
+/// Reads a body of at most `bytes_max` bytes, and then waits for the memory to parse and write it.
 pub async fn read(http: &Http, body: Body, bytes_max: usize) -> Result<Held, Refused> {
+    let mut held = receive(http, body, bytes_max).await?;
+    if held.len() > UNCOUNTED_BYTES {
+        let (data, mut bytes) = (http.data(), WRITE_COPIES * held.len());
+        if bytes < TREE_BYTES_MAX {
+            let tree_bytes = data.work().run_here(|| depth::tree_bytes(&held.bytes));
+            bytes = tree_bytes.clamp(bytes, TREE_BYTES_MAX);
+        }
+        held.share = Some(Box::pin(data.memory().admit(Pool::Requests, bytes)).await?);
+    }
+    Ok(held)
+}
+
+/// Reads a body that is passed on, or that another node has admitted. It never waits for memory, so nodes cannot wait for each other.
+pub async fn receive(http: &Http, body: Body, bytes_max: usize) -> Result<Held, Refused> {
     let timeout = http.bounds().body_timeout;
     let mut reading = Reading::new(http, body, bytes_max);
     let read = tokio::time::timeout(timeout, reading.run()).await;
@@ -53,7 +75,8 @@ pub async fn read_json(
     depth_max: usize,
 ) -> Result<Held, Refused> {
     let mut held = read(http, body, bytes_max).await?;
-    held.bytes = as_json(media, held.bytes, depth_max)?;
+    let (work, bytes) = (http.data().work(), std::mem::take(&mut held.bytes));
+    held.bytes = work.run_sized(bytes.len(), || as_json(media, bytes, depth_max))?;
     Ok(held)
 }
 
@@ -68,35 +91,24 @@ pub fn as_json(media: &Media, body: Bytes, depth_max: usize) -> Result<Bytes, Re
 
 impl Http {
     /// A share of the same memory, for what is held of a body that is streamed.
-    pub fn body_share(&self, bytes: usize) -> Result<OwnedSemaphorePermit, Refused> {
-        share(&self.0.bodies, bytes.div_ceil(1024))
+    pub fn body_share(&self, bytes: usize) -> Result<Reservation, Refused> {
+        Ok(self.data().memory().admit_now(Pool::Clients, bytes)?)
     }
 }
 
-fn share(memory: &Arc<Semaphore>, kibibytes: usize) -> Result<OwnedSemaphorePermit, Refused> {
-    let taken =
-        Arc::clone(memory).try_acquire_many_owned(u32::try_from(kibibytes).unwrap_or(u32::MAX));
-    taken.map_err(|_| {
-        Refused::new(
-            Reason::Overloaded,
-            "the node's memory limit for request bodies is reached; try again later",
-        )
-    })
-}
-
-struct Reading {
+struct Reading<'a> {
     body: Body,
     bytes_max: usize,
-    memory: Arc<Semaphore>,
-    share: Option<OwnedSemaphorePermit>,
+    http: &'a Http,
+    share: Option<Reservation>,
 }
 
-impl Reading {
-    fn new(http: &Http, body: Body, bytes_max: usize) -> Reading {
+impl<'a> Reading<'a> {
+    fn new(http: &'a Http, body: Body, bytes_max: usize) -> Reading<'a> {
         Reading {
             body,
             bytes_max,
-            memory: Arc::clone(&http.0.bodies),
+            http,
             share: None,
         }
     }
@@ -163,19 +175,9 @@ impl Reading {
         if bytes <= UNCOUNTED_BYTES {
             return Ok(());
         }
-        let held = self
-            .share
-            .as_ref()
-            .map_or(0, OwnedSemaphorePermit::num_permits);
-        let needed = bytes.div_ceil(1024).saturating_sub(held);
-        // In steps, so that a body in many pieces does not ask for every one of them.
-        if needed == 0 {
-            return Ok(());
-        }
-        let more = share(&self.memory, needed.next_multiple_of(64))?;
         match &mut self.share {
-            Some(share) => share.merge(more),
-            None => self.share = Some(more),
+            Some(share) => share.resize_or_reject(bytes.max(share.bytes()))?,
+            None => self.share = Some(self.http.body_share(bytes)?),
         }
         Ok(())
     }
@@ -183,7 +185,7 @@ impl Reading {
     fn held(&mut self, bytes: Bytes) -> Held {
         Held {
             bytes,
-            _share: self.share.take(),
+            share: self.share.take(),
         }
     }
 }

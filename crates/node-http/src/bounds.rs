@@ -33,10 +33,6 @@ pub struct Bounds {
     pub connections: usize,
     /// Requests at once.
     pub requests: usize,
-    /// Bytes of request bodies held at once.
-    pub body_memory_bytes: usize,
-    /// Bytes of answers held at once for clients that have not taken them yet.
-    pub answer_memory_bytes: usize,
     /// From a request's first byte to the end of its headers.
     pub header_timeout: Duration,
     /// From the end of the headers to the end of the body.
@@ -52,8 +48,6 @@ impl Bounds {
         Bounds {
             connections: limits.connections,
             requests: 4096,
-            body_memory_bytes: 256 << 20,
-            answer_memory_bytes: 256 << 20,
             header_timeout: Duration::from_secs(10),
             body_timeout: BODY_TIMEOUT,
             idle_timeout: Duration::from_secs(75),

@@ -1,4 +1,4 @@
-//! JSON's nesting, measured before anything is parsed: one pass, no recursion, no memory.
+//! JSON's nesting and parsed size, measured before anything is parsed: one pass, no recursion, no memory.
 
 /// Whether objects and lists are nested deeper than `depth_max`.
 pub fn is_deeper_than(depth_max: usize, json: &[u8]) -> bool {
@@ -20,6 +20,22 @@ pub fn is_deeper_than(depth_max: usize, json: &[u8]) -> bool {
     false
 }
 
+/// Estimates the memory of a text when it is parsed into a [`serde_json::Value`].
+pub fn tree_bytes(json: &[u8]) -> usize {
+    const VALUE: usize = size_of::<serde_json::Value>();
+    let (mut total, mut bytes) = (json.len(), json.iter());
+    while let Some(byte) = bytes.next() {
+        match byte {
+            b'"' => skip_string(&mut bytes),
+            // The smallest allocation has room for four values.
+            b'{' | b'[' => total += 4 * VALUE,
+            b',' | b':' => total += VALUE,
+            _ => {}
+        }
+    }
+    total
+}
+
 fn skip_string(bytes: &mut std::slice::Iter<'_, u8>) {
     while let Some(byte) = bytes.next() {
         match byte {
@@ -35,6 +51,12 @@ fn skip_string(bytes: &mut std::slice::Iter<'_, u8>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn short_values_cost_more_than_text_of_the_same_length() {
+        assert_eq!(tree_bytes(br#""0,0,[""#), 7);
+        assert!(tree_bytes(b"[0,0,0]") > 3 * size_of::<serde_json::Value>());
+    }
 
     #[test]
     fn nesting_is_counted_outside_strings_only() {

@@ -17,6 +17,7 @@ pub mod bounds;
 pub mod cookie;
 mod cors;
 pub mod depth;
+pub mod event_source;
 pub mod json;
 pub mod media;
 mod observe;
@@ -60,24 +61,16 @@ struct Shared {
     tls: Option<NodeTls>,
     bounds: Bounds,
     connections: Arc<Semaphore>,
-    /// Kibibytes of request bodies that may be held.
-    bodies: Arc<Semaphore>,
-    /// Kibibytes of answers that may be held for clients.
-    answers: Arc<Semaphore>,
     /// Cancelled when the node is about to stop: streams without an end then end.
     stopping: CancellationToken,
 }
 
 impl Http {
     pub fn new(data: Data, tls: Option<NodeTls>, bounds: Bounds) -> Http {
-        let bodies = Arc::new(Semaphore::new(bounds.body_memory_bytes / 1024));
-        let answers = Arc::new(Semaphore::new(bounds.answer_memory_bytes / 1024));
         let shared = Shared {
             tls,
             connections: Arc::new(Semaphore::new(bounds.connections)),
             bounds,
-            bodies,
-            answers,
             stopping: CancellationToken::new(),
         };
         Http(Arc::new(shared), data)

@@ -23,7 +23,7 @@ use super::authorize::{self, Admitted, Visit, matter_of};
 use super::cors::Page;
 use super::problem::{Refused, write_problem};
 use super::server::Spare;
-use super::{Protocol, other_site, sending};
+use super::{Protocol, event_source, other_site, sending};
 use atoll_node_data::DataError;
 
 #[derive(Clone)]
@@ -83,6 +83,7 @@ where
         let uri = request.uri().clone();
         let active = http.data().metrics().active();
         let is_http1 = request.version() < Version::HTTP_2;
+        let is_event_source = event_source::subscribes(&request);
         let kept = P::keep(&request);
         let mut visit = Visit::of::<P>(http, &request);
         let is_spare = request.extensions().get::<Spare>().is_some();
@@ -147,7 +148,7 @@ where
                     .unwrap_or(DataError::Lagging);
                 response = Refused::from(error).into_response();
             }
-            let share = sending::share(http, &response).unwrap_or_else(|refused| {
+            let share = sending::share(http, &mut response).unwrap_or_else(|refused| {
                 response = refused.into_response();
                 None
             });
@@ -164,12 +165,15 @@ where
                 response.headers_mut().insert(CONNECTION, close);
             }
             visit.note(method, route, uri.path(), response.status());
-            let response = visit.guard(response);
+            let mut response = visit.guard(response);
             let (status, took) = (response.status().as_u16(), started.elapsed());
             tracing::debug!(status, ?took, "answered");
             http.data().metrics().http(route, method, status, took);
             if let Some(followed) = followed {
                 followed.answered(status);
+            }
+            if is_event_source {
+                event_source::invite_retry(&mut response);
             }
             let active = (!P::waits(route)).then_some(active);
             Ok(sending::send(response, under_way, (active, share)))

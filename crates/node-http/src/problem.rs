@@ -13,6 +13,7 @@ use atoll_core::intent::Rejection;
 use atoll_core::token::InvalidToken;
 
 use atoll_node_data::{DataError, WriteError, reason_of_rejection};
+use atoll_node_host::memory::MemoryError;
 
 /// A request that is refused. Boxed: most requests are not.
 #[derive(Debug, Clone)]
@@ -163,6 +164,12 @@ fn skewed(offset: Duration, ahead: bool) -> Refused {
     let seconds = offset.as_secs_f64();
     refused.0.offset_seconds = Some(if ahead { seconds } else { -seconds });
     refused
+}
+
+impl From<MemoryError> for Refused {
+    fn from(error: MemoryError) -> Refused {
+        DataError::from(error).into()
+    }
 }
 
 impl From<InvalidToken> for Refused {

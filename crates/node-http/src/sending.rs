@@ -2,18 +2,18 @@
 //! one: what a session may see is known to nodes alone.
 
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll, ready};
 
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use http::HeaderValue;
+use futures_util::{StreamExt as _, stream};
 use http::header::CACHE_CONTROL;
+use http::{HeaderValue, StatusCode};
 use http_body::{Body as _, Frame, SizeHint};
-use tokio::sync::OwnedSemaphorePermit;
 
-use atoll_api::http::Reason;
+use atoll_node_host::memory::{MemoryBudget, MemoryError, Pool, Reservation, SMALL_BYTES};
 
 use super::Http;
 use super::activity::UnderWay;
@@ -22,25 +22,92 @@ use super::problem::Refused;
 /// What a connection is given at once. It may be held there until the client makes room, and is counted by nobody.
 const PIECE_BYTES: usize = 64 << 10;
 
-/// The share that an answer has of the memory for all of them; `None` for a small one, and for one that is made while it
-/// is sent.
-pub(crate) fn share(
-    http: &Http,
-    answer: &Response,
-) -> Result<Option<OwnedSemaphorePermit>, Refused> {
-    let bytes = answer.body().size_hint().lower();
-    let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
-    if bytes <= PIECE_BYTES {
+/// An extension of a streamed response: the size of its first frame, which exists already.
+#[derive(Clone, Copy)]
+pub struct FirstFrame(pub usize);
+
+/// An extension of a response: memory of [`Pool::Clients`] that the handler uses until the response ends.
+#[derive(Clone, Default)]
+pub struct Retained(Arc<Mutex<Option<Reservation>>>);
+
+impl Retained {
+    pub fn replace(&self, reservation: Option<Reservation>) -> Option<Reservation> {
+        let mut held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut *held, reservation)
+    }
+}
+
+/// Reserves the memory of a response. A streamed body reserves each frame, and breaks off if it cannot.
+pub(crate) fn share(http: &Http, response: &mut Response) -> Result<Option<Reservation>, Refused> {
+    let exact = response.body().size_hint().exact();
+    let exact = exact.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
+    if exact.is_some_and(|bytes| bytes <= PIECE_BYTES) {
         return Ok(None);
     }
-    // One that is larger than all may be is sent alone.
-    let all = http.bounds().answer_memory_bytes / 1024;
-    let share = u32::try_from(bytes.div_ceil(1024).min(all)).unwrap_or(u32::MAX);
-    let share = Arc::clone(&http.0.answers).try_acquire_many_owned(share);
-    share.map(Some).map_err(|_| {
-        let detail = "the node's memory limit for responses that clients have not read yet is reached; try again later";
-        Refused::new(Reason::Overloaded, detail)
-    })
+    let budget = http.data().memory().clone();
+    let retained = response.extensions_mut().remove::<Retained>();
+    let retained = retained.and_then(|retained| retained.replace(None));
+    let reservation = retained.unwrap_or_else(|| budget.empty(Pool::Clients));
+    let mut share = Share {
+        budget,
+        retained_bytes: reservation.bytes(),
+        reservation,
+    };
+    let first = response
+        .extensions()
+        .get::<FirstFrame>()
+        .map(|first| first.0);
+    let bytes = share.bytes_with(exact.or(first).unwrap_or_default());
+    let held = share.reservation.resize_or_reject(bytes);
+    // A rejection would tell the client that a committed write had no effect.
+    if !matches!(
+        response.status(),
+        StatusCode::CREATED | StatusCode::ACCEPTED
+    ) {
+        held?;
+    }
+    if exact.is_some() {
+        return Ok(Some(share.reservation));
+    }
+    let frames = std::mem::take(response.body_mut()).into_data_stream();
+    let state = (frames, share, false);
+    let counted = stream::try_unfold(state, |(mut frames, mut share, has_sent)| async move {
+        if has_sent {
+            share.reservation.try_resize(share.retained_bytes);
+        }
+        let Some(frame) = frames.next().await.transpose()? else {
+            return Ok::<_, axum::Error>(None);
+        };
+        share.hold(frame.len()).await.map_err(axum::Error::new)?;
+        Ok(Some((frame, (frames, share, true))))
+    });
+    *response.body_mut() = Body::from_stream(counted);
+    Ok(None)
+}
+
+struct Share {
+    budget: MemoryBudget,
+    reservation: Reservation,
+    retained_bytes: usize,
+}
+
+impl Share {
+    fn bytes_with(&self, frame_bytes: usize) -> usize {
+        self.retained_bytes + frame_bytes.saturating_sub(2 * PIECE_BYTES)
+    }
+
+    /// Only small frames wait, because a frame occupies its memory while it waits.
+    async fn hold(&mut self, frame_bytes: usize) -> Result<(), MemoryError> {
+        let bytes = self.bytes_with(frame_bytes);
+        if bytes > SMALL_BYTES {
+            return self.reservation.resize_or_reject(bytes);
+        }
+        if !self.reservation.try_resize(bytes) {
+            self.reservation.try_resize(0);
+            self.reservation = self.budget.admit(Pool::Clients, bytes).await?;
+        }
+        Ok(())
+    }
 }
 
 /// The answer, whose body keeps the request under way, and `held` with it, until it is sent or its client is gone.

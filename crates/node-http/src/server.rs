@@ -340,9 +340,13 @@ pub async fn answer_while_starting(
     mut router: Router,
     request: http::Request<Incoming>,
 ) -> Result<axum::response::Response, Infallible> {
-    let response = router
+    let is_event_source = crate::event_source::subscribes(&request);
+    let mut response = router
         .call(unread::read_to_end(request, None, BODY_TIMEOUT))
         .await?;
+    if is_event_source {
+        crate::event_source::invite_retry(&mut response);
+    }
     Ok(super::sending::send(response, None, ()))
 }
 
@@ -355,7 +359,7 @@ fn is_of_the_client(error: &io::Error) -> bool {
     )
 }
 
-/// Tells a client that there are too many, whatever it asks for.
+/// Tells a client that there are too many. An `EventSource` gets no response, so that it reconnects.
 async fn turn_away(mut stream: Stream) -> io::Result<()> {
     const BODY: &str = r#"{"type":"urn:atoll:problem:Overloaded","title":"The node is busy","status":503,"detail":"the node has reached its connection limit; try again later","reason":"Overloaded","retryAfter":1}"#;
     let answer = format!(
@@ -363,10 +367,14 @@ async fn turn_away(mut stream: Stream) -> io::Result<()> {
          cache-control: no-store\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{BODY}",
         BODY.len()
     );
-    stream.write_all(answer.as_bytes()).await?;
+    let mut head = [0; 4096];
+    let read = tokio::time::timeout(Duration::from_millis(500), stream.read(&mut head)).await;
+    let length = read.unwrap_or(Ok(0))?;
+    if !String::from_utf8_lossy(&head[..length]).contains(crate::event_source::MEDIA_TYPE) {
+        stream.write_all(answer.as_bytes()).await?;
+    }
     stream.shutdown().await?;
     // What it sends is read, or the system would take the answer back.
-    let mut ignored = [0; 4096];
-    while stream.read(&mut ignored).await? > 0 {}
+    while stream.read(&mut head).await? > 0 {}
     Ok(())
 }

@@ -10,7 +10,6 @@ use futures_util::{SinkExt as _, StreamExt as _};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadBuf};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, interval_at, timeout};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
@@ -20,6 +19,7 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 
 use super::close::{Close, Code};
 use super::conversation::Conversation;
+use atoll_node_data::memory::{Pool, Reservation};
 use atoll_node_data::yjs::TEXT_BYTES_MAX;
 use atoll_node_http::{Http, UNCOUNTED_BYTES};
 
@@ -58,7 +58,7 @@ impl Socket {
             http,
             is_known: false,
             unfinished: 0,
-            shares: Vec::new(),
+            share: None,
             heard_at: Instant::now(),
         };
         Socket {
@@ -87,7 +87,7 @@ impl Socket {
                     let Some(message) = binary(message)? else {
                         continue;
                     };
-                    let _shares = self.stream.get_mut().finish_message();
+                    let _share = self.stream.get_mut().finish_message();
                     conversation.hear(&message).await?;
                 }
                 now = ticks.tick() => {
@@ -194,7 +194,7 @@ struct Counted {
     /// Whether its client has signed in, or need not.
     is_known: bool,
     unfinished: usize,
-    shares: Vec<OwnedSemaphorePermit>,
+    share: Option<Reservation>,
     /// When a message or a pong last came, or [`UNCOUNTED_BYTES`] of a long message.
     heard_at: Instant,
 }
@@ -203,14 +203,14 @@ impl Counted {
     /// It may come between the fragments of a message, which stays counted, and has to go on.
     fn hear_ping(&mut self, payload: usize) {
         self.unfinished = self.unfinished.saturating_sub(PING_HEADER_BYTES + payload);
-        if self.shares.is_empty() {
+        if self.share.is_none() {
             self.heard_at = Instant::now();
         }
     }
 
-    fn finish_message(&mut self) -> Vec<OwnedSemaphorePermit> {
+    fn finish_message(&mut self) -> Option<Reservation> {
         (self.unfinished, self.heard_at) = (0, Instant::now());
-        std::mem::take(&mut self.shares)
+        self.share.take()
     }
 }
 
@@ -227,11 +227,12 @@ impl AsyncRead for Counted {
             if !self.is_known {
                 return Poll::Ready(Err(io::ErrorKind::PermissionDenied.into()));
             }
-            let share = self
-                .http
-                .body_share(self.unfinished)
+            let share = self.share.take();
+            let mut share = share.unwrap_or_else(|| self.http.data().memory().empty(Pool::Clients));
+            share
+                .resize_or_reject(share.bytes() + self.unfinished)
                 .map_err(|_| io::ErrorKind::OutOfMemory)?;
-            self.shares.push(share);
+            self.share = Some(share);
             (self.unfinished, self.heard_at) = (0, Instant::now());
         }
         Poll::Ready(Ok(()))

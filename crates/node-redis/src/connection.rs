@@ -6,8 +6,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use atoll_core::types::mixed::{Call, Effect, Reply};
+use atoll_core::types::mixed::{Call, Command, Effect, Reply};
 use atoll_node_access::Guest;
+use atoll_node_data::DataError;
+use atoll_node_host::memory::MemoryError;
 use atoll_node_host::telemetry::OperationSpan;
 use atoll_node_host::tls::{self, NodeTls};
 
@@ -45,7 +47,7 @@ impl Connection {
                 .run_until_cancelled_owned(certificates)
         );
         let mut connection = Connection {
-            share: redis.memory.share(),
+            share: Share::new(redis.data.memory()),
             client: Client::new(redis, id, &guest),
             socket: Socket::new(guest.stream),
             transaction: Transaction::default(),
@@ -69,7 +71,9 @@ impl Connection {
                 Box::pin(self.answer_all(group)).await?;
             }
             self.group_bytes = 0;
-            self.count_memory()?;
+            if let Err(error) = self.reserve(0) {
+                return Err(self.reject_input(error));
+            }
             if has_more? {
                 self.socket.send().await?;
                 tokio::task::yield_now().await;
@@ -106,14 +110,34 @@ impl Connection {
         Ok(true)
     }
 
-    pub(crate) fn count_memory(&mut self) -> Answer<()> {
+    /// Reserves what the connection holds, and `more_bytes`.
+    fn reserve(&mut self, more_bytes: usize) -> Result<(), MemoryError> {
         let subscribed = self.subscriptions.as_ref().map_or(0, |all| all.bytes);
         let unanswered =
             self.socket.input.len() + self.parser.bytes + self.group_bytes + self.transaction.bytes;
-        if self
-            .share
-            .holds(unanswered + subscribed + self.socket.output.len())
+        self.share
+            .hold(unanswered + subscribed + self.socket.output.len() + more_bytes)
+    }
+
+    /// Discards the commands that have not run. The client gets its pending replies and an error, if those fit.
+    fn reject_input(&mut self, error: MemoryError) -> Refused {
+        (self.socket.input, self.parser, self.transaction) = Default::default();
+        let closed = self.count_memory().err();
+        closed.unwrap_or_else(|| DataError::from(error).into())
+    }
+
+    /// Replaces a read's large reply with a retryable error if the node cannot buffer it.
+    fn admit_reply(&mut self, command: &str, reply: Bytes) -> Answer<Bytes> {
+        if reply.len() > memory::UNCOUNTED_BYTES
+            && Command::named(command.as_bytes()).is_some_and(|one| one.effect == Effect::Reads)
         {
+            self.reserve(reply.len()).map_err(DataError::from)?;
+        }
+        Ok(reply)
+    }
+
+    pub(crate) fn count_memory(&mut self) -> Answer<()> {
+        if self.reserve(0).is_ok() {
             return Ok(());
         }
         tracing::debug!("disconnecting a Redis client: the memory limit for clients is reached");
@@ -123,7 +147,7 @@ impl Connection {
     /// Without the answers that it has not taken.
     pub(crate) fn cut_off(&mut self) -> Refused {
         (self.socket.input, self.socket.output, self.parser) = Default::default();
-        self.share.holds(0);
+        self.share.release();
         Refused::Close
     }
 
@@ -194,6 +218,7 @@ impl Connection {
         span: &mut OperationSpan,
         answer: Answer<Bytes>,
     ) -> Answer<()> {
+        let answer = answer.and_then(|reply| self.admit_reply(command, reply));
         let reply = self.client.or_error(answer);
         self.client.note(command, began, reply.as_deref().ok());
         telemetry::record(

@@ -82,6 +82,7 @@ impl Client {
             let replies = self.data.read_batch(batch).await;
             return replies.map_err(|error| self.data.qualify(error));
         }
+        let _memory = crate::memory::admit_write(self.data.memory(), batch).await?;
         let fed = self.redis.pops.fed_by(batch);
         let written = Box::pin(self.data.write_batch(batch)).await?;
         self.last_write = written.entry.map(|(dot, _)| dot).or(self.last_write);

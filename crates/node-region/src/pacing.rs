@@ -28,7 +28,7 @@ impl LocalRegion {
             .config
             .memory
             .buffer_bytes
-            .unwrap_or(sizing::LEAST_BYTES)
+            .unwrap_or(sizing::LEAST_BYTES.min(self.host.memory.plan().buffer_bytes))
             .div_ceil(SHARE_OF_BUFFERS * COPIES * CHUNK_BYTES)
             .max(1)
     }

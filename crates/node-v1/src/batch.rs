@@ -38,7 +38,8 @@ pub(crate) async fn batch(http: V1, request: Request) -> Answer {
     check_head(&head)?;
     let depth_max = JSON_DEPTH_MAX + DEPTH_OF_VALUES;
     let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, depth_max).await?;
-    let BatchItems { mut operations } = json::shape(&body)?;
+    let work = http.data().work();
+    let BatchItems { mut operations } = work.run_sized(body.len(), || json::shape(&body))?;
     check_count(operations.len())?;
     let chosen = choose_key(&http, &mut operations)?;
     head.generates_key = chosen.is_some();
@@ -47,7 +48,9 @@ pub(crate) async fn batch(http: V1, request: Request) -> Answer {
             intent(&http, &head, catalog, operation, body.len())
                 .map_err(|refused| refused.operation(index))
         });
-        made.collect()
+        work.run_sized(body.len(), || {
+            made.collect::<Result<Vec<Intent>, Refused>>()
+        })
     };
     let mut intents: Vec<Intent> = http.data().prepare(intents).await?;
     drop(operations);

@@ -7,15 +7,17 @@ use bytes::Bytes;
 use atoll_api::http::{ChangeLine, KeyItem};
 use atoll_core::view::Lens;
 use atoll_core::{Key, types};
-use atoll_store::query::Slots;
+use atoll_store::query::{self, Slots};
 
 use super::page;
-use atoll_node_data::Data;
+use atoll_node_data::{Data, DataError};
 use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
 
 /// A reader that is slow holds no more values than this.
 const KEYS_AT_ONCE: usize = 16;
+/// Keys whose values exceed this together are read one by one.
+const BYTES_AT_ONCE: usize = 1 << 20;
 
 /// Changes whose values are still to be read.
 pub(super) struct Values {
@@ -37,10 +39,18 @@ impl Values {
 
     /// Some more lines; `None` when no change waits.
     pub(super) async fn next(&mut self) -> Result<Option<Bytes>, Refused> {
-        let changes = Vec::from_iter(self.waiting.drain(..self.waiting.len().min(KEYS_AT_ONCE)));
-        if changes.is_empty() {
+        if self.waiting.is_empty() {
             return Ok(None);
         }
+        match self.take(KEYS_AT_ONCE, BYTES_AT_ONCE).await? {
+            None => self.take(1, usize::MAX).await,
+            lines => Ok(lines),
+        }
+    }
+
+    /// The lines of the next `count` changes; `None` if their values exceed `bytes_max`.
+    async fn take(&mut self, count: usize, bytes_max: usize) -> Result<Option<Bytes>, Refused> {
+        let changes = Vec::from_iter(self.waiting.iter().take(count).cloned());
         let (mut keys, mut are_read) = (Vec::new(), Vec::new());
         for change in &changes {
             // A change may arrive before its collection is declared here.
@@ -51,7 +61,11 @@ impl Values {
             }
             are_read.push(is_read);
         }
-        let (items, _) = self.data.read_many(keys, usize::MAX, held).await?;
+        let (items, _) = match self.data.read_many(keys, bytes_max, held).await {
+            Err(DataError::AnswerTooLarge { .. }) => return Ok(None),
+            read => read?,
+        };
+        self.waiting.drain(..changes.len());
         let (mut items, mut lines) = (items.into_iter(), Vec::new());
         for (change, is_read) in changes.iter().zip(are_read) {
             let item = if is_read {
@@ -67,7 +81,7 @@ impl Values {
 
 fn held(lens: &Lens<'_>, key: &Key, slots: &Slots) -> (Option<KeyItem>, usize) {
     let item = types::is_present(lens, slots).then(|| page::item(lens, key, slots, true));
-    (item, 0)
+    (item, query::size_of(slots))
 }
 
 /// One object of the members of both, on one line.

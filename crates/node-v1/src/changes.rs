@@ -7,8 +7,8 @@ use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream;
-use http::header::{ACCEPT, CONTENT_TYPE};
-use http::{HeaderMap, HeaderName, HeaderValue};
+use http::header::CONTENT_TYPE;
+use http::{HeaderName, HeaderValue};
 
 use atoll_api::http::{ChangeLine, media_type};
 use atoll_core::token::{self, TokenKind};
@@ -17,8 +17,8 @@ use super::change_values::Values;
 use super::head::Head;
 use super::{Answer, V1, session};
 use atoll_node_data::{Change, ChangeFilter, Changes, Cursor, More};
-use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
+use atoll_node_http::{event_source, path};
 
 /// A follower that there is nothing for gets an empty line this often: each side learns that the other one is gone.
 pub(super) const SILENT_FOR: Duration = Duration::from_secs(20);
@@ -29,7 +29,6 @@ const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 /// Where the changes of an answer begin.
 const CURSOR: HeaderName = HeaderName::from_static("atoll-cursor");
 const NOW: &str = "now";
-const EVENT_STREAM: &str = "text/event-stream";
 
 #[derive(Default, serde::Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -53,7 +52,7 @@ pub(crate) async fn changes(http: V1, request: Request) -> Answer {
     let (parts, _) = request.into_parts();
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     let mut query: Query = super::query::read(&parts.uri)?;
-    let are_events = wants_events(&parts.headers);
+    let are_events = event_source::is_preferred(&parts.headers);
     if are_events {
         query.follow = true;
         let last = parts.headers.get("last-event-id");
@@ -83,16 +82,12 @@ pub(crate) async fn changes(http: V1, request: Request) -> Answer {
     let headers = response.headers_mut();
     headers.extend(HeaderValue::try_from(cursor).map(|cursor| (CURSOR, cursor)));
     if are_events {
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(EVENT_STREAM));
+        headers.insert(
+            CONTENT_TYPE,
+            HeaderValue::from_static(event_source::MEDIA_TYPE),
+        );
     }
     Ok(response)
-}
-
-/// Only if it comes first: a program that takes several types goes on getting lines.
-fn wants_events(headers: &HeaderMap) -> bool {
-    let accepted = headers.get(ACCEPT).and_then(|types| types.to_str().ok());
-    let first = accepted.and_then(|types| types.split([',', ';']).next());
-    first.is_some_and(|first| first.trim().eq_ignore_ascii_case(EVENT_STREAM))
 }
 
 /// An answer of one JSON object a line.

@@ -19,7 +19,6 @@ use std::task::{Context, Poll};
 use axum::body::Body;
 use axum::extract::{MatchedPath, Request};
 use axum::response::{IntoResponse, Response};
-use bytes::Bytes;
 use futures_util::future::{BoxFuture, Either};
 use http::{HeaderMap, HeaderName, StatusCode};
 use tokio::time::Instant;
@@ -97,7 +96,7 @@ where
             let answered = async {
                 let need = need?;
                 let (parts, body) = request.into_parts();
-                let body = body::read(&http, body, REQUEST_BYTES_MAX).await?;
+                let body = body::receive(&http, body, REQUEST_BYTES_MAX).await?;
                 let until = Instant::now() + LEADER_WITHIN;
                 let handling = Handling {
                     http: &http,
@@ -106,7 +105,7 @@ where
                     was_forwarded,
                     until,
                 };
-                handling.answer(&mut inner, parts, &body).await
+                handling.answer(&mut inner, parts, body).await
             };
             Ok(answered.await.unwrap_or_else(IntoResponse::into_response))
         }))
@@ -189,7 +188,7 @@ impl Handling<'_> {
         mut self,
         here: &mut S,
         parts: http::request::Parts,
-        body: &Bytes,
+        mut body: body::Held,
     ) -> Result<Response, Refused>
     where
         S: Service<Request, Response = Response, Error = Infallible>,
@@ -201,6 +200,7 @@ impl Handling<'_> {
             let given_up = |refused| if may_stand { unknown() } else { refused };
             let lost = match self.place().await.map_err(given_up)? {
                 Place::Here => {
+                    body.release();
                     let request = Request::from_parts(parts.clone(), Body::from(body.clone()));
                     let Ok(response) = here.call(request).await;
                     if self.speaks_too_soon(&response) {

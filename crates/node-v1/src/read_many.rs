@@ -23,7 +23,10 @@ pub(crate) async fn read_keys(http: V1, request: Request) -> Answer {
     super::query::none(&parts.uri)?;
     head.media.json_only()?;
     let body = body::read_json(&http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
-    let ReadRequest { keys } = json::shape(&body)?;
+    let ReadRequest { keys } = http
+        .data()
+        .work()
+        .run_sized(body.len(), || json::shape(&body))?;
     if keys.len() > LIMIT_MAX {
         let detail = format!("one request can read at most {LIMIT_MAX} keys");
         return Err(Refused::new(Reason::TooLarge, detail).limit(LIMIT_MAX));

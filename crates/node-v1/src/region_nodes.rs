@@ -92,7 +92,7 @@ async fn appends(http: V1, request: Request) -> Answer {
 /// A follower's write. A problem means that it was not attempted: the outcome of an attempt comes with status 200.
 async fn write(http: V1, request: Request) -> Answer {
     check_envelope(&http, request.headers())?;
-    let message = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
+    let message = body::receive(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
     let outcome = http.data().serve_write(message.clone()).await;
     let unreadable = || Refused::new(Reason::InvalidValue, "cannot decode the forwarded write");
     Ok(Response::new(outcome.ok_or_else(unreadable)?.into()))

@@ -14,7 +14,7 @@ use atoll_node_region::state_rpc::NotGiven;
 
 pub(super) async fn give(http: V1, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
-    let request = body::read(&http, request.into_body(), REQUEST_BYTES_MAX).await?;
+    let request = body::receive(&http, request.into_body(), REQUEST_BYTES_MAX).await?;
     let node = http.node();
     let given = node.state_server().give(&request, shown).await;
     let answer = given.map_err(|why| {

@@ -50,7 +50,7 @@ pub(crate) async fn create_key(http: V1, request: Request) -> Answer {
 /// `POST /internal/v1/writes`; no part of what is promised to people.
 pub(super) async fn at_home(http: V1, request: Request) -> Answer {
     let shown = request.extensions().get().and_then(Caller::region);
-    let call = body::read(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
+    let call = body::receive(&http, request.into_body(), MESSAGE_BYTES_MAX).await?;
     // One that cannot be read is for no store.
     let mut call = prost::Message::decode(call.clone()).unwrap_or_default();
     let admitted = http.node().relay().admit(&mut call, shown);
@@ -235,7 +235,9 @@ async fn commit(
     let intents = |catalog: &Catalog| {
         let spec = data::lens(catalog, &target.collection)?.spec;
         let action = action(&target.head, spec)?;
-        target.intent(spec, action).map(|intent| vec![intent])
+        let work = http.data().work();
+        let intent = work.run_sized(action.size(), || target.intent(spec, action));
+        intent.map(|intent| vec![intent])
     };
     let intents = http.data().prepare(intents).await?;
     let is_delete = intents.iter().all(|intent| intent.action == Action::Delete);

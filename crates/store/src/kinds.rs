@@ -88,6 +88,9 @@ pub trait Kind {
             return Ok(!operation.is_retraction());
         };
         // Of a key of several slots only what is left tells.
+        if lens.spec.data_type.has_plain_keys() {
+            return Ok(!query::is_present(read, &lens, &operation.key)?);
+        }
         let slots = self.slots(read, &lens, &operation.key, usize::MAX)?;
         Ok(!types::is_present(&lens, &slots.unwrap_or_default()))
     }

@@ -5,10 +5,11 @@ use std::ops::{Bound, ControlFlow};
 use bytes::Bytes;
 
 use atoll_core::state::SlotName;
+use atoll_core::view::Lens;
 use atoll_core::{CollectionName, Dot, Key, Timestamp, VersionVector, types};
 
 use crate::catalog::Catalog;
-use crate::engine::{Direction, Family, Read, flow, prefix_end};
+use crate::engine::{Family, Read, flow, prefix_end};
 use crate::error::StoreError;
 use crate::kinds;
 use crate::query::{self, Slots};
@@ -88,7 +89,8 @@ pub fn changed(
     from: &[u8],
 ) -> Result<(Vec<Listed>, Option<Vec<u8>>), StoreError> {
     let now = query::applied(read)?.time;
-    let (Keys { keys, next, .. }, mut shown) = (Keys::read(read, only, from)?, Vec::new());
+    let (Keys { keys, next, .. }, mut shown) =
+        (Keys::read(read, catalog, only, since, from)?, Vec::new());
     for (collection, key, slots) in keys {
         let slots = catalog
             .kind(&collection)
@@ -121,7 +123,7 @@ pub fn changed(
     Ok((listed.collect(), next))
 }
 
-/// Whole keys, deleted ones too.
+/// Keys, deleted ones too. Those beyond [`BYTES_MAX`] are [summarized](summarize).
 #[derive(Default)]
 struct Keys {
     keys: Vec<(CollectionName, Key, Slots)>,
@@ -132,20 +134,28 @@ struct Keys {
 impl Keys {
     fn read(
         read: &dyn Read,
+        catalog: &Catalog,
         only: Option<&CollectionName>,
+        since: &VersionVector,
         from: &[u8],
     ) -> Result<Keys, StoreError> {
         let prefix = only.map(slot_key::collection_prefix).unwrap_or_default();
         let end = prefix_end(&prefix);
         let to = end.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let (mut keys, mut added) = (Keys::default(), Ok(()));
-        read.scan(
+        read.scan_uncached(
             Family::State,
             Bound::Included(from.max(&prefix[..])),
             to,
-            Direction::Forward,
             &mut |key, value| -> ControlFlow<()> {
                 added = keys.add(key, value);
+                if keys.bytes > BYTES_MAX
+                    && let Some((collection, _, slots)) = keys.keys.last_mut()
+                    && let Some(lens) = catalog.lens(collection)
+                    && lens.spec.data_type.has_plain_keys()
+                {
+                    summarize(&lens, since, slots);
+                }
                 flow(added.is_ok() && keys.next.is_none())
             },
         )?;
@@ -169,4 +179,18 @@ impl Keys {
         self.bytes += value.len();
         Ok(())
     }
+}
+
+/// Keeps only the slots that determine how [`changed`] lists a key.
+fn summarize(lens: &Lens<'_>, since: &VersionVector, slots: &mut Slots) {
+    let (places, versions) = (|| 0..slots.len(), |n: usize| slots[n].1.siblings.iter());
+    let kept = [
+        Some(0),
+        places().find(|&n| types::is_present(lens, &slots[n..=n])),
+        places().find(|&n| !slots[n].1.counter.contributions.is_empty()),
+        places().find(|&n| versions(n).any(|v| !since.covers(v.dot))),
+        places().max_by_key(|&n| versions(n).map(|v| (v.time, v.dot)).max()),
+    ];
+    let mut place = 0..;
+    slots.retain(|_| kept.contains(&place.next()));
 }

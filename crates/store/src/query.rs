@@ -19,6 +19,9 @@ use crate::records::retained::Retained;
 use crate::records::{idempotency, ledger_values, slot, slot_key};
 use crate::transaction::{KEYS_A_CALL, Retention, Transaction};
 
+/// Reading this much of a key takes longer than a seek.
+const SEEK_AFTER_BYTES: usize = 16 << 10;
+
 /// All slots of a key, in path order.
 pub type Slots = Vec<(Path, Slot)>;
 
@@ -110,6 +113,27 @@ pub fn slots_within(
     Ok(Some(slots))
 }
 
+/// Whether a key of a type with plain keys is present. Holds one slot at a time.
+pub(crate) fn is_present(read: &dyn Read, lens: &Lens<'_>, key: &Key) -> Result<bool, StoreError> {
+    let prefix = slot_key::key_prefix(&lens.spec.name, key);
+    let shows_key = |place: &[u8], value: &[u8]| -> Result<bool, StoreError> {
+        let path = slot_key::decode_path(&place[prefix.len()..])?;
+        let slot = slot::decode(Bytes::copy_from_slice(value))?;
+        Ok(types::is_present(lens, &[(path, slot)]))
+    };
+    let mut found = Ok(false);
+    read.scan_prefix(
+        Family::State,
+        &prefix,
+        Direction::Forward,
+        &mut |place, value| {
+            found = shows_key(place, value);
+            flow(matches!(found, Ok(false)))
+        },
+    )?;
+    found
+}
+
 /// About the bytes of a key's paths and values.
 #[must_use]
 pub fn size_of(slots: &Slots) -> usize {
@@ -145,6 +169,8 @@ pub struct PageBounds {
     pub with_soft_deleted: bool,
     /// The greatest key first: `start` is then the greatest, and `end` lies below it.
     pub reverse: bool,
+    /// Of each key, return only the root and one slot that shows that the key is present.
+    pub names_only: bool,
 }
 
 /// Keys with their slots, and where the next page starts.
@@ -186,26 +212,40 @@ pub(crate) fn page_of_slots(
         current: None,
         bytes: 0,
         next: None,
+        key_began_at: 0,
+        skipped: None,
     };
-    let mut failed = None;
-    read.scan(
-        Family::State,
-        Bound::Included(&from),
-        Bound::Excluded(&to),
-        direction,
-        &mut |key, value| match slot_key::decode_in_collection(&key[prefix_len..])
-            .map_err(StoreError::from)
-            .and_then(|(key, path)| paging.slot(key, path, value))
-        {
-            Ok(flow) => flow,
-            Err(error) => {
-                failed = Some(error);
-                ControlFlow::Break(())
-            }
-        },
-    )?;
-    if let Some(error) = failed {
-        return Err(error);
+    loop {
+        let mut failed = None;
+        read.scan(
+            Family::State,
+            Bound::Included(&from),
+            Bound::Excluded(&to),
+            direction,
+            &mut |key, value| match slot_key::decode_in_collection(&key[prefix_len..])
+                .map_err(StoreError::from)
+                .and_then(|(key, path)| paging.slot(key, path, value))
+            {
+                Ok(flow) => flow,
+                Err(error) => {
+                    failed = Some(error);
+                    ControlFlow::Break(())
+                }
+            },
+        )?;
+        if let Some(error) = failed {
+            return Err(error);
+        }
+        let Some(key) = paging.skipped.take() else {
+            break;
+        };
+        let root = slot_key::key_prefix(collection, &key);
+        if bounds.reverse {
+            // The root, which has the expiry, comes last.
+            to = [&root[..], &[0]].concat();
+        } else {
+            from = prefix_end(&root).unwrap_or_else(|| to.clone());
+        }
     }
     paging.finish_key();
     Ok((paging.done, paging.next))
@@ -218,6 +258,10 @@ struct Paging<'a> {
     current: Option<(Key, Slots)>,
     bytes: usize,
     next: Option<Key>,
+    /// The value of `bytes` before the current key.
+    key_began_at: usize,
+    /// A key that is known to be present, so that the scan can seek past its other slots.
+    skipped: Option<Key>,
 }
 
 impl Paging<'_> {
@@ -227,8 +271,18 @@ impl Paging<'_> {
             && *current == key
         {
             self.bytes += value.len();
-            slots.push((path, slot));
-            return Ok(ControlFlow::Continue(()));
+            if !self.bounds.names_only
+                || !self.lens.spec.data_type.has_plain_keys()
+                || path.is_root()
+            {
+                slots.push((path, slot));
+            } else if !types::is_present(self.lens, slots) {
+                slots.retain(|(path, _)| path.is_root());
+                slots.push((path, slot));
+            } else if self.bytes - self.key_began_at > SEEK_AFTER_BYTES {
+                self.skipped = Some(key);
+            }
+            return Ok(flow(self.skipped.is_none()));
         }
         self.finish_key();
         let bytes = key.as_bytes();
@@ -249,6 +303,7 @@ impl Paging<'_> {
             self.next = Some(key);
             return Ok(ControlFlow::Break(()));
         }
+        self.key_began_at = self.bytes;
         self.bytes += value.len();
         self.current = Some((key, vec![(path, slot)]));
         Ok(ControlFlow::Continue(()))

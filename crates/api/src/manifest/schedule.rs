@@ -30,7 +30,10 @@ pub struct InvalidSchedule {
 impl Schedule {
     /// Accepts steps with a start, such as `0/6`, as Kubernetes does.
     fn cron(&self) -> Result<Cron, CronError> {
-        CronParser::builder().sloppy_ranges(true).build().parse(&self.0)
+        CronParser::builder()
+            .sloppy_ranges(true)
+            .build()
+            .parse(&self.0)
     }
 
     /// Its first time after a moment.
@@ -62,7 +65,9 @@ impl FromStr for Schedule {
             return Err(invalid("it is too long"));
         }
         let schedule = Schedule(fields.join(" "));
-        schedule.cron().map_err(|error| invalid(&error.to_string()))?;
+        schedule
+            .cron()
+            .map_err(|error| invalid(&error.to_string()))?;
         let first = schedule.next_after(Moment::from_millis(0));
         first
             .map(|_| schedule)

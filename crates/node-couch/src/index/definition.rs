@@ -12,7 +12,7 @@ use crate::Result;
 use crate::collation::Collation;
 use crate::design::{self, Design};
 use crate::error::Error;
-use crate::mango::{Path, Selector};
+use crate::mango::{Path, Projection, Selector};
 
 /// A Mango index has documents up to this size as its values, which spares a query two lookups for each.
 const KEPT_BYTES_MAX: usize = 1024;
@@ -136,33 +136,34 @@ impl Definition {
                     fields.paths()?,
                     fields.filter.as_ref().map(Selector::parse).transpose()?,
                 );
-                work.run(move || {
-                    let rows = ids.into_iter().zip(texts).map(|(id, text)| {
-                        let document = lenient::parse(text.as_bytes())?;
-                        filter
-                            .iter()
-                            .all(|filter| filter.matches(&document))
-                            .then_some(())?;
-                        let key: Json = paths
-                            .iter()
-                            .map(|path| path.value(&document).cloned())
-                            .collect::<Option<_>>()?;
-                        Some(Row {
-                            place: Row::place(collation, &key, &id, 0),
-                            id,
-                            key: key.to_string(),
-                            value: match text.len() <= KEPT_BYTES_MAX
-                                && document.get("_conflicts").is_none()
-                                && is_plain
-                            {
-                                true => text,
-                                false => Json::Null.to_string(),
-                            },
-                        })
-                    });
-                    rows.map(Vec::from_iter).collect()
-                })
-                .await
+                let mut named = filter.as_ref().map(Selector::paths).unwrap_or_default();
+                named.extend(&paths);
+                let projection = Projection::of(&database.data, texts, named).await?;
+                let mut ids = ids.into_iter();
+                let rows = projection.map(&database.data, |text, document| {
+                    let (id, document) = (ids.next()?, document?);
+                    filter
+                        .iter()
+                        .all(|filter| filter.matches(&document))
+                        .then_some(())?;
+                    let key: Json = paths
+                        .iter()
+                        .map(|path| path.value(&document).cloned())
+                        .collect::<Option<_>>()?;
+                    Some(Row {
+                        place: Row::place(collation, &key, &id, 0),
+                        id,
+                        key: key.to_string(),
+                        value: match text.len() <= KEPT_BYTES_MAX
+                            && document.get("_conflicts").is_none()
+                            && is_plain
+                        {
+                            true => text,
+                            false => Json::Null.to_string(),
+                        },
+                    })
+                });
+                Ok(rows.into_iter().map(Vec::from_iter).collect())
             }
         };
         Ok(rows.map_err(|_| DataError::EndedEarly)?)

@@ -10,10 +10,11 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Value as Json, json};
 use tokio::time::Instant;
 
-use atoll_core::lenient;
 use atoll_core::revisions::keys;
-use atoll_node_data::Database;
+use atoll_node_data::memory::Pool;
+use atoll_node_data::{DataError, Database};
 
+use super::Projection;
 use super::plan::Plan;
 use super::query::{NIL, Query};
 use crate::Result;
@@ -76,9 +77,6 @@ pub(crate) async fn find(call: Call, body: Body) -> Result<Response> {
         }
         None => None,
     };
-    let share = (!is_sorted)
-        .then(|| call.http.body_share(HELD_BYTES_MAX / 4))
-        .transpose()?;
     let walk = Walk {
         field: stored,
         span,
@@ -94,7 +92,6 @@ pub(crate) async fn find(call: Call, body: Body) -> Result<Response> {
         examined: 0,
     };
     out::streamed(out::JSON, move |mut out| async move {
-        let _share = share;
         out.text("{\"docs\":[\n");
         let last = search.answer(&mut out).await?.or(search.query.bookmark);
         let mut end = json!({"bookmark": last.map_or(NIL.into(), |place| URL_SAFE_NO_PAD.encode(place))});
@@ -142,6 +139,7 @@ impl Search {
     async fn sorted(&mut self, wanted: usize) -> Result<Vec<Found>> {
         let (mut first, mut bytes, is_descending) =
             (BTreeMap::new(), 0, self.query.sort.is_descending);
+        let mut memory = self.database.data.memory().empty(Pool::Requests);
         while !self.walk.is_over {
             for Found { place, json } in self.next(usize::MAX).await? {
                 let is_answered = |last: &Vec<u8>| {
@@ -172,6 +170,7 @@ impl Search {
                     return Err(Error::too_large(reason));
                 }
             }
+            memory.resize_or_reject(bytes).map_err(DataError::from)?;
         }
         let mut found =
             Vec::from_iter(first.into_iter().map(|(place, json)| Found { place, json }));
@@ -191,12 +190,24 @@ impl Search {
             },
             Vec::new(),
         );
-        for candidate in self.candidates(size).await? {
-            if found.len() < wanted && !candidate.id.starts_with(keys::DESIGN) {
-                self.examined += 1;
-                found.extend(self.take(candidate));
+        let (mut names, mut texts) = (Vec::new(), Vec::new());
+        for Candidate { place, id, text } in self.candidates(size).await? {
+            if !id.starts_with(keys::DESIGN) {
+                names.push((place, id));
+                texts.push(text);
             }
         }
+        let (data, mut paths) = (&self.database.data, self.query.selector.paths());
+        paths.extend(self.query.sort.paths.iter().chain(&self.query.fields));
+        let projection = Projection::of(data, texts, paths).await?;
+        let (mut names, mut examined) = (names.into_iter(), 0);
+        projection.map(data, |text, json| {
+            if let Some((place, id)) = names.next().filter(|_| found.len() < wanted) {
+                examined += 1;
+                found.extend(self.take(Candidate { place, id, text }, json));
+            }
+        });
+        self.examined += examined;
         Ok(found)
     }
 
@@ -262,9 +273,10 @@ impl Search {
             id,
             text,
         }: Candidate,
+        json: Option<Json>,
     ) -> Option<Found> {
         let query = &self.query;
-        let json = lenient::parse(text.as_bytes()).filter(|json| query.selector.matches(json))?;
+        let json = json.filter(|json| query.selector.matches(json))?;
         let key: Json = query
             .sort
             .paths

@@ -4,6 +4,7 @@ mod find;
 mod indexes;
 mod path;
 mod plan;
+mod projection;
 mod query;
 mod selector;
 
@@ -11,4 +12,5 @@ pub(crate) use self::find::find;
 pub(crate) use self::indexes::{create_index, delete_designs, delete_index, list_indexes};
 pub(crate) use self::path::Path;
 pub(crate) use self::plan::explain;
+pub(crate) use self::projection::Projection;
 pub(crate) use self::selector::Selector;

@@ -84,6 +84,16 @@ impl Selector {
         }
     }
 
+    /// The fields that decide whether a document matches.
+    pub(crate) fn paths(&self) -> Vec<&Path> {
+        match self {
+            Selector::And(all) | Selector::Or(all) => {
+                all.iter().flat_map(Selector::paths).collect()
+            }
+            Selector::Field(condition) => vec![&condition.path],
+        }
+    }
+
     /// Whether all documents that match have a field.
     pub(crate) fn requires(&self, path: &Path) -> bool {
         match self {

@@ -65,3 +65,13 @@ fn a_rejection_names_a_limit_that_suffices() {
         assert_eq!(MemoryBudget::default().check(Pool::Requests, bytes), Ok(()));
     }
 }
+
+#[test]
+fn requests_that_exceed_different_pools_do_not_run_together() {
+    let budget = limited(512);
+    let write = budget.admit_now(Pool::Requests, 256 * MIB).unwrap();
+    let read = || budget.admit_now(Pool::Reads, 256 * MIB).map(drop);
+    assert_eq!(read(), Err(MemoryError::Busy));
+    drop(write);
+    assert_eq!(read(), Ok(()));
+}

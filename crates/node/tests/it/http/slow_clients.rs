@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use atoll_node::probe::{Bounds, Probe};
 use atoll_node::{Node, NodeConfig, Running};
+use atoll_node_host::memory::{Pool, Reservation};
 use bytes::Bytes;
 use http::{Method, Request, StatusCode};
 use http_body_util::Empty;
@@ -59,6 +60,14 @@ impl Store {
             serving,
             _data: data,
         }
+    }
+
+    /// Reserves all memory for clients except one mebibyte.
+    fn occupy_memory(&self) -> Vec<Reservation> {
+        let budget = &self.running.node().host().memory;
+        let reserve = |bytes| budget.admit_now(Pool::Clients, bytes).ok();
+        let _spared = reserve(1 << 20);
+        std::iter::from_fn(|| reserve(2 << 20).or_else(|| reserve(1 << 10))).collect()
     }
 
     async fn stop(self) {
@@ -208,6 +217,12 @@ async fn too_many_requests_are_turned_away_and_probes_are_not() {
         second.contains("\"reason\":\"Overloaded\"") && second.contains("retry-after: 1"),
         "{second}"
     );
+    let feed = "GET /v1/changes HTTP/1.1\r\nhost: a\r\naccept: text/event-stream\r\n";
+    let events = store.ask(&format!("{feed}{CLOSE}")).await;
+    assert!(
+        events.starts_with("HTTP/1.1 200 ") && events.ends_with("retry: 1000\n"),
+        "{events}"
+    );
     let probe = store
         .ask(&format!("GET /healthz HTTP/1.1\r\nhost: a\r\n{CLOSE}"))
         .await;
@@ -224,7 +239,8 @@ async fn too_many_requests_are_turned_away_and_probes_are_not() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn bodies_take_no_more_memory_than_they_may() {
-    let store = Store::start(|bounds| bounds.body_memory_bytes = 1 << 20).await;
+    let store = Store::start(|_| ()).await;
+    let _occupied = store.occupy_memory();
     let body_of =
         |len: usize| format!("{PUT}content-length: {len}\r\nexpect: 100-continue\r\n{CLOSE}");
     let mut first = store.send(&body_of(900 << 10)).await;
@@ -249,7 +265,8 @@ async fn bodies_take_no_more_memory_than_they_may() {
 /// Caught: answers that nobody counted once their heads were sent. One connection could hold 512 of 16 MiB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_that_are_not_taken_hold_no_more_memory_than_they_may() {
-    let store = Store::start(|bounds| bounds.answer_memory_bytes = 1 << 20).await;
+    let store = Store::start(|_| ()).await;
+    let _occupied = store.occupy_memory();
     let value = "x".repeat(900 << 10);
     let put = format!("{PUT}content-length: {}\r\n{CLOSE}{value}", value.len());
     assert!(store.ask(&put).await.starts_with("HTTP/1.1 200 "));

@@ -241,3 +241,34 @@ fn a_page_ends_within_deleted_keys_and_says_where_to_go_on() {
     let (page, next) = kinds::page(&**seat.engine(), &lens, &bounds).unwrap();
     assert_eq!((page.len(), next), (0, Some(key("\0\0"))));
 }
+
+#[test]
+fn a_listing_of_names_keeps_at_most_two_slots_of_a_large_key() {
+    let mut seat = Seat::new(Kind::Memory, &identity(0));
+    let set = spec(
+        "s",
+        DataType::Set,
+        Policy::LastWriterWins,
+        UpdateDelete::UpdateWins,
+    );
+    seat.apply(&[configure(vec![set])]);
+    let add = format!(r#"{{"add":{:?}}}"#, Vec::from_iter(0..3000));
+    for key in ["a", "a\0", "b"] {
+        seat.write(0, &[intent("s", key, ops(&add))]).unwrap();
+    }
+    let catalog = seat.region().catalog();
+    let lens = catalog.lens(&name("s")).unwrap();
+    for (reverse, first, last) in [(false, "a", "b"), (true, "b", "a")] {
+        let bounds = PageBounds {
+            limit: 2,
+            bytes_max: 40 << 10,
+            names_only: true,
+            reverse,
+            ..PageBounds::default()
+        };
+        let (page, next) = kinds::page(&**seat.engine(), &lens, &bounds).unwrap();
+        assert!(page.iter().all(|(_, slots)| slots.len() <= 2));
+        let names = Vec::from_iter(page.iter().map(|(key, _)| key.as_str()));
+        assert_eq!((names, next), (vec![first, "a\0"], Some(key(last))));
+    }
+}

@@ -1,0 +1,113 @@
+//! Parses documents for a query, within the node's memory budget.
+//!
+//! Parsed JSON can be a hundred times as large as its text, so a large document is first reduced to the fields that the query names.
+
+use serde_json::Value as Json;
+
+use atoll_core::lenient;
+use atoll_node_data::memory::{Pool, Reservation};
+use atoll_node_data::{Data, DataError};
+use atoll_node_http::depth;
+
+use super::Path;
+use crate::{Result, json};
+
+/// A text up to this size is parsed whole.
+const SHORT_BYTES: usize = 8 << 10;
+/// Less memory than this is not reserved.
+const UNCOUNTED_BYTES: usize = 1 << 20;
+
+/// Documents, and the memory to parse one of them at a time.
+pub(crate) struct Projection {
+    /// Each text, and its reduced form if it is long.
+    documents: Vec<(String, Option<String>)>,
+    bytes: usize,
+    _memory: [Reservation; 2],
+}
+
+impl Projection {
+    /// Waits for the memory to evaluate `paths` in each text.
+    pub(crate) async fn of(
+        data: &Data,
+        texts: Vec<String>,
+        paths: Vec<&Path>,
+    ) -> Result<Projection> {
+        let bytes: usize = texts.iter().map(String::len).sum();
+        let text_bytes = (2 * bytes).saturating_sub(2 * UNCOUNTED_BYTES);
+        let held = data.memory().admit_now(Pool::Clients, text_bytes);
+        let held = held.map_err(DataError::from)?;
+        let (documents, tree_bytes) = data.work().run_sized(bytes, || {
+            let paths = Vec::from_iter(paths.iter().map(|path| path.0.as_slice()));
+            let (mut documents, mut tree_bytes) = (Vec::new(), 0_usize);
+            for text in texts {
+                let reduced = (text.len() > SHORT_BYTES).then(|| reduce(&text, &paths));
+                if let Some(reduced) = &reduced {
+                    tree_bytes = tree_bytes.max(depth::tree_bytes(reduced.as_bytes()));
+                }
+                documents.push((text, reduced));
+            }
+            (documents, tree_bytes.saturating_sub(UNCOUNTED_BYTES))
+        });
+        let tree = data.memory().admit(Pool::Reads, tree_bytes).await;
+        Ok(Projection {
+            documents,
+            bytes,
+            _memory: [held, tree.map_err(DataError::from)?],
+        })
+    }
+
+    /// Calls `visit` in order with each document's whole text and its parsed fields.
+    pub(crate) fn map<T>(
+        self,
+        data: &Data,
+        mut visit: impl FnMut(String, Option<Json>) -> T,
+    ) -> Vec<T> {
+        let visited = self.documents.into_iter().map(|(text, reduced)| {
+            let json = lenient::parse(reduced.as_ref().unwrap_or(&text).as_bytes());
+            visit(text, json)
+        });
+        data.work().run_sized(self.bytes, || visited.collect())
+    }
+}
+
+/// Removes the members of objects that none of `paths` leads to or through.
+fn reduce(text: &str, paths: &[&[String]]) -> String {
+    if text.len() <= SHORT_BYTES || paths.iter().any(|path| path.is_empty()) {
+        return text.to_owned();
+    }
+    let mut kept = Vec::new();
+    let visited = json::members(text, "Document", |name, value| {
+        let through = paths.iter().filter(|path| path[0] == name);
+        let below = Vec::from_iter(through.map(|path| &path[1..]));
+        if !below.is_empty() {
+            kept.push(format!("{}:{}", Json::from(name), reduce(value, &below)));
+        }
+        Ok(())
+    });
+    match visited {
+        Ok(()) => format!("{{{}}}", kept.join(",")),
+        // It is not an object.
+        Err(_) => text.to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_the_named_fields_of_a_large_document_remain() {
+        let long = vec![0; SHORT_BYTES];
+        let text = json!({"a": {"b": 1, "c": long}, "d": long, "e": 2}).to_string();
+        let reduced = |names: &[&str]| {
+            let path = Vec::from_iter(names.iter().copied().map(String::from));
+            reduce(&text, &[path.as_slice()])
+        };
+        assert_eq!(reduced(&["a", "b"]), r#"{"a":{"b":1}}"#);
+        assert_eq!(reduced(&["a", "absent"]), r#"{"a":{}}"#);
+        assert_eq!(reduced(&["d", "7"]), json!({"d": long}).to_string());
+        assert_eq!(reduced(&[]), text);
+    }
+}

@@ -1,0 +1,226 @@
+//! Long reads, which reserve memory from the node's budget for the records that they load.
+//!
+//! The size of a read is unknown in advance, so its reservation grows while it runs. Growing never waits: a read that finds the
+//! memory in use discards what it has loaded, and queues for a larger reservation. A waiting read thus holds no memory.
+
+use std::ops::{Bound, ControlFlow};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+
+use atoll_core::VersionVector;
+use atoll_node_host::memory::{MemoryError, Pool, Reservation};
+use atoll_store::StoreError;
+use atoll_store::engine::{Direction, EngineError, Family, Read, Visit};
+
+use super::{Data, DataError};
+
+/// Reservations grow in these steps. The first step is free, because the number of concurrent reads bounds it.
+const STEP_BYTES: usize = 256 << 10;
+/// The decoded form of a record, without its key and value.
+const RECORD_BYTES: usize = 256;
+/// A record without a value, such as an index row.
+const ROW_BYTES: usize = 32;
+/// A value is held as stored, as rendered, and in the response.
+const VALUE_COPIES: usize = 3;
+
+/// How much of what a read has loaded stays in memory.
+#[derive(Clone, Copy)]
+pub(crate) enum Retains {
+    /// The result of the current scan, which is unbounded, and one response's worth of earlier results.
+    Response,
+    /// Everything, but the read enforces this limit in bytes itself.
+    UpTo(usize),
+}
+
+impl Retains {
+    fn bytes(self, current_bytes: usize, total_bytes: usize) -> usize {
+        const RESPONSE_BYTES: usize = VALUE_COPIES * (16 << 20);
+        match self {
+            Retains::Response => current_bytes.max(total_bytes.min(RESPONSE_BYTES)),
+            Retains::UpTo(bytes) => total_bytes.min(bytes),
+        }
+    }
+}
+
+impl Data {
+    /// What `show` makes of the result of `read` on one snapshot. Both run off the threads that serve requests.
+    pub(crate) async fn long_read<R, T: Send + 'static>(
+        &self,
+        retains: Retains,
+        read: impl Fn(&Data, &dyn Read) -> Result<R, StoreError> + Send + 'static,
+        show: impl FnOnce(&Data, R, VersionVector) -> Result<T, DataError> + Send + 'static,
+    ) -> Result<T, DataError> {
+        let capacity = self.memory().capacity(Pool::Reads);
+        let (mut steps, mut bytes) = ((read, show), 0);
+        loop {
+            let meter = Meter::new(self.memory().admit(Pool::Reads, bytes).await?, retains);
+            let (read, show) = steps;
+            let attempt = self.run(move |data| {
+                let found = data.snapshot(|state| read(data, &Metered(state, &meter)));
+                if let Some(shortage) = meter.shortage() {
+                    return Ok(Err((shortage, (read, show))));
+                }
+                let (found, vector) = found?;
+                // The result stays reserved until its task has resumed.
+                Ok(Ok((show(data, found, vector)?, meter)))
+            });
+            match attempt.await? {
+                Ok((shown, _meter)) => return Ok(shown),
+                Err(((MemoryError::Busy, wanted), unused)) if bytes < capacity => {
+                    (steps, bytes) = (unused, capacity.min(2 * wanted));
+                }
+                Err(((error, _), _)) => {
+                    return Err(self.memory().reject(Pool::Reads, error).into());
+                }
+            }
+        }
+    }
+
+    /// Like [`Data::long_read`], for a read that cannot be repeated. It fails with a retryable error instead of queuing.
+    pub(crate) async fn long_read_once<T: Send + 'static>(
+        &self,
+        retains: Retains,
+        read: impl FnOnce(&Data, &dyn Read) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<(T, VersionVector), DataError> {
+        let meter = Meter::new(self.memory().empty(Pool::Reads), retains);
+        self.run(move |data| {
+            let found = data.snapshot(|state| read(data, &Metered(state, &meter)));
+            match meter.shortage() {
+                Some((error, _)) => Err(data.memory().reject(Pool::Reads, error).into()),
+                None => found,
+            }
+        })
+        .await
+    }
+}
+
+struct Meter(Mutex<Usage>);
+
+struct Usage {
+    reservation: Reservation,
+    retains: Retains,
+    total_bytes: usize,
+    /// Why the reservation could not grow, and to how many bytes. The read's own result is void then.
+    shortage: Option<(MemoryError, usize)>,
+}
+
+impl Meter {
+    fn new(reservation: Reservation, retains: Retains) -> Meter {
+        Meter(Mutex::new(Usage {
+            reservation,
+            retains,
+            total_bytes: 0,
+            shortage: None,
+        }))
+    }
+
+    fn usage(&self) -> MutexGuard<'_, Usage> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn shortage(&self) -> Option<(MemoryError, usize)> {
+        self.usage().shortage
+    }
+
+    /// Adds `more_bytes` to the total. `current_bytes` is what the current call has loaded.
+    fn charge(&self, more_bytes: usize, current_bytes: usize) -> Result<(), EngineError> {
+        let mut usage = self.usage();
+        usage.total_bytes += more_bytes;
+        let wanted =
+            usage.retains.bytes(current_bytes, usage.total_bytes) / STEP_BYTES * STEP_BYTES;
+        if usage.shortage.is_none() && wanted > usage.reservation.bytes() {
+            let resized = usage.reservation.resize_within_limit(wanted);
+            usage.shortage = resized.err().map(|error| (error, wanted));
+        }
+        match usage.shortage {
+            None => Ok(()),
+            Some(_) => Err(EngineError::OverBudget),
+        }
+    }
+
+    fn charge_value(&self, value: Option<Bytes>) -> Result<Option<Bytes>, EngineError> {
+        let bytes = cost(&[], value.as_deref().unwrap_or_default());
+        self.charge(bytes, bytes).map(|()| value)
+    }
+}
+
+fn cost(key: &[u8], value: &[u8]) -> usize {
+    match value.len() {
+        0 => ROW_BYTES,
+        // The slots of a key share most of a long name.
+        bytes => RECORD_BYTES + key.len().min(RECORD_BYTES) + VALUE_COPIES * bytes,
+    }
+}
+
+struct Metered<'a>(&'a dyn Read, &'a Meter);
+
+impl Read for Metered<'_> {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.1.charge_value(self.0.get(family, key)?)
+    }
+
+    fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.1.charge_value(self.0.get_uncached(family, key)?)
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let mut current_bytes = 0;
+        let mut charging = |key: &[u8], value: &[u8]| {
+            let bytes = cost(key, value);
+            current_bytes += bytes;
+            match self.1.charge(bytes, current_bytes) {
+                Ok(()) => visit(key, value),
+                Err(_) => ControlFlow::Break(()),
+            }
+        };
+        self.0.scan(family, from, to, direction, &mut charging)?;
+        self.1.charge(0, 0)
+    }
+
+    /// Such a scan streams its records, so only one of them counts at a time.
+    fn scan_uncached(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let mut charging = |key: &[u8], value: &[u8]| match self.1.charge(0, cost(key, value)) {
+            Ok(()) => visit(key, value),
+            Err(_) => ControlFlow::Break(()),
+        };
+        self.0.scan_uncached(family, from, to, &mut charging)?;
+        self.1.charge(0, 0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_host::memory::{MemoryBudget, Plan};
+
+    use super::*;
+
+    const MIB: usize = 1 << 20;
+
+    #[test]
+    fn many_small_results_fit_where_one_large_result_does_not() {
+        let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
+        let meter = Meter::new(budget.empty(Pool::Reads), Retains::Response);
+        assert!((0..1000).all(|_| meter.charge(MIB, MIB).is_ok()));
+        assert_eq!(budget.reserved_bytes(Pool::Reads), 48 * MIB);
+        assert!(meter.charge(MIB, 200 * MIB).is_err());
+        assert!(matches!(
+            meter.shortage(),
+            Some((MemoryError::NodeTooSmall { .. }, _))
+        ));
+        assert!(meter.charge(0, 0).is_err());
+    }
+}
