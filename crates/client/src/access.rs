@@ -7,8 +7,8 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use atoll_api::access::{
-    AccessChange, AccessState, AccessStatus, Issuer, IssuerDefinition, IssuerList, Me, NewPassword,
-    NewToken, StoredIssuers, TokenRequest, User, UserList, UserSpec,
+    AccessChange, AccessState, AccessStatus, Issuer, IssuerDefinition, IssuerList, JwtExplanation,
+    Me, NewPassword, NewToken, StoredIssuers, TokenRequest, User, UserList, UserSpec,
 };
 use atoll_api::compat::Document;
 use atoll_api::http::{Receipt, media_type};
@@ -152,6 +152,24 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         self.answer_to(self.changing(Method::DELETE, &["users", user, "tokens", id], options)?)
             .await
+    }
+
+    /// Revokes a token, and all tokens that it created directly or indirectly. Needs `administration: Grant` and feature level 10.
+    pub async fn revoke_token_tree(
+        &self,
+        user: &str,
+        id: &str,
+        options: &WriteOptions,
+    ) -> Result<Receipt, ClientError> {
+        let request = self.changing(Method::DELETE, &["users", user, "tokens", id], options)?;
+        self.answer_to(request.query("cascade", Some("true"))).await
+    }
+
+    /// Which users a JWT matches, and why the others do not. Needs `administration: Grant` and Atoll 0.4.0.
+    pub async fn explain_jwt(&self, jwt: &str) -> Result<JwtExplanation, ClientError> {
+        let body = to_json(&serde_json::json!({ "jwt": jwt }));
+        let request = self.about_access(Method::POST, &["explain"])?;
+        self.answer_to(request.body(media_type::JSON, body)).await
     }
 
     /// Sets a password.

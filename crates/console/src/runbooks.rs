@@ -55,6 +55,7 @@ const PAGES: &[(&str, &str)] = pages![
     "StockNegative",
     "StockStranded",
     "StoreStalled",
+    "SubjectsOverlap",
     "TelemetryDropped",
     "TwoStores",
     "UnknownCa",

@@ -177,6 +177,8 @@ impl CollectionSpec {
     pub fn level(&self) -> Level {
         let of_rules = if self.rules.is_empty() {
             Level::FIRST
+        } else if self.rules.protects_databases {
+            Level::DATABASE_ADMINS
         } else if self.rules.by_majority || self.rules.has_minimum {
             Level::MAJORITY
         } else if self.rules.is_dropped_with_object {
@@ -221,6 +223,8 @@ pub struct Rules {
     pub by_majority: bool,
     /// Whether its Counters stay at zero or above; from level 9 on.
     pub has_minimum: bool,
+    /// Whether only administrators may delete databases and change design documents; from level 10 on.
+    pub protects_databases: bool,
 }
 
 impl Rules {

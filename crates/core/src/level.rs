@@ -85,6 +85,8 @@ impl Level {
     pub const RETRIES: Level = Level::TENTH;
     /// Issuers have settings that 0.3.0 cannot read, and a revocation can include the tokens that a token created.
     pub const IDENTITIES: Level = Level::TENTH;
+    /// Collections can have `databaseAdmins`.
+    pub const DATABASE_ADMINS: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -64,7 +64,8 @@ impl Grant {
 }
 
 /// Whether a pattern has a name, or all names of another pattern.
-fn includes(pattern: &str, names: &str) -> bool {
+#[must_use]
+pub fn includes(pattern: &str, names: &str) -> bool {
     match pattern.strip_suffix('*') {
         Some(beginning) => names.starts_with(beginning),
         None => pattern == names,

@@ -31,7 +31,9 @@ pub struct Access {
     pub(crate) clock: Clock,
     pub(crate) known: Known,
     pub(crate) passwords: Passwords,
-    rates: Mutex<Rates>,
+    pub(crate) rates: Mutex<Rates>,
+    /// A revision of the book, and its overlaps.
+    overlaps: Mutex<(u64, Vec<String>)>,
     anonymous_uses: Mutex<AnonymousUses>,
     pub audit: Audit,
     pub anonymous: Actor,
@@ -51,6 +53,7 @@ impl Access {
             known: Known::new(),
             passwords: Passwords::new(work),
             rates: Mutex::default(),
+            overlaps: Mutex::default(),
             anonymous_uses: Mutex::default(),
             audit: Audit::new(node, clock.clone()),
             anonymous: Actor::new(Proof::Anonymous),
@@ -67,6 +70,7 @@ impl Access {
     pub fn revise(&self, change: impl FnOnce(&mut Book)) {
         let mut book = self.book.write().unwrap_or_else(PoisonError::into_inner);
         change(&mut book);
+        book.reconcile_keys();
         self.revision.fetch_add(1, Ordering::AcqRel);
         let is_closed = lock(&self.closed_start)
             .as_mut()
@@ -113,7 +117,20 @@ impl Access {
         let mut status = book.status();
         status.closed = self.is_closed();
         status.closed_by_config = status.closed && !book.is_closed();
+        let overlaps = lock(&self.overlaps).1.len();
+        status.subject_overlaps = (overlaps > 0).then_some(overlaps);
         status
+    }
+
+    /// Describes the per-user keys that sources share, and updates their count in [`Access::status`]. Slow after a change.
+    pub fn subject_overlaps(&self) -> Vec<String> {
+        let book = self.book();
+        let revision = self.revision.load(Ordering::Acquire);
+        let mut cached = lock(&self.overlaps);
+        if cached.0 != revision {
+            *cached = (revision, book.subject_overlaps());
+        }
+        cached.1.clone()
     }
 
     pub fn is_closed(&self) -> bool {
@@ -135,10 +152,13 @@ impl Access {
             .until_ms
             .is_some_and(|until| until <= self.clock.wall_ms())
         {
-            true => Err(NoAccess::unauthorized(format!(
-                "the {} has expired; get a new one",
-                standing.by.replace("jwt", "JWT")
-            ))),
+            true => Err(NoAccess {
+                is_expired: true,
+                ..NoAccess::unauthorized(format!(
+                    "the {} has expired; get a new one",
+                    standing.by.replace("jwt", "JWT")
+                ))
+            }),
             false => Ok(standing),
         }
     }
@@ -178,14 +198,14 @@ impl Access {
         keys: &str,
     ) -> Result<(), NoAccess> {
         if !self.lets_do_all(actor) {
-            return self
-                .own_standing(actor)?
-                .check(verb, collection.as_str(), keys);
-        }
-        if self.is_used() && matches!(actor.proof(), Proof::Anonymous) {
+            self.own_standing(actor)?
+                .check(verb, collection.as_str(), keys)?;
+        } else if self.is_used() && matches!(actor.proof(), Proof::Anonymous) {
             lock(&self.anonymous_uses).count(collection, verb);
         }
-        Ok(())
+        self.admit_scoped(actor, |limited, _| {
+            limited.allows(verb, collection.as_str(), keys)
+        })
     }
 
     /// Refuses a write of a record. Who has signed in as a user by its own password or token may change those.
@@ -201,24 +221,6 @@ impl Access {
     pub fn is_user(&self, actor: &Actor, name: &str) -> bool {
         matches!(actor.proof(), Proof::Token { user, .. } | Proof::Password { user, .. } if user == name)
             && self.own_standing(actor).is_ok()
-    }
-
-    /// Counts a request against its user's limit.
-    pub fn admit(&self, standing: &Standing) -> Result<(), NoAccess> {
-        match standing.requests_per_second {
-            Some(limit)
-                if !lock(&self.rates).admit(standing.who(), limit, self.clock.elapsed()) =>
-            {
-                Err(NoAccess::too_many(
-                    1,
-                    format!(
-                        "rate limit exceeded: {} is limited to {limit} requests per second on each node; reduce the request rate",
-                        standing.who()
-                    ),
-                ))
-            }
-            _ => Ok(()),
-        }
     }
 
     /// An idempotency key of somebody who has signed in, as the store keeps it: nobody else can choose the same.

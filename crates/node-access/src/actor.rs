@@ -58,6 +58,8 @@ pub struct NoAccess {
     pub detail: String,
     /// In seconds.
     pub retry_after: Option<u32>,
+    /// Whether a credential has reached its expiry, so that a renewed one would work.
+    pub is_expired: bool,
 }
 
 impl NoAccess {
@@ -66,6 +68,7 @@ impl NoAccess {
             reason,
             detail: detail.into(),
             retry_after: None,
+            is_expired: false,
         }
     }
 
@@ -88,8 +91,10 @@ pub(crate) type Judged = Result<Arc<Standing>, NoAccess>;
 pub struct Actor(Arc<Shared>);
 
 struct Shared {
-    proof: Proof,
+    proof: Arc<Proof>,
     carried: OnceLock<Bytes>,
+    /// The scoped limits that have counted the request, if this actor belongs to one request.
+    meter: Option<Mutex<Vec<String>>>,
     /// With the revision of the book.
     judged: Mutex<Option<(u64, Judged)>>,
 }
@@ -97,10 +102,26 @@ struct Shared {
 impl Actor {
     pub fn new(proof: Proof) -> Actor {
         Actor(Arc::new(Shared {
-            proof,
+            proof: Arc::new(proof),
+            meter: None,
             carried: OnceLock::new(),
             judged: Mutex::default(),
         }))
+    }
+
+    /// The same caller for one request, whose permission checks also enforce [scoped limits](crate::ScopedLimit).
+    #[must_use]
+    pub fn metered(&self) -> Actor {
+        Actor(Arc::new(Shared {
+            proof: Arc::clone(&self.0.proof),
+            meter: Some(Mutex::default()),
+            carried: OnceLock::from(self.carried()),
+            judged: Mutex::new(crate::lock(&self.0.judged).clone()),
+        }))
+    }
+
+    pub(crate) fn meter(&self) -> Option<&Mutex<Vec<String>>> {
+        self.0.meter.as_ref()
     }
 
     pub fn proof(&self) -> &Proof {

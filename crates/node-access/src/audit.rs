@@ -124,6 +124,19 @@ impl Audit {
             deed,
             count
         });
+        self.emit(&line);
+    }
+
+    /// Logs the effect of a request. `details` must be an object.
+    pub fn effect(&self, event: &'static str, who: Option<&str>, mut details: serde_json::Value) {
+        details["time"] = serde_json::json!(Moment::from_millis(self.clock.wall_ms()));
+        details["node"] = self.node.as_str().into();
+        details["event"] = event.into();
+        details["who"] = who.into();
+        self.emit(&details);
+    }
+
+    fn emit(&self, line: &serde_json::Value) {
         // Opened anew each time, so that it can be rotated.
         let append = |file| {
             std::fs::File::options()

@@ -14,9 +14,10 @@ use atoll_api::access::{
 use atoll_api::manifest::Moment;
 
 use crate::jwt::{self, Jwk};
+use crate::local_keys::LocalKeys;
 use crate::records::{
-    ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord, SETTINGS,
-    Settings, TOKENS, TokenRecord, USERS, UserRecord, token_key,
+    ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord, REVOKED,
+    SETTINGS, Settings, TOKENS, TokenRecord, USERS, UserRecord, token_key,
 };
 
 /// The values of a key's versions; a delete has none.
@@ -32,6 +33,10 @@ pub struct Book {
     identified: BTreeSet<Box<str>>,
     /// The keys of users, passwords and issuers whose versions differ.
     contested: BTreeSet<Box<str>>,
+    /// `ROLE\0USER` for the roles of all versions of all users.
+    heirs: BTreeSet<Box<str>>,
+    /// By issuer name.
+    pub(crate) local_keys: BTreeMap<String, LocalKeys>,
 }
 
 /// A user that no version removes.
@@ -46,7 +51,7 @@ pub(crate) struct Account {
 pub struct Trusted {
     pub name: String,
     pub issuer: IssuerDefinition,
-    pub(crate) keys: Vec<Jwk>,
+    pub keys: Vec<Jwk>,
 }
 
 impl Book {
@@ -93,6 +98,9 @@ impl Book {
             && let Some(account) = self.account(name)
         {
             self.users = if adds { self.users + 1 } else { self.users - 1 };
+            for role in account.versions.iter().flat_map(|spec| &spec.roles) {
+                change(&mut self.heirs, &format!("{role}\0{name}"));
+            }
             for identity in &account.versions[0].identities {
                 change(
                     &mut self.identified,
@@ -188,17 +196,36 @@ impl Book {
 
     /// The users whose first version has an identity of this handle.
     pub(crate) fn identified_by(&self, handle: &str) -> Vec<&str> {
-        let prefix = format!("{handle}\0");
-        let rows = self
-            .identified
-            .range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
-        rows.map_while(|row| row.strip_prefix(&prefix)).collect()
+        indexed(&self.identified, handle).collect()
+    }
+
+    /// The users that have any identity.
+    pub(crate) fn identified_users(&self) -> BTreeSet<&str> {
+        self.identified
+            .iter()
+            .filter_map(|row| row.rsplit('\0').next())
+            .collect()
+    }
+
+    /// Whether any user has this role.
+    pub(crate) fn is_role(&self, name: &str) -> bool {
+        indexed(&self.heirs, name).next().is_some()
     }
 
     /// The hash of a user's password.
     pub(crate) fn password(&self, user: &str) -> Option<String> {
+        Some(self.password_record(user)?.hash)
+    }
+
+    /// The password may have expired.
+    pub(crate) fn password_record(&self, user: &str) -> Option<PasswordRecord> {
         let record: PasswordRecord = self.agreed(&format!("{PASSWORDS}{user}"))?;
-        (record.generation == self.account(user)?.generation?).then_some(record.hash)
+        (record.generation == self.account(user)?.generation?).then_some(record)
+    }
+
+    /// Whether the token with this ID was revoked together with all tokens that it created.
+    pub(crate) fn is_revoked(&self, id: &str) -> bool {
+        self.records.contains_key(&*format!("{REVOKED}{id}"))
     }
 
     /// With the earliest end of its versions, which may have passed.
@@ -210,6 +237,9 @@ impl Book {
         let record = versions
             .into_iter()
             .min_by_key(|one| one.until_ms.unwrap_or(u64::MAX))?;
+        if self.is_revoked(id) || record.created_by.iter().any(|id| self.is_revoked(id)) {
+            return None;
+        }
         (record.generation == self.account(user)?.generation?).then_some(record)
     }
 
@@ -240,12 +270,17 @@ impl Book {
         name.clone_into(&mut user.name);
         user.changed_by.clone_from(&last.changed_by);
         user.managed_by.clone_from(&last.managed_by);
-        user.has_password = self.password(name).is_some();
+        let password = self.password_record(name);
+        user.has_password = password.as_ref().is_some_and(|one| one.is_valid_at(now_ms));
+        user.password_expires_at = password
+            .and_then(|one| one.until_ms)
+            .map(Moment::from_millis);
         user.tokens = self.tokens(name, now_ms);
         if self.contested.contains(&*format!("{USERS}{name}")) {
             user.versions = records.into_iter().map(|one| one?.spec).collect();
         } else {
             user.spec = last.spec.clone()?;
+            user.warnings = self.warnings(&user.spec);
         }
         Some(user)
     }
@@ -266,7 +301,7 @@ impl Book {
             .issuer?;
         let keys = match &issuer.jwks {
             Some(given) => jwt::keys(given).unwrap_or_default(),
-            None => self.fetched_keys(name, &issuer),
+            None => self.current_keys(name, source(&issuer)),
         };
         Some(Trusted {
             name: name.to_owned(),
@@ -276,17 +311,26 @@ impl Book {
     }
 
     /// Those that all versions have.
-    fn fetched_keys(&self, name: &str, issuer: &IssuerDefinition) -> Vec<Jwk> {
+    pub(crate) fn replicated_keys(&self, name: &str, source: &str) -> Vec<Jwk> {
         let versions = self
             .versions::<KeysRecord>(&format!("{KEYS}{name}"))
             .into_iter();
         let sets = versions.map(|one| {
-            one.filter(|one| one.source == source(issuer))
+            one.filter(|one| one.source == source)
                 .map_or_else(Vec::new, |one| one.keys)
         });
         let common =
             sets.reduce(|one, other| one.into_iter().filter(|key| other.contains(key)).collect());
         common.unwrap_or_default()
+    }
+
+    /// The concurrent definitions of an issuer, without removals.
+    pub(crate) fn issuer_versions(&self, name: &str) -> Vec<IssuerDefinition> {
+        let records = self.versions::<IssuerRecord>(&format!("{ISSUERS}{name}"));
+        records
+            .into_iter()
+            .filter_map(|record| record?.issuer)
+            .collect()
     }
 
     pub fn all_trusted(&self) -> Vec<Trusted> {
@@ -315,6 +359,13 @@ impl Book {
         };
         self.names(ISSUERS, "").filter_map(shown).collect()
     }
+}
+
+/// The values of the rows `KEY\0VALUE`.
+fn indexed<'a>(rows: &'a BTreeSet<Box<str>>, key: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let prefix = format!("{key}\0");
+    let rows = rows.range::<str, _>((Bound::Included(&*prefix), Bound::Unbounded));
+    rows.map_while(move |row| row.strip_prefix(prefix.as_str()))
 }
 
 /// Where an issuer's keys are asked for.

@@ -11,7 +11,7 @@ use crate::actor::{NoAccess, Proof};
 use crate::book::{self, Book, Trusted};
 use crate::jwt::{self, Jwk};
 use crate::records::{
-    Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord,
+    Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord, REVOKED,
     SETTINGS, Settings, TOKENS, TokenRecord, USERS, UserRecord, digest, hex, token_key,
 };
 
@@ -19,6 +19,8 @@ const DAY_MS: u64 = 86_400_000;
 const LIFE_MS_MAX: u64 = 100 * 365 * DAY_MS;
 const ID_DIGITS: usize = 16;
 const NOTE_BYTES_MAX: usize = 256;
+/// A token records this many of its oldest ancestors, and all later ones that still exist.
+const ANCESTORS_KEPT: usize = 32;
 const ISSUERS_MAX: usize = 128;
 
 type Edited = Result<Vec<Edit>, NoAccess>;
@@ -42,6 +44,8 @@ pub struct Minting {
     pub until_ms: Option<u64>,
     /// Makes it a session.
     pub rests_on: Option<Proof>,
+    /// The creator's [`Standing::lineage`](crate::Standing::lineage).
+    pub created_by: Vec<String>,
 }
 
 fn invalid(detail: impl Into<String>) -> NoAccess {
@@ -185,11 +189,15 @@ impl Book {
         }
     }
 
-    pub fn put_password(&self, name: &str, hash: String) -> Edited {
+    pub fn put_password(&self, name: &str, hash: String, until_ms: Option<u64>) -> Edited {
         let generation = self.present_generation(name)?;
         Ok(vec![Edit::put(
             format!("{PASSWORDS}{name}"),
-            &PasswordRecord { generation, hash },
+            &PasswordRecord {
+                generation,
+                hash,
+                until_ms,
+            },
         )])
     }
 
@@ -215,6 +223,7 @@ impl Book {
             now_ms,
             until_ms,
             rests_on,
+            created_by,
         } = minting;
         let (generation, life_ms) = (
             self.present_generation(name)?,
@@ -246,12 +255,18 @@ impl Book {
                 .min(),
             note: request.note,
             rests_on,
+            created_by: self.shorten_lineage(created_by),
         };
         let token = NewToken {
             id: id_of(&record.digest).to_owned(),
             token: format!("{TOKEN_PREFIX}{name}_{secret}"),
             expires_at: record.until_ms.map(Moment::from_millis),
         };
+        if self.is_revoked(&token.id) {
+            return Err(invalid(
+                "token: this token was revoked permanently; supply a new one",
+            ));
+        }
         if request.replaces.contains(&token.id) {
             return Err(invalid("replaces: a token cannot replace itself"));
         }
@@ -281,6 +296,45 @@ impl Book {
         Ok(vec![Edit::delete(token_key(name, id))])
     }
 
+    /// Revokes a token, and all tokens that it created directly or indirectly. The token itself may already be gone.
+    pub fn revoke_token_tree(&self, name: &str, id: &str) -> Edited {
+        let is_descendant = |rest: &str| {
+            let versions = self.versions::<TokenRecord>(&format!("{TOKENS}{rest}"));
+            versions
+                .iter()
+                .flatten()
+                .flat_map(|one| &one.created_by)
+                .any(|ancestor| ancestor == id)
+        };
+        if !(self.token(name, id).is_some()
+            || self.is_revoked(id)
+            || self.names(TOKENS, "").any(is_descendant))
+        {
+            return Err(absent("token", id));
+        }
+        Ok(vec![
+            Edit::delete(token_key(name, id)),
+            Edit::put(format!("{REVOKED}{id}"), &true),
+        ])
+    }
+
+    /// Keeps the records of an application that rotates its own token from growing without limit.
+    fn shorten_lineage(&self, mut lineage: Vec<String>) -> Vec<String> {
+        if lineage.len() > ANCESTORS_KEPT {
+            let later = lineage.split_off(ANCESTORS_KEPT);
+            let ids = self
+                .names(TOKENS, "")
+                .filter_map(|rest| rest.rsplit('/').next());
+            let existing = std::collections::BTreeSet::from_iter(ids);
+            lineage.extend(
+                later
+                    .into_iter()
+                    .filter(|id| existing.contains(id.as_str())),
+            );
+        }
+        lineage
+    }
+
     /// Deletes some tokens that will never count again.
     pub fn clear_tokens(&self, now_ms: u64, count_max: usize) -> Vec<Edit> {
         let is_over = |rest: &&str| {
@@ -288,6 +342,7 @@ impl Book {
             let versions = self.versions::<TokenRecord>(&format!("{TOKENS}{rest}"));
             (versions.iter().flatten()).any(|one| {
                 one.until_ms.is_some_and(|until| until <= now_ms)
+                    || one.created_by.iter().any(|id| self.is_revoked(id))
                     || Some(one.generation) != self.generation(user)
             })
         };
@@ -393,7 +448,9 @@ impl Book {
                 .any(|one| one.issuer.as_ref().is_some_and(has_keys))
         };
         self.of_users([name], Some(name), "").administration == Some(Administration::Grant)
-            && (self.password(name).is_some()
+            && (self
+                .password_record(name)
+                .is_some_and(|one| one.is_valid_at(now_ms))
                 || self.tokens(name, now_ms).iter().any(|token| !token.session)
                 || self
                     .account(name)

@@ -29,7 +29,7 @@ pub async fn fetch_keys(issuer: &IssuerDefinition) -> Result<Vec<Jwk>, String> {
         Some(url) => url.clone(),
         None => discover(&web, &issuer.url).await?,
     };
-    jwt::keys(&get(&web, &url).await?).map_err(|why| format!("{url}: {why}"))
+    jwt::published_keys(&get(&web, &url).await?).map_err(|why| format!("{url}: {why}"))
 }
 
 async fn discover(web: &Web, issuer: &str) -> Result<String, String> {

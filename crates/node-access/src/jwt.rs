@@ -14,12 +14,16 @@ use atoll_api::access::IssuerDefinition;
 
 use crate::actor::JwtProof;
 use crate::book::Trusted;
+use crate::claims;
 use crate::records::digest;
 
-const BYTES_MAX: usize = 8 << 10;
+const BYTES_MAX: usize = 16 << 10;
 const KEYS_MAX: usize = 64;
 /// By which an issuer's clock may be ahead.
 const LEEWAY_MS: u64 = 60_000;
+/// Values of `typ` that mark a JWT as something other than a credential.
+const OTHER_TYPES: [&str; 3] = ["logout+jwt", "secevent+jwt", "dpop+jwt"];
+const LOGOUT_EVENT: &str = "http://schemas.openid.net/event/backchannel-logout";
 const ALGORITHMS: [&str; 9] = [
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA",
 ];
@@ -69,6 +73,7 @@ struct Header {
     alg: String,
     kid: Option<String>,
     crit: Option<Value>,
+    typ: Option<Value>,
 }
 
 /// A token in its parts.
@@ -86,23 +91,10 @@ pub(crate) fn keys(set: &Value) -> Result<Vec<Jwk>, String> {
             .map_err(|error| format!("the key set is not a JSON object: {error}"))?;
         return keys(&set.into());
     }
-    let all = set["keys"]
-        .as_array()
-        .ok_or(r#"a key set must be {"keys": […]}"#)?;
-    if all
-        .iter()
-        .any(|key| key.get("d").or(key.get("k")).is_some())
-    {
+    if entries(set)?.iter().any(is_secret) {
         return Err("the key set contains a secret key; provide public keys only".into());
     }
-    let signs = |key: &Jwk| {
-        ["", "sig"].contains(&&*key.usage) && ALGORITHMS.iter().any(|name| key.allows(name))
-    };
-    let mut keys = Vec::from_iter(
-        all.iter()
-            .filter_map(|key| Jwk::deserialize(key).ok())
-            .filter(signs),
-    );
+    let mut keys = usable_keys(set)?;
     keys.sort_unstable();
     match keys.len() {
         0 => Err(format!(
@@ -112,6 +104,42 @@ pub(crate) fn keys(set: &Value) -> Result<Vec<Jwk>, String> {
         1..=KEYS_MAX => Ok(keys),
         _ => Err(format!("the key set has more than {KEYS_MAX} keys")),
     }
+}
+
+/// The usable keys of a set that a provider publishes. Unlike in [`keys`], no entry causes an error, because an error would keep
+/// withdrawn keys in use.
+pub(crate) fn published_keys(set: &Value) -> Result<Vec<Jwk>, String> {
+    let mut keys = usable_keys(set)?;
+    keys.truncate(KEYS_MAX);
+    keys.sort_unstable();
+    Ok(keys)
+}
+
+fn usable_keys(set: &Value) -> Result<Vec<Jwk>, String> {
+    let signs = |key: &Jwk| {
+        ["", "sig"].contains(&&*key.usage) && ALGORITHMS.iter().any(|name| key.allows(name))
+    };
+    let public = entries(set)?.iter().filter(|key| !is_secret(key));
+    Ok(public
+        .filter_map(|key| Jwk::deserialize(key).ok())
+        .filter(signs)
+        .collect())
+}
+
+fn entries(set: &Value) -> Result<&[Value], String> {
+    let keys = set["keys"].as_array().map(Vec::as_slice);
+    keys.ok_or_else(|| r#"a key set must be {"keys": […]}"#.to_owned())
+}
+
+fn is_secret(key: &Value) -> bool {
+    key.get("d").or(key.get("k")).is_some()
+}
+
+/// For diagnostics only. Empty if the JWT is malformed.
+pub(crate) fn unverified_claims(token: &str) -> BTreeMap<String, Vec<String>> {
+    Parts::of(token)
+        .map(|parts| claims::flatten(&parts.claims))
+        .unwrap_or_default()
 }
 
 impl Jwk {
@@ -160,7 +188,15 @@ impl Jwk {
 
     /// Another one once the key, or what its issuer has to say, is another.
     pub(crate) fn stamp(&self, issuer: &IssuerDefinition) -> String {
-        digest(&serde_json::json!([self, issuer.url, issuer.audience]).to_string())
+        // Without further audiences, the stamp equals that of version 0.3.0.
+        let mut text = serde_json::json!([self, issuer.url, issuer.audience]).to_string();
+        text.extend(
+            issuer
+                .audiences
+                .iter()
+                .flat_map(|audience| ["\0", audience.as_str()]),
+        );
+        digest(&text)
     }
 }
 
@@ -181,17 +217,39 @@ impl Parts<'_> {
         })
     }
 
-    /// The texts that a claim is or holds.
-    fn texts(&self, claim: &str) -> Vec<String> {
-        let text = |value: &Value| match value {
-            Value::String(text) => Some(text.clone()),
-            Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
-            Value::Null | Value::Array(_) | Value::Object(_) => None,
-        };
-        match self.claims.get(claim) {
-            Some(Value::Array(values)) => values.iter().filter_map(text).collect(),
-            value => value.and_then(text).into_iter().collect(),
+    /// Amazon Cognito's access tokens have `client_id` and no `aud`.
+    fn is_for(&self, issuer: &IssuerDefinition) -> bool {
+        let claim = self.claims.get("aud").or(self.claims.get("client_id"));
+        let audiences = claim.map(claims::texts).unwrap_or_default();
+        audiences
+            .iter()
+            .any(|one| *one == issuer.audience || issuer.audiences.contains(one))
+    }
+
+    /// Providers sign other kinds of JWTs with the same keys, and for the same audience.
+    fn check_is_bearer(&self) -> Result<(), Fault> {
+        let media_type = self
+            .header
+            .typ
+            .as_ref()
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_ascii_lowercase();
+        let logout = self
+            .claims
+            .get("events")
+            .and_then(|events| events.get(LOGOUT_EVENT));
+        if logout.is_some() || OTHER_TYPES.contains(&media_type.trim_start_matches("application/"))
+        {
+            return Err(
+                "is a logout token, security event or DPoP proof; send an access token or ID token"
+                    .into(),
+            );
         }
+        if self.claims.contains_key("cnf") {
+            return Err("is bound to a sender's key (cnf), which Atoll cannot verify; request a bearer token".into());
+        }
+        Ok(())
     }
 
     fn time_ms(&self, claim: &str) -> Option<u64> {
@@ -225,7 +283,8 @@ impl Parts<'_> {
                 lacks_key_of: Some(by.name.clone()),
             });
         };
-        if !self.texts("aud").contains(&by.issuer.audience) {
+        self.check_is_bearer()?;
+        if !self.is_for(&by.issuer) {
             return Err(format!(
                 "is for another audience; request a JWT with the audience {}",
                 by.issuer.audience
@@ -250,17 +309,13 @@ impl Parts<'_> {
             .get("sub")
             .and_then(Value::as_str)
             .filter(|subject| !subject.is_empty());
-        let claims = self
-            .claims
-            .keys()
-            .map(|claim| (claim.clone(), self.texts(claim)));
         Ok(JwtProof {
             issuer: by.name.clone(),
             stamp: key.stamp(&by.issuer),
             subject: subject
                 .ok_or("has no subject; request a JWT with a sub claim")?
                 .to_owned(),
-            claims: BTreeMap::from_iter(claims.filter(|(_, values)| !values.is_empty())),
+            claims: claims::flatten(&self.claims),
             until_ms,
         })
     }
@@ -269,7 +324,7 @@ impl Parts<'_> {
 /// Several issuers may have one address, as clusters do. The first that takes the token counts.
 pub(crate) fn verify(token: &str, issuers: &[Trusted], now_ms: u64) -> Result<JwtProof, Fault> {
     if token.len() > BYTES_MAX {
-        return Err("is longer than 8 KiB; request a JWT with fewer claims".into());
+        return Err("is longer than 16 KiB; request a JWT with fewer claims".into());
     }
     let parts = Parts::of(token)
         .ok_or("is malformed: expected three base64url parts, with JSON in the first two")?;

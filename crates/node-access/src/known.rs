@@ -9,6 +9,8 @@ use crate::lock;
 
 /// Of each of the two generations.
 const GENERATION_MAX: usize = 4096;
+/// For the serialized proofs of one generation. A JWT can list hundreds of groups.
+const GENERATION_BYTES_MAX: usize = 4 << 20;
 
 /// SipHash under two secret keys. It never leaves the node. SHA-256 of a JWT would be felt in every request.
 pub(crate) type Fingerprint = [u8; 16];
@@ -21,6 +23,7 @@ pub(crate) struct Known {
 #[derive(Default)]
 struct Generations {
     young: HashMap<Fingerprint, Actor>,
+    young_bytes: usize,
     old: HashMap<Fingerprint, Actor>,
 }
 
@@ -53,9 +56,11 @@ impl Known {
 
     pub(crate) fn insert(&self, shown: Fingerprint, actor: Actor) -> Actor {
         let mut all = lock(&self.generations);
-        if all.young.len() >= GENERATION_MAX {
+        if all.young.len() >= GENERATION_MAX || all.young_bytes >= GENERATION_BYTES_MAX {
+            all.young_bytes = 0;
             all.old = std::mem::take(&mut all.young);
         }
+        all.young_bytes += actor.carried().len();
         all.young.insert(shown, actor.clone());
         actor
     }

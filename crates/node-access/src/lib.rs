@@ -5,6 +5,8 @@
 //! | [`records`], [`book`], [`edits`] | users as they are stored, kept in memory and changed |
 //! | [`sign_in`], [`jwt`], [`passwords`], [`known`], [`issuers`] | verify what is shown, which gives an [`actor`] |
 //! | [`standing`], [`access`] | what an actor may do |
+//! | [`claims`], [`explain`], [`local_keys`] | match JWTs to users, and track signing keys |
+//! | [`key_space`], [`overlaps`], [`limits`] | keep identities and tenants apart |
 //! | [`audit`], [`counting`] | what was done |
 //! | [`door`], this file | listeners and certificates |
 //!
@@ -27,13 +29,21 @@ mod access;
 mod actor;
 mod audit;
 mod book;
+mod claims;
 mod closed_start;
 mod counting;
 mod door;
 mod edits;
+mod explain;
+#[cfg(test)]
+mod identity_tests;
 mod issuers;
 mod jwt;
+mod key_space;
 mod known;
+mod limits;
+mod local_keys;
+mod overlaps;
 mod passwords;
 mod records;
 mod sign_in;
@@ -56,6 +66,7 @@ pub use self::door::{Arrival, Door, Guest, Pass};
 pub use self::edits::{Author, Minting};
 pub use self::issuers::fetch_keys;
 pub use self::jwt::is_jwt;
+pub use self::limits::ScopedLimit;
 pub use self::records::Edit;
 pub use self::sign_in::{NotSignedIn, Shown};
 pub use self::standing::Standing;

@@ -1,7 +1,7 @@
 //! Argon2id, and what keeps guessing slow and cheap for the node.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::{BuildHasher as _, Hash, RandomState};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -25,9 +25,9 @@ const FAILURES_MAX: u8 = 10;
 const WINDOW: Duration = Duration::from_secs(60);
 /// Failures are counted in so many places, chosen by a secret hash: no flood of names makes the table grow or forget.
 const PLACES: usize = 1 << 16;
-/// Different passwords that wait for their turn.
-const WAITING_MAX: usize = 64;
-/// After a wrong password, hashing rests so many times as long as it took.
+/// Different passwords that wait for their turn. Suspect attempts may fill only half of the queue.
+const WAITING_MAX: usize = 128;
+/// After a suspect attempt fails, other suspect attempts wait this many times as long as the hash took.
 const REST: u32 = 9;
 const NICENESS: i32 = 10;
 
@@ -36,6 +36,9 @@ pub(crate) struct Passwords {
     began: Instant,
     /// One hash at a time.
     turn: Arc<Semaphore>,
+    /// Taken before `turn` by suspect attempts: those that follow a failure for the same user and address, or failures for many
+    /// users from the address. All other attempts never wait for a pause.
+    suspect_turn: Arc<Semaphore>,
     /// Those who show the same at once share one hash.
     waiting: Mutex<HashMap<Fingerprint, Arc<OnceCell<bool>>>>,
     failures: Mutex<Vec<Failures>>,
@@ -74,6 +77,7 @@ impl Passwords {
             work,
             began: Instant::now(),
             turn: Arc::new(Semaphore::new(1)),
+            suspect_turn: Arc::new(Semaphore::new(1)),
             waiting: Mutex::default(),
             failures: Mutex::default(),
             placing: RandomState::new(),
@@ -106,7 +110,7 @@ impl Passwords {
     }
 
     /// Changes the failures of an attempt. Answers with them, and with the seconds until they are forgotten.
-    fn count(&self, attempt: Attempt<'_>, change: impl FnOnce(u8) -> u8) -> (u8, u32) {
+    fn count(&self, attempt: impl Hash, change: impl FnOnce(u8) -> u8) -> (u8, u32) {
         let seconds = |span: Duration| u32::try_from(span.as_secs()).unwrap_or(u32::MAX);
         let (now, place) = (
             seconds(self.began.elapsed()),
@@ -133,14 +137,19 @@ impl Passwords {
         password: &str,
         known: Option<String>,
     ) -> Result<bool, NoAccess> {
+        let (mut is_repeated, mut is_suspect) = (false, true);
         let (outcome, first) = {
             let mut waiting = lock(&self.waiting);
             let is_first = !waiting.contains_key(&shown);
             if is_first {
                 // It counts until it is known to be right.
                 self.admit(attempt)?;
-                self.count(attempt, |count| count + 1);
-                if waiting.len() >= WAITING_MAX {
+                is_repeated = self.count(attempt, |count| count + 1).0 > 1;
+                let (users, _) = self.count(attempt.from, |users| {
+                    users.saturating_add(u8::from(!is_repeated))
+                });
+                is_suspect = is_repeated || users > FAILURES_MAX;
+                if waiting.len() >= WAITING_MAX / (1 + usize::from(is_suspect)) {
                     return Err(NoAccess::too_many(
                         1,
                         "too many password checks are queued; try again",
@@ -153,15 +162,22 @@ impl Passwords {
             )
         };
         let is_right = *outcome
-            .get_or_init(|| self.compare(password.to_owned(), known))
+            .get_or_init(|| self.compare(password.to_owned(), known, is_suspect))
             .await;
         if is_right && first.is_some() {
             self.count(attempt, |count| count.saturating_sub(1));
+            self.count(attempt.from, |users| {
+                users.saturating_sub(u8::from(!is_repeated))
+            });
         }
         Ok(is_right)
     }
 
-    async fn compare(&self, password: String, known: Option<String>) -> bool {
+    async fn compare(&self, password: String, known: Option<String>, is_suspect: bool) -> bool {
+        let suspect_turn = match is_suspect {
+            true => Arc::clone(&self.suspect_turn).acquire_owned().await.ok(),
+            false => None,
+        };
         let (turn, runtime) = (
             Arc::clone(&self.turn).acquire_owned().await,
             tokio::runtime::Handle::current(),
@@ -176,10 +192,11 @@ impl Passwords {
                 _ => std::hint::black_box(hash(&password)).is_some_and(|hash| hash.is_empty()),
             };
             let rest = began.elapsed() * REST;
-            if !is_right {
+            drop(turn);
+            if !is_right && is_suspect {
                 runtime.spawn(async move {
                     tokio::time::sleep(rest).await;
-                    drop(turn);
+                    drop(suspect_turn);
                 });
             }
             is_right

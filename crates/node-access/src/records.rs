@@ -6,6 +6,7 @@
 //! | `user/NAME` | [`UserRecord`] |
 //! | `password/NAME` | [`PasswordRecord`] |
 //! | `token/NAME/ID` | [`TokenRecord`] |
+//! | `revoked/ID` | `true`: this token and all tokens that it created are revoked, including those that have yet to replicate |
 //! | `issuer/NAME` | [`IssuerRecord`] |
 //! | `keys/NAME` | [`KeysRecord`]: apart, so that fetching keys never meets a person's change |
 //!
@@ -16,9 +17,11 @@ use std::fmt::Write as _;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use atoll_api::access::{IssuerDefinition, UserSpec};
 use atoll_api::http::Reason;
+use atoll_api::manifest::Moment;
 use atoll_core::intent::{Action, Intent};
 use atoll_core::permission::COLLECTION;
 use atoll_core::{Key, Value, VersionVector};
@@ -30,6 +33,7 @@ pub(crate) const SETTINGS: &str = "settings";
 pub(crate) const USERS: &str = "user/";
 pub(crate) const PASSWORDS: &str = "password/";
 pub(crate) const TOKENS: &str = "token/";
+pub(crate) const REVOKED: &str = "revoked/";
 pub(crate) const ISSUERS: &str = "issuer/";
 pub(crate) const KEYS: &str = "keys/";
 
@@ -74,6 +78,15 @@ pub(crate) struct PasswordRecord {
     pub(crate) generation: u64,
     /// Argon2id, as a PHC string.
     pub(crate) hash: String,
+    /// The expiry of the credential that set the password. Version 0.3.0 ignores this field.
+    #[serde(default, rename = "untilMs", skip_serializing_if = "Option::is_none")]
+    pub(crate) until_ms: Option<u64>,
+}
+
+impl PasswordRecord {
+    pub(crate) fn is_valid_at(&self, now_ms: u64) -> bool {
+        self.until_ms.is_none_or(|until| until > now_ms)
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -89,6 +102,9 @@ pub(crate) struct TokenRecord {
     /// Of a session: the password or token that it was got with, and ends with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) rests_on: Option<Proof>,
+    /// The IDs of the tokens that led to this token, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) created_by: Vec<String>,
 }
 
 #[derive(PartialEq, Serialize, Deserialize)]
@@ -118,6 +134,27 @@ impl Edit {
 
     pub(crate) fn delete(key: String) -> Edit {
         Edit { key, value: None }
+    }
+
+    /// What the edit grants, for the audit log. Contains no secret or hash.
+    pub fn granted(&self) -> Option<serde_json::Value> {
+        let record: serde_json::Value = serde_json::from_slice(self.value.as_deref()?).ok()?;
+        let (kind, name) = self.key.split_at(self.key.find('/')? + 1);
+        let expires_at = record["untilMs"].as_u64().map(Moment::from_millis);
+        match kind {
+            USERS => Some(json!({"user": name, "spec": record["spec"].as_object()?})),
+            ISSUERS => Some(json!({"issuer": name, "spec": record["issuer"].as_object()?})),
+            PASSWORDS => {
+                Some(json!({"user": name, "credential": "password", "expiresAt": expires_at}))
+            }
+            TOKENS if record["restsOn"].is_null() => {
+                let (user, id) = name.split_once('/')?;
+                Some(
+                    json!({"user": user, "credential": "token", "id": id, "expiresAt": expires_at}),
+                )
+            }
+            _ => None,
+        }
     }
 
     /// `context` is the state that it was decided by.

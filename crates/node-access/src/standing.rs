@@ -11,6 +11,7 @@ use atoll_core::permission::{Rights, Verb};
 
 use crate::actor::{JwtProof, NoAccess, Proof};
 use crate::book::{Account, Book, handle};
+use crate::limits::{self, ScopedLimit};
 use crate::records::digest;
 
 /// Grants that a refusal names.
@@ -35,7 +36,12 @@ pub struct Standing {
     pub credential_until_ms: Option<u64>,
     /// The IDs of the tokens that led to the caller's token, oldest first, followed by that token's ID. Also set behind a cookie.
     pub lineage: Vec<String>,
+    /// The limit for all requests.
     pub requests_per_second: Option<u32>,
+    /// Further limits of a caller who matches several users.
+    pub scoped_limits: Vec<ScopedLimit>,
+    /// Set if a valid JWT matches no user. The caller is then anonymous, and gets this error for anything that is not public.
+    pub unmatched: Option<NoAccess>,
 }
 
 impl Book {
@@ -60,10 +66,12 @@ impl Book {
                 ..self.of_users([ANONYMOUS], None, "anonymous")
             }),
             Proof::Token { user, id } => self.of_token(user, id),
-            Proof::Password { user, stamp } => match self.password(user) {
-                Some(hash) if digest(&hash) == *stamp => {
-                    Ok(self.of_users([&**user], Some(user), "password"))
-                }
+            Proof::Password { user, stamp } => match self.password_record(user) {
+                Some(record) if digest(&record.hash) == *stamp => Ok(Standing {
+                    until_ms: record.until_ms,
+                    credential_until_ms: record.until_ms,
+                    ..self.of_users([&**user], Some(user), "password")
+                }),
                 _ => Err(NoAccess::unauthorized(
                     "the password was changed, or the user was removed; authenticate again",
                 )),
@@ -76,10 +84,17 @@ impl Book {
                         ..Identity::default()
                     };
                     let users = self.known_by(std::slice::from_ref(&shown), |one| *one == shown);
-                    (!users.is_empty()).then(|| self.of_users(users, Some(name), "certificate"))
+                    let standings = users
+                        .into_iter()
+                        .filter_map(|user| self.of_user(user, Some(name), true));
+                    Vec::from_iter(standings.map(|standing| Standing {
+                        name: Some(name.clone()),
+                        by: "certificate",
+                        ..standing
+                    }))
                 };
                 // A certificate may only be what lets a client connect.
-                let standing = names.iter().filter_map(of_name).reduce(Standing::or);
+                let standing = self.combine(names.iter().flat_map(of_name).collect());
                 standing.map_or_else(|| self.standing(&Proof::Anonymous), Ok)
             }
         }
@@ -92,7 +107,16 @@ impl Book {
                 by: "cookie",
                 ..self.standing(proof)?
             },
-            None => self.of_users([user], Some(user), "token"),
+            None => Standing {
+                credential_until_ms: record.until_ms,
+                lineage: record
+                    .created_by
+                    .iter()
+                    .cloned()
+                    .chain([id.to_owned()])
+                    .collect(),
+                ..self.of_users([user], Some(user), "token")
+            },
         };
         let until_ms = standing.until_ms.into_iter().chain(record.until_ms).min();
         Ok(Standing {
@@ -112,11 +136,8 @@ impl Book {
                 "the JWT's signing key or issuer is no longer trusted; get a new JWT",
             )
         })?;
-        let account = jwt
-            .subject
-            .strip_prefix("system:serviceaccount:")
-            .filter(|_| trusted.issuer.service_accounts);
-        let account = account.map(|name| name.replacen(':', "/", 1));
+        let name = self.name_of_subject(&trusted.issuer, &jwt.subject)?;
+        let account = jwt.service_account(&trusted.issuer);
         let of_issuer = Identity {
             issuer: Some(jwt.issuer.clone()),
             ..Identity::default()
@@ -132,27 +153,27 @@ impl Book {
             }));
         }
         shown.push(of_issuer);
-        let says = |(claim, value): (&String, &String)| {
-            jwt.claims
-                .get(claim)
-                .is_some_and(|values| values.contains(value))
-        };
-        let users = self.known_by(&shown, |one| match &one.service_account {
-            Some(_) => one.service_account == account,
-            None => one.issuer.as_ref() == Some(&jwt.issuer) && one.claims.iter().all(says),
-        });
+        let users = self.known_by(&shown, |one| jwt.mismatch(&trusted.issuer, one).is_none());
         if users.is_empty() {
             let detail = format!(
                 "the JWT is valid, but no user has subject {:?} of issuer {} as an identity; ask an administrator to add the identity to a user",
                 jwt.subject, jwt.issuer
             );
-            return Err(NoAccess::new(Reason::Forbidden, detail));
+            let error = NoAccess::new(Reason::Forbidden, detail);
+            let anonymous = self
+                .standing(&Proof::Anonymous)
+                .map_err(|_| error.clone())?;
+            return Ok(Standing {
+                until_ms: Some(jwt.until_ms),
+                unmatched: Some(error),
+                ..anonymous
+            });
         }
         Ok(Standing {
             until_ms: Some(jwt.until_ms),
             credential_until_ms: Some(jwt.until_ms),
             issuer: Some(jwt.issuer.clone()),
-            ..self.of_users(users, Some(&jwt.subject), "jwt")
+            ..self.of_users(users, Some(&name), "jwt")
         })
     }
 
@@ -188,11 +209,29 @@ impl Book {
         Standing {
             name: subject.map(str::to_owned),
             by,
-            ..all.reduce(Standing::or).unwrap_or_default()
+            ..self.combine(all.collect()).unwrap_or_default()
         }
     }
 
-    fn of_user(&self, name: &str, subject: Option<&str>, with_roles: bool) -> Option<Standing> {
+    /// The permissions of all these users, and those of `anonymous`.
+    fn combine(&self, users: Vec<Standing>) -> Option<Standing> {
+        let (requests_per_second, scoped_limits) = limits::combine(&users);
+        let all = users.into_iter().reduce(Standing::or)?;
+        let public = self.of_user(ANONYMOUS, None, true).unwrap_or_default();
+        Some(Standing {
+            rights: all.rights.join(public.rights),
+            requests_per_second,
+            scoped_limits,
+            ..all
+        })
+    }
+
+    pub(crate) fn of_user(
+        &self,
+        name: &str,
+        subject: Option<&str>,
+        with_roles: bool,
+    ) -> Option<Standing> {
         let of_version = |spec: &UserSpec| {
             let own = Standing {
                 users: [name.to_owned()].into(),
@@ -295,6 +334,9 @@ impl Standing {
 
     /// Says what may be done instead; to those without credentials, that they are to sign in.
     pub fn refusal(&self, what: &str) -> NoAccess {
+        if let Some(error) = &self.unmatched {
+            return error.clone();
+        }
         let Some(name) = &self.name else {
             return NoAccess::unauthorized(format!(
                 "authentication is required to {what}; {SIGN_IN}"

@@ -153,6 +153,12 @@ pub(super) async fn order(call: Call, order: Order) -> Result<Response> {
             "cannot delete a database with a `rev` parameter; to delete a document, add the document id to the URL",
         ));
     }
+    let caller = database.data.standing()?;
+    if order == Order::Delete {
+        database
+            .data
+            .check_administers_databases(&database.collection, "delete a database")?;
+    }
     if order == Order::Delete
         && database.data.bounds()?.is_some()
         && !super::validate::validators(database).await?.is_empty()
@@ -176,6 +182,11 @@ pub(super) async fn order(call: Call, order: Order) -> Result<Response> {
             ));
         }
         outcome(answer)?;
+    }
+    if order == Order::Delete {
+        let details =
+            json!({"collection": database.collection.as_str(), "database": database.name.as_str()});
+        database.data.audit("databaseDeleted", &caller, details);
     }
     let done = |status| out::json(status, &json!({"ok": true}));
     Ok(match order {

@@ -106,6 +106,12 @@ fn guard(
         {
             *outcome = Some(Err(Error::from(refusal).for_replicators()));
         }
+        if let Err(refusal) = database
+            .data
+            .check_administers_databases(&database.collection, "change a design document")
+        {
+            *outcome = Some(Err(Error::from(refusal).for_replicators()));
+        }
     }
 }
 

@@ -11,7 +11,9 @@ use atoll_core::Dot;
 use atoll_core::expand::Failure;
 use atoll_core::permission::Verb;
 use atoll_core::state::SlotName;
-use atoll_core::types::mixed::{Batch, Call, Draft, Outcome, Protocol, Reply, Scope, Watched};
+use atoll_core::types::mixed::{
+    Batch, Call, Draft, Outcome, Protocol, Reply, Scope, Watched, names,
+};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::mixed::Space;
 use atoll_store::{StoreError, Written};
@@ -76,7 +78,7 @@ impl Data {
                 self.check_right(verb, &root.collection, root.key.as_str())?;
             }
             if call.reaches_all_keys() {
-                self.check_right(verb, &scope.database, "")?;
+                self.check_right(verb, &scope.database, &names::text(call.key_prefix()))?;
             }
         }
         Ok(())

@@ -271,8 +271,9 @@ impl Visit {
         if let Some(own) = own.as_ref().filter(|_| !self.is_handed_on) {
             access.admit(own)?;
         }
+        let metered = own.as_ref().and_then(|own| data.metered(own));
         self.had = own.filter(|_| access.is_closed());
-        request.extensions_mut().insert(data);
+        request.extensions_mut().insert(metered.unwrap_or(data));
         Ok(())
     }
 
@@ -323,7 +324,7 @@ impl Visit {
         let collection =
             place.and_then(|place| path.split('/').nth(place)?.parse::<CollectionName>().ok());
         let deed = Deed {
-            who: own.and_then(|own| own.name.clone()),
+            who: own.and_then(|own| own.principal()),
             from: self.address(),
             method,
             path: if outcome == "allowed" { path } else { route }.to_owned(),

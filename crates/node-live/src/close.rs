@@ -22,6 +22,7 @@ pub(super) enum Code {
     Failed = 1011,
     Restart = 1012,
     Busy = 1013,
+    Expired = 3000,
     Malformed = 4400,
     Unauthorized = 4401,
     Forbidden = 4403,
@@ -78,6 +79,10 @@ impl From<DataError> for Close {
             DataError::Write(WriteError::Rejected(Rejection::PreconditionFailed(why))) => {
                 Code::Deleted.because(why)
             }
+            DataError::NoAccess { refusal, .. } if refusal.is_expired => Close {
+                is_of_rights: true,
+                ..Code::Expired.because(refusal.detail)
+            },
             error => Refused::from(error).into(),
         }
     }

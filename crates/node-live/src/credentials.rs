@@ -66,7 +66,9 @@ impl Credentials {
             (Some(token), _) => {
                 let shown = Shown::Secret(token);
                 let signed_in = Box::pin(self.data.sign_in(shown, self.from)).await;
-                signed_in.map_err(|error| self.count_failure(shown.by(), error.into()))
+                // A client that connects with an expired token must not reconnect forever.
+                signed_in
+                    .map_err(|error| self.count_failure(shown.by(), Refused::from(error).into()))
             }
             (None, Some(refused)) => Err(self.count_failure("anonymous", refused.clone().into())),
             (None, None) => Ok(self.data.clone()),

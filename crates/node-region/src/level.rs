@@ -59,7 +59,10 @@ impl LocalRegion {
         if level == Level::FIRST && !spec.rules.is_empty() {
             return self.check_level(spec.level(), &format!("the rules of {}", spec.name));
         }
-        if spec.rules.is_dropped_with_object || spec.rules.keeps_deleted_content {
+        if spec.rules.is_dropped_with_object
+            || spec.rules.keeps_deleted_content
+            || spec.rules.protects_databases
+        {
             return self.check_level(spec.level(), &format!("the rules of {}", spec.name));
         }
         if self.catalog().level_of_nodes() >= level {

@@ -78,6 +78,7 @@ impl LocalRegion {
             .flat_map(|one| {
                 [
                     diagnosis::contested_users(one),
+                    diagnosis::overlapping_subjects(one),
                     diagnosis::stalled_consensus(one),
                     diagnosis::slow_disk(one),
                     diagnosis::unsellable_stock(one),

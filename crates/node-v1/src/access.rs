@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use atoll_api::access::{AccessChange, RECORD_BYTES_MAX, StoredIssuer, UserSpec};
+use atoll_api::access::{AccessChange, ExplainRequest, RECORD_BYTES_MAX, StoredIssuer, UserSpec};
 use atoll_api::compat::{Document, Release};
 use atoll_api::http::Reason;
 use atoll_node_data::{Receipt, UserChange};
@@ -26,6 +26,7 @@ const USERS_AT_ONCE: usize = 200;
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 struct ChangeQuery {
     managed_by: Option<String>,
+    cascade: bool,
 }
 
 #[derive(Default, Deserialize)]
@@ -41,6 +42,7 @@ struct Asked {
     body: Bytes,
     from: Option<std::net::IpAddr>,
     release: Option<Release>,
+    cascade: bool,
 }
 
 impl Asked {
@@ -57,7 +59,17 @@ impl Asked {
                 "requests to /v1/access do not support conditions, contexts or expiry: remove the header",
             ));
         }
-        let ChangeQuery { managed_by } = query::read(&parts.uri)?;
+        let ChangeQuery {
+            managed_by,
+            cascade,
+        } = query::read(&parts.uri)?;
+        if cascade
+            && !(parts.method == http::Method::DELETE && parts.uri.path().contains("/tokens/"))
+        {
+            return Err(invalid(
+                "cascade: applies only to the revocation of a token",
+            ));
+        }
         let body = Bytes::clone(&*body::read(http, body, RECORD_BYTES_MAX).await?);
         let body = match body.is_empty() {
             true => Bytes::from_static(b"{}"),
@@ -76,6 +88,7 @@ impl Asked {
         Ok(Asked {
             how,
             body,
+            cascade,
             from: cookie::arrival(&parts).from,
             release: compat::release(&parts.headers),
         })
@@ -198,9 +211,18 @@ pub(super) async fn revoke_token(
 ) -> Answer {
     check_credentials_of(&http, &name, &request)?;
     let asked = Asked::of(&http, request).await?;
-    done(
-        &http,
-        &http.data().revoke_token(&name, &id, asked.how).await?,
+    let receipt = match asked.cascade {
+        true => http.data().revoke_token_tree(&name, &id, asked.how).await?,
+        false => http.data().revoke_token(&name, &id, asked.how).await?,
+    };
+    done(&http, &receipt)
+}
+
+pub(super) async fn explain_jwt(http: V1, request: Request) -> Answer {
+    let request: ExplainRequest = Asked::of(&http, request).await?.shape()?;
+    reply::json(
+        StatusCode::OK,
+        &http.data().explain_jwt(request.jwt.trim())?,
     )
 }
 

@@ -158,6 +158,7 @@ fn handler(route: &Route) -> Option<MethodRouter<V1>> {
         "me" => routing::get(signing_in::me),
         "signIn" => routing::post(signing_in::sign_in),
         "signOut" => routing::delete(signing_in::sign_out),
+        "explainJwt" => routing::post(access::explain_jwt),
         "listIssuers" => routing::get(access::list_issuers),
         "getIssuer" => routing::get(access::get_issuer),
         "putIssuer" => routing::put(access::put_issuer),

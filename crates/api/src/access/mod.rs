@@ -1,6 +1,7 @@
 //! Who may do what: users and issuers, as manifests declare them and as `/v1/access` takes and shows them.
 
 mod binding;
+mod explanation;
 mod issuer;
 mod issuer_definition;
 mod requests;
@@ -8,6 +9,7 @@ mod supplied_token;
 mod user;
 
 pub use self::binding::Binding;
+pub use self::explanation::{ExplainRequest, JwtExplanation};
 pub use self::issuer::{Issuer, IssuerList, IssuerStatus};
 pub use self::issuer_definition::{IssuerDefinition, StoredIssuer, StoredIssuers};
 pub use self::requests::{

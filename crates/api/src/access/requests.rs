@@ -26,6 +26,9 @@ pub struct AccessState {
     /// The last that the region's leader has made, the latest first.
     #[serde(default)]
     pub refusals: Vec<Refusal>,
+    /// Describes each per-user key space that an issuer shares with another source of identities, without `sharedSubjects`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub subject_overlaps: Vec<String>,
 }
 
 /// Requests that were refused alike.
@@ -59,6 +62,9 @@ pub struct AccessStatus {
     pub closed_by_config: bool,
     /// Users, passwords and issuers of which concurrent versions differ.
     pub contested: usize,
+    /// Per-user key spaces that an issuer shares with another source of identities, without `sharedSubjects`. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject_overlaps: Option<usize>,
 }
 
 /// How often something was done without credentials.
@@ -103,6 +109,12 @@ pub struct User {
     /// Its tokens and sessions that count.
     #[serde(default)]
     pub tokens: Vec<Token>,
+    /// When the password expires, if an expiring credential set the password.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password_expires_at: Option<Moment>,
+    /// References to issuers and roles that do not exist.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 /// Some users.

@@ -83,7 +83,8 @@ pub struct Identity {
     /// Name of one of the store's issuers. Matches every JWT from that issuer that has the given `claims`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub issuer: Option<String>,
-    /// Claims that the JWT must have. A list-valued claim must contain the value. Default: none.
+    /// Claims that the JWT must have. A list, `scope` or `scp` must contain the value. Name a nested claim with dots.
+    /// Default: none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub claims: BTreeMap<String, String>,
     /// A URI or DNS name in the client's TLS certificate.
@@ -303,7 +304,9 @@ impl Permission {
         })
     }
 
-    fn keys_of(&self, subject: Option<&str>) -> Option<String> {
+    /// The key prefix for `subject`. `None` if the prefix needs a subject and there is none.
+    #[must_use]
+    pub fn keys_of(&self, subject: Option<&str>) -> Option<String> {
         let is_hex = self.keys.contains(SUBJECT_HEX);
         let Some((before, after)) =
             self.keys

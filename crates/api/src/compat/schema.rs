@@ -60,6 +60,7 @@ const COLLECTIONS: &[Row] = &[
     (V0_3, ".collections", "type=Mixed deletionPolicy=Retain|Delete deletedContent=Remove|Keep min"),
     (V0_3, ".collections.writes", "at=Majority"),
     (V0_3, ".collections.fields", "type=String|Number|Integer|Boolean required each then"),
+    (V0_4, ".collections", "databaseAdmins=Writers|Administrators"),
 ];
 
 #[rustfmt::skip]

@@ -125,6 +125,7 @@ impl Found {
             | Kind::StockNegative
             | Kind::StockStranded
             | Kind::NoMajority
+            | Kind::SubjectsOverlap
             | Kind::UsersDiffer => false,
         }
     }

@@ -104,6 +104,8 @@ kinds! {
     UsersDiffer,
     /// A node's work in the background keeps failing, and nothing else is found.
     ChoreFailing,
+    /// Two sources of identities share per-user keys.
+    SubjectsOverlap,
 }
 
 impl fmt::Display for Kind {

@@ -109,7 +109,8 @@ pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     let is_reported = |finding: &&Finding| {
         let kind = Kind::ALL.iter().find(|kind| kind.as_str() == finding.name);
         kind.is_none_or(|kind| {
-            found.is_empty() && [Kind::UsersDiffer, Kind::ChoreFailing].contains(kind)
+            *kind == Kind::SubjectsOverlap
+                || (found.is_empty() && [Kind::UsersDiffer, Kind::ChoreFailing].contains(kind))
         })
     };
     let reported = Vec::from_iter(overview.findings.iter().filter(is_reported).cloned());
@@ -137,6 +138,18 @@ pub fn contested_users(said: &StatusWithChores) -> Vec<Finding> {
     let found = (contested > 0 && said.status.leads == Some(true)).then(|| {
         let summary = format!("{contested} of the users, passwords and issuers were changed concurrently in different regions: only access that all versions grant applies");
         Found::new(Kind::UsersDiffer, nodes::of(&said.status), summary).remedy("find the marked entries with `atoll user list`, then put or remove each one again")
+    });
+    explain::grouped(Vec::from_iter(found))
+}
+
+/// The finding of a region's leader whose issuers share per-user keys.
+#[must_use]
+pub fn overlapping_subjects(status: &StatusWithChores) -> Vec<Finding> {
+    let overlaps = status.access.and_then(|access| access.subject_overlaps);
+    let found = (overlaps.is_some() && status.status.leads == Some(true)).then(|| {
+        let summary = "a subject of an issuer can access the per-user keys of another issuer's subject, or of a local user".to_owned();
+        Found::new(Kind::SubjectsOverlap, nodes::of(&status.status), summary)
+            .remedy("list the overlaps with `atoll access`, then set the issuer's subjectPrefix or sharedSubjects")
     });
     explain::grouped(Vec::from_iter(found))
 }

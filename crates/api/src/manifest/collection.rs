@@ -92,6 +92,20 @@ pub struct CollectionSpec {
     #[cfg_attr(feature = "k8s", schemars(range(min = 0, max = 0)))]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub min: Option<i64>,
+    /// Who may delete a database of a Revisions collection, or change its design documents. Default: Writers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub database_admins: Option<DatabaseAdmins>,
+}
+
+/// Who administers the CouchDB databases of a collection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub enum DatabaseAdmins {
+    /// Every user who may write to the database.
+    Writers,
+    /// Only writers who also have `administration`.
+    Administrators,
 }
 
 /// What becomes of content that editors delete from a text.

@@ -8,7 +8,7 @@ use atoll_core::generated::{IdRange, Ids};
 use atoll_core::home::{self, Homes};
 use atoll_core::{Path, expiry};
 
-use super::collection::{CollectionDeletionPolicy, DataType, DeletedContent};
+use super::collection::{CollectionDeletionPolicy, DataType, DatabaseAdmins, DeletedContent};
 use super::collection_rules::{
     Deletes, HomeBy, HomeSpec, IdKind, IdsSpec, PolicyKind, RangeSpec, ResolutionSpec, WhenAway,
     WritesAt, WritesSpec,
@@ -57,6 +57,7 @@ pub(super) fn declare(
         expires_after,
         deletion_policy,
         deleted_content,
+        database_admins,
         min,
         ..
     } = definition.clone();
@@ -77,6 +78,7 @@ pub(super) fn declare(
         expires_after_ms: expires_after.map(TimeSpan::as_millis),
         is_dropped_with_object: deletion_policy == Some(CollectionDeletionPolicy::Delete),
         keeps_deleted_content: deleted_content == Some(DeletedContent::Keep),
+        protects_databases: database_admins == Some(DatabaseAdmins::Administrators),
         keeps_base: conflicts.base == Some(true),
         merge: check.merge(conflicts),
     };
@@ -98,6 +100,11 @@ pub(super) fn declare(
     if let Some(Err(why)) = expires_after.map(|_| expiry::check_type(data_type.into())) {
         check.refuse_if(true, "expiresAfter", &why.to_string());
     }
+    check.refuse_if(
+        database_admins.is_some() && data_type != DataType::Revisions,
+        "databaseAdmins",
+        "only supported for type Revisions: remove this field",
+    );
     check.refuse_if(
         deleted_content.is_some() && data_type != DataType::Text,
         "deletedContent",

@@ -6,7 +6,7 @@ use atoll_core::collection::Rules;
 use atoll_core::generated::{IdRange, Ids};
 use atoll_core::home::{self, Homes};
 
-use super::collection::{CollectionDeletionPolicy, DeletedContent};
+use super::collection::{CollectionDeletionPolicy, DatabaseAdmins, DeletedContent};
 use super::collection::{CollectionSpec, ConflictsSpec, DataType};
 use super::collection_rules::{
     Deletes, HomeBy, HomeSpec, IdKind, IdsSpec, MergeSpec, PolicyKind, RangeSpec, ResolutionSpec,
@@ -45,6 +45,8 @@ pub struct CollectionDefinition {
     pub deleted_content: Option<DeletedContent>,
     /// What its Counters never fall below.
     pub min: Option<i64>,
+    /// Who may delete a CouchDB database, or change its design documents.
+    pub database_admins: Option<DatabaseAdmins>,
     /// Programs name every part of a [`FieldSpec`], so it cannot get another one.
     typed_fields: Vec<FieldDefinition>,
 }
@@ -74,6 +76,8 @@ struct Written {
     deleted_content: Option<DeletedContent>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     min: Option<i64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    database_admins: Option<DatabaseAdmins>,
 }
 
 impl CollectionDefinition {
@@ -113,6 +117,7 @@ impl From<Written> for CollectionDefinition {
             expires_after: written.expires_after,
             deletion_policy: written.deletion_policy,
             deleted_content: written.deleted_content,
+            database_admins: written.database_admins,
             min: written.min,
             fields: None,
             typed_fields: Vec::new(),
@@ -134,6 +139,7 @@ impl From<CollectionDefinition> for Written {
             expires_after: definition.expires_after,
             deletion_policy: definition.deletion_policy,
             deleted_content: definition.deleted_content,
+            database_admins: definition.database_admins,
             min: definition.min,
         }
     }
@@ -155,6 +161,7 @@ impl CollectionSpec {
             expires_after,
             deletion_policy,
             deleted_content,
+            database_admins,
             min,
         } = self.clone();
         CollectionDefinition::from(Written {
@@ -168,6 +175,7 @@ impl CollectionSpec {
             expires_after,
             deletion_policy,
             deleted_content,
+            database_admins,
             min,
         })
     }
@@ -192,6 +200,7 @@ impl From<CollectionSettings> for CollectionDefinition {
             expires_after: None,
             deletion_policy: None,
             deleted_content: None,
+            database_admins: None,
             min: None,
             typed_fields: Vec::new(),
         }
@@ -221,6 +230,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
             keeps_deleted_content,
             by_majority,
             has_minimum,
+            protects_databases,
         } = rules;
         let built_in = ConflictsSpec::from(conflicts);
         let mut conflicts = ResolutionSpec {
@@ -241,6 +251,7 @@ impl From<DeclaredCollection> for CollectionDefinition {
             name,
             data_type,
             conflicts: (!data_type.merges()).then_some(conflicts),
+            database_admins: protects_databases.then_some(DatabaseAdmins::Administrators),
             min: has_minimum.then_some(0),
             writes: (by_majority || homes.is_some()).then(|| WritesSpec {
                 at: Some(if by_majority {

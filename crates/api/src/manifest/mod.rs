@@ -72,8 +72,8 @@ pub use byte_size::{ByteSize, InvalidByteSize};
 #[cfg(feature = "k8s")]
 pub use collection::Collection;
 pub use collection::{
-    CollectionDeletionPolicy, CollectionSpec, ConflictsSpec, DataType, DeletedContent, Policy,
-    StoreRef, UpdateDelete,
+    CollectionDeletionPolicy, CollectionSpec, ConflictsSpec, DataType, DatabaseAdmins,
+    DeletedContent, Policy, StoreRef, UpdateDelete,
 };
 pub use collection_rules::{
     Deletes, HomeBy, HomeSpec, IdKind, IdsSpec, MergeEngine, MergeSpec, PolicyKind, RangeSpec,

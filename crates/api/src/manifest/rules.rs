@@ -342,6 +342,12 @@ pub(crate) const RULES: &[Rule] = &[
     Rule {
         kind: "Collection",
         path: "spec",
+        rule: "self.type == 'Revisions' || !has(self.databaseAdmins)",
+        message: "databaseAdmins requires type Revisions: remove the field",
+    },
+    Rule {
+        kind: "Collection",
+        path: "spec",
         rule: "!has(self.min) || (self.type == 'Counter' && !has(self.expiresAfter))",
         message: "min requires a Counter without expiresAfter: remove min",
     },

@@ -149,12 +149,15 @@ pub(super) const ROUTES: &[Route] = &[
             ),
         )
     }),
-    own(change(
-        Method::Delete,
-        "/v1/access/users/{user}/tokens/{id}",
-        "revokeToken",
-        "Revokes a token or a session.",
-    )),
+    own(Route {
+        parameters: &["AtollWriteConcern", "AtollTimeout", "cascade"],
+        ..change(
+            Method::Delete,
+            "/v1/access/users/{user}/tokens/{id}",
+            "revokeToken",
+            "Revokes a token or a session.",
+        )
+    }),
     own(taking(
         "NewPassword",
         change(
@@ -218,6 +221,22 @@ pub(super) const ROUTES: &[Route] = &[
         )
     },
     change(Method::Delete, ISSUER, "removeIssuer", "Removes an issuer."),
+    Route {
+        parameters: &[],
+        answers: &[ok(
+            "The result of verifying and matching the JWT.",
+            "JwtExplanation",
+        )],
+        ..taking(
+            "ExplainRequest",
+            change(
+                Method::Post,
+                "/v1/access/explain",
+                "explainJwt",
+                "Explains which users a JWT matches.",
+            ),
+        )
+    },
 ];
 
 fn administration() -> Field {
@@ -248,7 +267,12 @@ pub(super) fn all() -> Vec<Shape> {
         vec![("id", text())],
         vec![("note", text()), ("expiresAt", time()), ("session", flag())],
     );
-    let of_user = vec![("versions", list(&any())), ("managedBy", text())];
+    let of_user = vec![
+        ("versions", list(&any())),
+        ("managedBy", text()),
+        ("passwordExpiresAt", time()),
+        ("warnings", list(&text())),
+    ];
     vec![
         ("UserSpec", vec![], user_spec()),
         (

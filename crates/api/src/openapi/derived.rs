@@ -20,6 +20,8 @@ const NAMED: &[fn(&mut SchemaGenerator) -> String] = &[
     register::<access::IssuerDefinition>,
     register::<access::StoredIssuers>,
     register::<access::StoredIssuer>,
+    register::<access::ExplainRequest>,
+    register::<access::JwtExplanation>,
     register::<access::Me>,
     register::<access::NewPassword>,
     register::<access::NewToken>,

@@ -27,6 +27,12 @@ pub(crate) fn all() -> Value {
             "The manager that owns this object and removes it when it is no longer declared. Objects of other owners are not taken over.",
         ),
         (
+            "cascade",
+            "cascade",
+            flag(),
+            "Also revoke the tokens that this token created, directly or indirectly.",
+        ),
+        (
             "keepDeclared",
             "keepDeclared",
             flag(),

@@ -964,6 +964,7 @@ mod tests {
             "createBackup",
             "drainRegion",
             "dropCollection",
+            "explainJwt",
             "getAccess",
             "getIssuer",
             "getSettings",

@@ -112,6 +112,7 @@ fn definition() -> Shape {
         ("deletionPolicy", choice(&["Retain", "Delete"])),
         ("deletedContent", choice(&["Remove", "Keep"])),
         ("min", integer()),
+        ("databaseAdmins", choice(&["Writers", "Administrators"])),
     ];
     (
         "CollectionDefinition",

@@ -274,7 +274,7 @@ fn status() -> Shape {
                 "access",
                 object(
                     vec![("closed", flag()), ("contested", integer())],
-                    vec![("closedByConfig", flag())],
+                    vec![("closedByConfig", flag()), ("subjectOverlaps", integer())],
                 ),
             ),
             (

@@ -353,6 +353,10 @@ fn collection_cases() -> Vec<Case> {
             with(collection(), &[("/spec/min", json!(0))]),
         ),
         case(
+            "databaseAdmins requires type Revisions",
+            with(collection(), &[("/spec/databaseAdmins", json!("Writers"))]),
+        ),
+        case(
             "deletedContent requires type Text",
             with(collection(), &[("/spec/deletedContent", json!("Keep"))]),
         ),

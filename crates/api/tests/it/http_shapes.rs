@@ -83,7 +83,7 @@ fn rules() -> RulesStatus {
         "writes": {"at": "Home", "whenAway": "Refuse", "home": {"by": "Field", "separator": "-", "field": "/a", "regions": ["eu"]}},
         "fields": [{"path": "/a", "unique": true, "references": "users", "enforce": false,
             "type": "String", "required": true, "each": true, "then": "/b"}],
-        "deletionPolicy": "Delete", "deletedContent": "Keep", "min": 0,
+        "deletionPolicy": "Delete", "deletedContent": "Keep", "databaseAdmins": "Administrators", "min": 0,
         "ids": {"type": "Range", "ranges": [{"region": "eu", "from": 1, "to": 9}]},
     });
     RulesStatus {
@@ -404,13 +404,13 @@ fn of<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(
     (name, check(name, &read::<T>(sample)))
 }
 
-fn of_access() -> [(&'static str, Value); 14] {
+fn of_access() -> [(&'static str, Value); 16] {
     use atoll_api::access;
     let permission = json!({"collections": ["pages"], "keys": "eu/", "verbs": ["Read"]});
     let identities = json!([{"serviceAccount": "a/b"}, {"issuer": "company", "claims": {"groups": "staff"}}, {"certificate": "a.example.org"}]);
     let spec = json!({"permissions": [permission], "roles": ["staff"], "administration": "Operate", "identities": identities, "limits": {"requestsPerSecond": 5}});
     let token = json!({"id": "1", "note": "ci", "expiresAt": TIME, "session": true});
-    let mut user = json!({"name": "ann", "versions": [null], "changedBy": "root", "managedBy": "operator", "hasPassword": true, "tokens": [token]});
+    let mut user = json!({"name": "ann", "versions": [null], "changedBy": "root", "managedBy": "operator", "hasPassword": true, "passwordExpiresAt": TIME, "warnings": ["a"], "tokens": [token]});
     user.as_object_mut()
         .unwrap()
         .extend(spec.as_object().unwrap().clone());
@@ -425,7 +425,7 @@ fn of_access() -> [(&'static str, Value); 14] {
     [
         of::<access::AccessState>(
             "AccessState",
-            &json!({"closed": true, "closedByConfig": true, "users": 1, "issuers": 1, "withoutCredentials": [used], "refusals": [{"time": TIME, "who": "ann", "request": "GET /v1/status", "collection": "pages", "status": 403, "count": 1}]}),
+            &json!({"closed": true, "closedByConfig": true, "users": 1, "issuers": 1, "subjectOverlaps": ["a"], "withoutCredentials": [used], "refusals": [{"time": TIME, "who": "ann", "request": "GET /v1/status", "collection": "pages", "status": 403, "count": 1}]}),
         ),
         of::<access::AccessChange>("AccessChange", &json!({"closed": true})),
         of::<access::Permission>("Permission", &permission),
@@ -454,6 +454,14 @@ fn of_access() -> [(&'static str, Value); 14] {
         of::<access::Me>(
             "Me",
             &json!({"name": "ann", "by": "token", "users": ["ann"], "permissions": [permission], "administration": "Grant", "closed": true}),
+        ),
+        of::<Value>(
+            "ExplainRequest",
+            &json!(read::<access::ExplainRequest>(&json!({"jwt": "a"}))),
+        ),
+        of::<access::JwtExplanation>(
+            "JwtExplanation",
+            &json!({"problem": "a", "issuer": "b", "claims": {"sub": ["c"]}, "caller": access::Me::default(), "mismatches": {"d": ["e"]}}),
         ),
         of::<access::IssuerDefinition>("Issuer", &issuer),
         of::<access::StoredIssuer>("IssuerStatus", &known),

@@ -1,16 +1,22 @@
 //! `atoll access`: whether the store is closed, and what a user may do.
 
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use atoll_api::access::{AccessState, Permission, StoredIssuer, User, UserSpec, Verb, rights_of};
+use atoll_api::access::{
+    ANONYMOUS, AccessState, JwtExplanation, Permission, StoredIssuer, User, UserSpec, Verb,
+    rights_of,
+};
 use atoll_api::http::Reason;
 use atoll_client::Client;
 
 use super::everywhere::{self, Words};
 use crate::failure::Failure;
-use crate::output;
 use crate::target::TargetArguments;
+use crate::{input, output};
 
 #[derive(Args, Debug)]
 pub(crate) struct AccessCommand {
@@ -26,9 +32,15 @@ enum Order {
     Open,
     /// Check whether a user may read or write, and show the permission that allows the access
     Can(Question),
+    /// Show which users a JWT matches, and why the others do not
+    Explain {
+        /// File that contains the JWT, or - for standard input
+        #[arg(value_name = "FILE", default_value = "-")]
+        file: PathBuf,
+    },
 }
 
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug)]
 struct Question {
     /// User name
     name: String,
@@ -65,6 +77,7 @@ impl AccessCommand {
         let (closed, words) = match self.order {
             None => return output::show(target.format(), &ask(target).await?, told),
             Some(Order::Can(question)) => return question.answer(target).await,
+            Some(Order::Explain { file }) => return explain(target, &file).await,
             Some(Order::Close) => (
                 true,
                 Words {
@@ -85,6 +98,45 @@ impl AccessCommand {
         })
         .await
     }
+}
+
+async fn explain(target: &TargetArguments, file: &Path) -> Result<(), Failure> {
+    let jwt = input::decoded(&input::bytes(file)?)?;
+    let explanation = target.client().await?.explain_jwt(&jwt).await?;
+    output::show(target.format(), &explanation, describe)?;
+    explanation
+        .problem
+        .map_or(Ok(()), |problem| Err(Failure::new(problem)))
+}
+
+/// Claims come from an untrusted token, so control characters are escaped.
+fn describe(explanation: &JwtExplanation) -> String {
+    let claims = explanation.claims.iter().map(|(name, values)| {
+        [
+            name.escape_debug().to_string(),
+            values.join(", ").escape_debug().to_string(),
+        ]
+    });
+    let mut parts = vec![output::table(["CLAIM", "VALUES"], &Vec::from_iter(claims))];
+    if let (Some(issuer), Some(caller)) = (&explanation.issuer, &explanation.caller) {
+        parts.push(format!(
+            "issuer: {issuer}\nname: {}\nusers and roles: {}\npermissions: {}",
+            caller.name.as_deref().unwrap_or(ANONYMOUS).escape_debug(),
+            caller.users.join(", "),
+            Vec::from_iter(caller.permissions.iter().map(ToString::to_string)).join(", ")
+        ));
+    }
+    if !explanation.mismatches.is_empty() {
+        let rows = explanation
+            .mismatches
+            .iter()
+            .map(|(user, reasons)| [user.clone(), reasons.join("; ")]);
+        parts.push(output::table(
+            ["UNMATCHED USER", "REASON"],
+            &Vec::from_iter(rows),
+        ));
+    }
+    parts.join("\n\n")
 }
 
 async fn ask(target: &TargetArguments) -> Result<StoreAccess, Failure> {
@@ -161,6 +213,9 @@ fn told(store: &StoreAccess) -> String {
             &Vec::from_iter(store.issuers.iter().map(issuer)),
         ));
     }
+    let states = store.regions.iter().filter_map(|one| one.state.as_ref());
+    let overlaps = BTreeSet::from_iter(states.flat_map(|state| &state.subject_overlaps));
+    parts.extend(overlaps.iter().map(|overlap| format!("warning: {overlap}")));
     parts.join("\n\n")
 }
 
@@ -186,7 +241,25 @@ fn versions(user: User) -> Vec<UserSpec> {
 
 impl Question {
     async fn answer(self, target: &TargetArguments) -> Result<(), Failure> {
-        let (client, mut why) = (target.client().await?, String::new());
+        let client = target.client().await?;
+        let public = Question {
+            name: ANONYMOUS.to_owned(),
+            subject: None,
+            ..self.clone()
+        };
+        let why = match self.check(&client).await {
+            Ok(why) => why,
+            Err(denied) => format!(
+                "user anonymous has {}",
+                public.check(&client).await.map_err(|_| denied)?
+            ),
+        };
+        output::show(target.format(), &why, |why| format!("yes: {why}"))
+    }
+
+    /// Returns the permission that allows the access.
+    async fn check(&self, client: &Client) -> Result<String, Failure> {
+        let mut why = String::new();
         for spec in versions(client.user(&self.name).await?) {
             let has = Vec::from_iter(
                 spec.permissions
@@ -201,9 +274,9 @@ impl Question {
                     has.join(", ")
                 ))
             };
-            why = self.allowed_by(&client, &spec).await?.ok_or_else(no)?;
+            why = self.allowed_by(client, &spec).await?.ok_or_else(no)?;
         }
-        output::show(target.format(), &why, |why| format!("yes: {why}"))
+        Ok(why)
     }
 
     async fn allowed_by(
@@ -233,7 +306,7 @@ impl Question {
         let subject = self
             .subject
             .as_deref()
-            .or(Some(&*self.name).filter(|name| *name != atoll_api::access::ANONYMOUS));
+            .or(Some(&*self.name).filter(|name| *name != ANONYMOUS));
         let allows = |one: &Permission| {
             rights_of(std::slice::from_ref(one), subject).allows(
                 self.verb.into(),

@@ -49,6 +49,9 @@ enum Order {
         /// Revoke the token with this ID
         #[arg(long, value_name = "ID", conflicts_with_all = ["expires_in", "note"])]
         revoke: Option<String>,
+        /// Also revoke the tokens that the token created, directly or indirectly
+        #[arg(long, requires = "revoke", conflicts_with_all = ["expires_in", "note"])]
+        cascade: bool,
     },
     /// Set a password, which is read from standard input
     Password {
@@ -102,7 +105,9 @@ impl UserCommand {
                 everywhere::change(target, words, async |client, options| {
                     client.put_user(&put.name, &spec, options).await
                 })
-                .await
+                .await?;
+                Box::pin(warn_about(target, &put.name)).await;
+                Ok(())
             }
             Order::Remove { name } => {
                 let words = Words {
@@ -117,14 +122,16 @@ impl UserCommand {
             Order::Token {
                 name,
                 revoke: Some(id),
+                cascade,
                 ..
             } => {
                 let words = Words {
                     holds: "the token is revoked",
                     until_then: "still accepts the token",
                 };
-                everywhere::change(target, words, async |client, options| {
-                    client.revoke_token(&name, &id, options).await
+                everywhere::change(target, words, async |client, options| match cascade {
+                    true => client.revoke_token_tree(&name, &id, options).await,
+                    false => client.revoke_token(&name, &id, options).await,
                 })
                 .await
             }
@@ -133,17 +140,18 @@ impl UserCommand {
                 expires_in,
                 note,
                 revoke: None,
+                ..
             } => {
                 let asked = TokenRequest {
                     expires_in,
                     note: note.unwrap_or_default(),
                     replaces: Vec::new(),
                 };
-                output::show(
-                    target.format(),
-                    &target.client().await?.create_token(&name, &asked).await?,
-                    |new| new.token.clone(),
-                )
+                let token = target.client().await?.create_token(&name, &asked).await?;
+                if let Some(expiry) = token.expires_at {
+                    output::note(&format!("the token expires at {expiry}"));
+                }
+                output::show(target.format(), &token, |new| new.token.clone())
             }
             Order::Password { name } => {
                 let own = target.credentials()?.filter(|given| given.user == name);
@@ -158,8 +166,27 @@ impl UserCommand {
                 everywhere::change(target, words, async |client, options| {
                     client.put_password(&name, &new, options).await
                 })
-                .await
+                .await?;
+                // The old password no longer authenticates, and the new one has the same expiry.
+                if new.old_password.is_none() {
+                    Box::pin(warn_about(target, &name)).await;
+                }
+                Ok(())
             }
+        }
+    }
+}
+
+/// The change has succeeded, so a failure to read the user back is not an error.
+async fn warn_about(target: &TargetArguments, name: &str) {
+    if let Ok(client) = target.client().await
+        && let Ok(user) = client.user(name).await
+    {
+        let expiry = user
+            .password_expires_at
+            .map(|time| format!("the password expires at {time}, with the credential that set it"));
+        for warning in user.warnings.into_iter().chain(expiry) {
+            output::note(&format!("warning: {warning}"));
         }
     }
 }
@@ -236,6 +263,11 @@ fn table(users: &[User]) -> String {
                 user.versions.len()
             )
         }));
+        may.extend(
+            user.warnings
+                .iter()
+                .map(|warning| format!("warning: {warning}")),
+        );
         let counts = [
             user.tokens.len() - sessions,
             sessions,

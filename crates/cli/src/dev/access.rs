@@ -101,6 +101,11 @@ pub(super) async fn declare(
         .iter()
         .map(|why| FieldFault::new("spec.access", why));
     FieldFault::none_of(&Vec::from_iter(refused.chain(failed))).map_err(Failure::new)?;
+    for (name, user) in &done.users {
+        for warning in &user.warnings {
+            crate::output::note(&format!("warning: user {name}: {warning}"));
+        }
+    }
     let mut kept = Vec::new();
     fs::create_dir_all(root(entry))?;
     for user in manifest

@@ -44,7 +44,9 @@ impl Data {
             Some(standing) if !standing.rights.concern(collection.as_str()) => {
                 Ok(standing.check(verb, collection.as_str(), "")?)
             }
-            _ => Ok(()),
+            _ => Ok(self
+                .access()
+                .admit_to_collection(self.actor(), verb, collection.as_str())?),
         }
     }
 
@@ -68,6 +70,19 @@ impl Data {
             Some(standing) if standing.administration.is_none() => Err(standing
                 .refusal(&format!("{what}, which requires `administration: Operate`"))
                 .into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Enforces a collection's `databaseAdmins`.
+    pub fn check_administers_databases(
+        &self,
+        collection: &CollectionName,
+        what: &str,
+    ) -> Result<(), DataError> {
+        let catalog = self.node().catalog();
+        match catalog.collections.get(collection) {
+            Some(spec) if spec.rules.protects_databases => self.check_is_above_validators(what),
             _ => Ok(()),
         }
     }
@@ -172,6 +187,13 @@ impl Data {
                     "another key refers to this key; the referring key must be changed or deleted first"
                         .clone_into(detail);
                 }
+            }
+            Err(DataError::Write(WriteError::Rejected(Rejection::Rule {
+                refusal: Refusal::BoundReached,
+                detail,
+                ..
+            }))) if !signed.reads_own => {
+                "the decrement exceeds the available stock".clone_into(detail);
             }
             Err(_) => {}
         }

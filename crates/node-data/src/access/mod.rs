@@ -119,7 +119,7 @@ impl Data {
         match outcome {
             // A replacement has begun meanwhile. All are read again when it ends.
             _ if read > 0 && is_half() => {}
-            Ok(Changed::All(whole)) => users.access.revise(|book| *book = whole),
+            Ok(Changed::All(whole)) => users.access.revise(|book| book.replace_records(whole)),
             Ok(Changed::Some(records)) => users.access.revise(|book| {
                 for one in &records {
                     book.set(one.key.as_str(), &one.versions);
@@ -133,12 +133,27 @@ impl Data {
                 let fallback =
                     Book::without_users(&settings.map_or_else(|_| vec![None], |one| one.versions));
                 tracing::error!(%error, is_closed = fallback.is_closed(), "cannot read the user records; no user can authenticate");
-                users.access.revise(|book| *book = fallback);
+                users.access.revise(|book| book.replace_records(fallback));
                 changes.note_all();
             }
         }
         changes.status.send_replace(users.access.status());
         users.read.store(count, Ordering::Release);
+    }
+
+    /// The same caller for one request, if the caller has rate limits that depend on the keys.
+    pub fn metered(&self, standing: &Standing) -> Option<Data> {
+        (!standing.scoped_limits.is_empty()).then(|| self.acting_for(self.actor().metered()))
+    }
+
+    /// Writes an effect of the caller's request to the audit log, if authentication is required.
+    pub fn audit(&self, event: &'static str, by: &Standing, details: serde_json::Value) {
+        let access = self.access();
+        if access.is_closed() {
+            access
+                .audit
+                .effect(event, by.principal().as_deref(), details);
+        }
     }
 
     /// What the caller may do now.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use atoll_node_access::fetch_keys;
+use atoll_node_access::{Trusted, fetch_keys};
 use atoll_node_host::chores;
 
 use super::users::Change;
@@ -15,6 +15,8 @@ const ROUND: Duration = Duration::from_secs(5);
 const FETCHED_EVERY: Duration = Duration::from_secs(30);
 /// However many JWTs name a key that is not known.
 const FETCHED_AT_MOST_EVERY: Duration = Duration::from_secs(5);
+/// A region without a quorum must not delay logins or the next fetch.
+const STORED_WITHIN: Duration = Duration::from_secs(2);
 const TIDIED_EVERY: Duration = Duration::from_secs(60);
 const CLEARED_EVERY: Duration = Duration::from_secs(3600);
 const CLEARED_AT_ONCE: usize = 1000;
@@ -39,7 +41,7 @@ impl Data {
         let (mut tidied, mut cleared, mut has_warned) = (Duration::ZERO, Duration::ZERO, false);
         loop {
             // For the status and the metrics, which ask nobody.
-            data.access();
+            data.publish_overlaps();
             chores::rest(ROUND).await;
             data.reread_access_config();
             let (access, now) = (data.access(), node.host().clock.elapsed());
@@ -47,6 +49,7 @@ impl Data {
                 access.tidy();
                 tidied = now;
             }
+            data.fetch_all().await;
             if !node.raft().group.has_taken_over() || data.check_whole().is_err() {
                 continue;
             }
@@ -58,7 +61,7 @@ impl Data {
                     "authentication is disabled: anyone who can reach this store can read and write all data; to require authentication, set `spec.access.closed` or run `atoll access close`"
                 );
             }
-            data.fetch_all().await;
+            data.report_fetch_problems();
             if now >= cleared + CLEARED_EVERY && !data.clear_tokens().await {
                 cleared = now;
             }
@@ -84,10 +87,27 @@ impl Data {
             .iter()
             .filter(|one| !self.is_fresh(&one.name, FETCHED_EVERY));
         futures_util::future::join_all(due.map(|one| self.fetch(&one.name))).await;
+    }
+
+    fn publish_overlaps(&self) {
+        let access = self.access();
+        access.subject_overlaps();
+        let _reading = self
+            .0
+            .users
+            .reading
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        let (status, published) = (access.status(), &self.node().raft().published.users.status);
+        published.send_modify(|known| known.subject_overlaps = status.subject_overlaps);
+    }
+
+    fn report_fetch_problems(&self) {
+        let issuers = self.access().book().all_trusted();
         for one in &issuers {
             if let Some(problem) = self.problem_of(&one.name) {
                 chores::failed(format!(
-                    "cannot fetch the signing keys of issuer {}, so the previous keys remain in use: {problem}",
+                    "cannot fetch the signing keys of issuer {}: {problem}",
                     one.name
                 ));
             }
@@ -127,24 +147,7 @@ impl Data {
             self.fetches().remove(name);
             return;
         };
-        let fetching = async {
-            let keys = Box::pin(fetch_keys(&trusted.issuer)).await?;
-            let edits = self
-                .access()
-                .book()
-                .put_keys(&trusted, keys)
-                .map_err(|error| error.to_string())?;
-            // A region that takes no writes gets them from the others.
-            if !edits.is_empty() && self.node().admission().may_originate().is_ok() {
-                let writing = self
-                    .as_node()
-                    .edit_users(Change::default(), |_| Ok(edits))
-                    .await;
-                writing.map_err(|error| error.to_string())?;
-            }
-            Ok(())
-        };
-        let problem = fetching.await.err();
+        let problem = Box::pin(self.refresh_keys(&trusted)).await.err();
         self.fetches().insert(
             name.to_owned(),
             Fetch {
@@ -152,6 +155,36 @@ impl Data {
                 problem,
             },
         );
+    }
+
+    /// Fetched keys take effect on this node at once. The leader also stores them, for restarts and for nodes without the provider.
+    async fn refresh_keys(&self, trusted: &Trusted) -> Result<(), String> {
+        let keys = Box::pin(fetch_keys(&trusted.issuer)).await?;
+        let (access, node, is_empty) = (self.access(), self.node(), keys.is_empty());
+        if keys != trusted.keys {
+            access.revise(|book| book.observe_keys(trusted, keys.clone()));
+            // Wakes the streams and sockets that may depend on a withdrawn key.
+            node.raft().published.users.note_all();
+        }
+        let edits = access
+            .book()
+            .put_keys(trusted, keys)
+            .map_err(|error| error.to_string())?;
+        if !edits.is_empty()
+            && node.raft().group.has_taken_over()
+            && node.admission().may_originate().is_ok()
+        {
+            let data = self.as_node();
+            let writing = Box::pin(data.edit_users(Change::default(), |_| Ok(edits)));
+            tokio::time::timeout(STORED_WITHIN, writing)
+                .await
+                .map_err(|_| "storing the keys timed out".to_owned())?
+                .map_err(|error| error.to_string())?;
+        }
+        match is_empty {
+            true => Err("the key set has no usable key, so all JWTs are rejected".to_owned()),
+            false => Ok(()),
+        }
     }
 
     fn is_fresh(&self, name: &str, within: Duration) -> bool {

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use atoll_api::access::{
-    AccessState, Administration, IssuerDefinition, NewPassword, NewToken, StoredIssuer,
-    TokenRequest, User, UserList, UserSpec,
+    AccessState, Administration, IssuerDefinition, JwtExplanation, NewPassword, NewToken,
+    StoredIssuer, TokenRequest, User, UserList, UserSpec,
 };
 use atoll_api::http::{Reason, WriteConcern};
 use atoll_core::Level;
@@ -44,7 +44,17 @@ impl Data {
         (state.closed, state.closed_by_config) = (status.closed, status.closed_by_config);
         state.without_credentials = self.access().anonymous_uses();
         state.refusals = self.access().audit.recent();
+        state.subject_overlaps = self.access().subject_overlaps();
         Ok(state)
+    }
+
+    pub fn explain_jwt(&self, jwt: &str) -> Result<JwtExplanation, DataError> {
+        self.read_users(|book| book.explain(jwt, self.node().host().clock.wall_ms()))
+    }
+
+    /// Below this feature level, the settings that resolve an overlap are unavailable.
+    fn rejects_overlaps(&self) -> bool {
+        self.node().catalog().level >= Level::IDENTITIES
     }
 
     pub fn users(&self, start: &str, limit: usize) -> Result<UserList, DataError> {
@@ -113,9 +123,16 @@ impl Data {
     pub async fn put_user(&self, name: &str, spec: UserSpec, how: Change) -> Changed {
         self.check_administers(Administration::Grant)?;
         let (by, manager) = (self.standing()?, how.manager.clone());
-        let author = author(by.who(), manager.as_deref());
-        self.edit_users(how, |book| book.put_user(name, spec, author))
-            .await
+        let by = by.principal().unwrap_or_else(|| by.who().to_owned());
+        let author = author(&by, manager.as_deref());
+        self.edit_users(how, |book| {
+            let edits = book.put_user(name, spec.clone(), author)?;
+            if self.rejects_overlaps() {
+                book.check_user_overlaps(name, &spec)?;
+            }
+            Ok(edits)
+        })
+        .await
     }
 
     pub async fn remove_user(&self, name: &str, how: Change) -> Changed {
@@ -125,7 +142,6 @@ impl Data {
             .await
     }
 
-    /// A token that a user makes for itself ends no later than the one that it has shown.
     pub async fn add_token(
         &self,
         name: &str,
@@ -133,15 +149,7 @@ impl Data {
         how: Change,
     ) -> Result<(Receipt, NewToken), DataError> {
         self.check_is_or_grants(name)?;
-        let own = self.standing()?;
-        let until_ms = own
-            .until_ms
-            .filter(|_| own.by == "token" && own.administration != Some(Administration::Grant));
-        let minting = Minting {
-            request,
-            until_ms,
-            ..self.minting()
-        };
+        let minting = self.derived_token(request)?;
         self.change_users(how, |book| book.add_token(name, minting))
             .await
     }
@@ -155,10 +163,7 @@ impl Data {
         how: Change,
     ) -> Result<(Receipt, NewToken), DataError> {
         self.check_administers(Administration::Grant)?;
-        let minting = Minting {
-            request,
-            ..self.minting()
-        };
+        let minting = self.derived_token(request)?;
         self.change_users(how, |book| book.import_token(name, token, minting))
             .await
     }
@@ -170,7 +175,28 @@ impl Data {
             now_ms: self.node().host().clock.wall_ms(),
             until_ms: None,
             rests_on: None,
+            created_by: Vec::new(),
         }
+    }
+
+    /// A token that expires no later than the caller's credential.
+    fn derived_token(&self, request: TokenRequest) -> Result<Minting, DataError> {
+        let creator = self.standing()?;
+        Ok(Minting {
+            request,
+            until_ms: creator.credential_until_ms,
+            created_by: creator.lineage.clone(),
+            ..self.minting()
+        })
+    }
+
+    /// Also revokes the tokens that the token created. Only for administrators, because those may belong to other users.
+    pub async fn revoke_token_tree(&self, name: &str, id: &str, how: Change) -> Changed {
+        self.check_administers(Administration::Grant)?;
+        self.node()
+            .check_level(Level::IDENTITIES, "cascading revocations")?;
+        self.edit_users(how, |book| book.revoke_token_tree(name, id))
+            .await
     }
 
     pub async fn revoke_token(&self, name: &str, id: &str, how: Change) -> Changed {
@@ -188,6 +214,7 @@ impl Data {
         how: Change,
     ) -> Changed {
         self.check_is_or_grants(name)?;
+        let mut until_ms = self.standing()?.credential_until_ms;
         if let Some(password) = &new.old_password {
             let shown = self
                 .sign_in_strictly(
@@ -207,12 +234,16 @@ impl Data {
                 )
                 .into());
             }
+            until_ms = self
+                .access()
+                .own_standing(shown.actor())?
+                .credential_until_ms;
         } else if self.check_administers(Administration::Grant).is_err() {
             let detail = "oldPassword is required; send the current password, or ask an administrator to set the new one";
             return Err(NoAccess::new(Reason::Forbidden, detail).into());
         }
         let hash = self.access().hash(new.password).await?;
-        self.edit_users(how, |book| book.put_password(name, hash))
+        self.edit_users(how, |book| book.put_password(name, hash, until_ms))
             .await
     }
 
@@ -228,7 +259,13 @@ impl Data {
         let manager = how.manager.clone();
         let author = author("", manager.as_deref());
         let receipt = self
-            .edit_users(how, |book| book.put_issuer(name, issuer, author))
+            .edit_users(how, |book| {
+                let edits = book.put_issuer(name, issuer.clone(), author)?;
+                if self.rejects_overlaps() {
+                    book.check_issuer_overlaps(name, &issuer)?;
+                }
+                Ok(edits)
+            })
             .await?;
         self.fetch(name).await;
         Ok(receipt)
@@ -287,12 +324,16 @@ impl Data {
             }
             (edits, answer)
         };
+        let grants = Vec::from_iter(edits.iter().filter_map(Edit::granted));
         let intents = edits
             .into_iter()
             .map(|edit| edit.intent(&context))
             .collect::<Result<_, _>>()?;
         let mut receipt = Box::pin(self.write(Write::of(intents))).await.result?;
         drop(turn);
+        for grant in grants {
+            self.audit("grant", &editor, grant);
+        }
         receipt.seen_by = self
             .confirm(&receipt.written, how.concern, how.within)
             .await?;

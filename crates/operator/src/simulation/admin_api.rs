@@ -249,6 +249,7 @@ fn write_user(
                 now_ms: NOW_MS - 1,
                 until_ms: None,
                 rests_on: None,
+                created_by: Vec::new(),
             };
             let (edits, token) = book.import_token(name, secret.text(), minting)?;
             world.regions.commit(index, Operation::Access(edits));

@@ -27,6 +27,7 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         keeps_deleted_content,
         by_majority,
         has_minimum,
+        protects_databases,
     } = rules;
     let range = |IdRange { region, from, to }: &IdRange| RangePb {
         region: region.to_string(),
@@ -50,6 +51,7 @@ pub(super) fn to_pb(rules: &Rules) -> Option<RulesPb> {
         keeps_deleted_content: *keeps_deleted_content,
         by_majority: *by_majority,
         has_minimum: *has_minimum,
+        protects_databases: *protects_databases,
     })
 }
 
@@ -68,6 +70,7 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         keeps_deleted_content,
         by_majority,
         has_minimum,
+        protects_databases,
     } = message.unwrap_or_default();
     let range = |RangePb { region, from, to }| {
         Ok(IdRange {
@@ -96,6 +99,7 @@ pub(super) fn from_pb(message: Option<RulesPb>) -> Result<Rules, BadRecord> {
         keeps_deleted_content,
         by_majority,
         has_minimum,
+        protects_databases,
     })
 }
 
@@ -184,6 +188,8 @@ pub(super) struct RulesPb {
     by_majority: bool,
     #[prost(bool, tag = "13")]
     has_minimum: bool,
+    #[prost(bool, tag = "14")]
+    protects_databases: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -180,6 +180,23 @@ impl Call {
         self.command.keys == Keys::Database || self.sort().is_some_and(|sort| sort.has_patterns())
     }
 
+    /// For a call that [reaches all keys](Call::reaches_all_keys), the prefix of every key that the call can reveal or change.
+    #[must_use]
+    pub fn key_prefix(&self) -> &[u8] {
+        let pattern = match (self.command.name, &self.arguments[..]) {
+            ("keys", [pattern]) => Some(pattern),
+            // Every option has one value, and the last `MATCH` wins.
+            ("scan", [_, options @ ..]) => options
+                .chunks(2)
+                .rfind(|option| option[0].eq_ignore_ascii_case(b"match"))
+                .and_then(|option| option.get(1)),
+            _ => None,
+        };
+        pattern
+            .map(|pattern| super::glob::prefix(pattern))
+            .unwrap_or_default()
+    }
+
     /// Whether it may compute for long over little that is stored.
     #[must_use]
     pub fn may_take_long(&self) -> bool {

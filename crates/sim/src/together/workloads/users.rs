@@ -114,6 +114,7 @@ impl Users {
                     now_ms,
                     until_ms: None,
                     rests_on: None,
+                    created_by: Vec::new(),
                 };
                 let (edits, token) = book.add_token(user, minting).ok()?;
                 Some((Deed::Mint(token.id), edits))
