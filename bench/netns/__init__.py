@@ -1,0 +1,1 @@
+"""Benchmarks over real TCP between Linux network namespaces. See bench/README.md."""
