@@ -88,7 +88,7 @@ impl Cluster {
                 reached_at.push(match wan {
                     Some(wan) => {
                         let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-                        let proxy = Proxy::start(any, *address, wan / 2).await?;
+                        let proxy = Proxy::start(any, *address, wan / 2)?;
                         let reached_at = proxy.address();
                         self._proxies.push(proxy);
                         reached_at

@@ -70,6 +70,7 @@ const EXAMPLES: &[&str] = &[
     "delete pages --prefix drafts/",
     "dev",
     "dev -f store.yaml --data ./data --wan 80ms",
+    "dev --wan 150ms --wan-rate ap=1Mbit",
     "dev sample > store.yaml",
     "dev partition ap",
     "dev heal",

@@ -33,6 +33,9 @@ pub(crate) struct TargetArguments {
         global = true
     )]
     servers: Vec<String>,
+    /// Store to connect to, if `atoll dev` runs several. Default: the first in the manifests
+    #[arg(long, value_name = "NAME", global = true)]
+    geostore: Option<String>,
     #[command(flatten)]
     shown: Shown,
     /// Token or JWT to authenticate with
@@ -262,6 +265,11 @@ impl TargetArguments {
         if let Some(found) = &self.found {
             return Ok(found.clone());
         }
+        if self.geostore.is_some() && !self.is_dev() {
+            return Err(Failure::usage(
+                "--geostore selects a store of `atoll dev`, and cannot be combined with --server, ATOLL_SERVER or --binding",
+            ));
+        }
         if let Some(name) = &self.binding {
             if !self.servers.is_empty() || self.token.is_some() || self.user.is_some() {
                 return Err(Failure::usage(
@@ -276,7 +284,8 @@ impl TargetArguments {
             }]);
         }
         if self.servers.is_empty() {
-            return self.places_of(&control::running()?.ok_or_else(nowhere)?);
+            let running = control::running()?.ok_or_else(nowhere)?;
+            return self.places_of(running.select(self.geostore.as_deref())?);
         }
         let dialer = self.dialer()?;
         let place = |server: &String| {

@@ -105,7 +105,7 @@ pub use jobs::{JobStatus, StoreBackup, StoreBackupSpec, StoreRestore, StoreResto
 pub use moment::{InvalidMoment, Moment};
 pub use names::{BackupName, CollectionName, InvalidName, RegionName, StoreName};
 pub use origin::{InvalidOrigin, Origin};
-pub use parse::{declare_store, parse};
+pub use parse::{declare_store, parse, parse_stores};
 pub use redis::RedisSpec;
 #[cfg(feature = "k8s")]
 pub use replication_link::{ReplicationLink, ReplicationLinkSpec};

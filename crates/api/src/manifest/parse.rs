@@ -47,9 +47,100 @@ pub fn parse<P: AsRef<str>, T: AsRef<str>>(
             .unwrap_or_default();
         report.add(&second.place, "kind", Fault::SecondStore { first });
     }
-    let declared = store.and_then(|store| regions::declare(store, &mut report));
-    let collections = collections::declare(&collections, store, &mut report);
-    let users = store.map(|store| super::users::declare(&users, store, &mut report));
+    match assemble(store, &collections, &users, &mut report) {
+        Some(store) if report.errors.is_empty() => Ok(store),
+        _ => Err(in_order(report.errors, &order)),
+    }
+}
+
+/// Like [`parse()`], for one or more GeoStores with different names, which are returned in the order of the files.
+/// Each Collection and StoreUser belongs to the store that its `storeRef` names.
+///
+/// # Errors
+/// Everything that is wrong, in the order of files and documents.
+pub fn parse_stores<P: AsRef<str>, T: AsRef<str>>(
+    files: &[(P, T)],
+) -> Result<Vec<StoreManifest>, Vec<ManifestError>> {
+    let mut read = Read::default();
+    for (path, text) in files {
+        read.file(path.as_ref(), text.as_ref());
+    }
+    let Read {
+        mut report,
+        stores,
+        mut collections,
+        mut users,
+        order,
+        damaged_stores,
+    } = read;
+    if stores.len() + damaged_stores <= 1 {
+        return parse(files).map(|store| vec![store]);
+    }
+    let mut manifests = Vec::new();
+    for (index, store) in stores.iter().enumerate() {
+        let name = &store.object.metadata.name;
+        if let Some(first) = stores[..index]
+            .iter()
+            .find(|one| one.object.metadata.name == *name)
+        {
+            let message = format!(
+                "GeoStore {name} is already declared in {}: rename or remove one",
+                first.place
+            );
+            report.add(
+                &store.place,
+                "metadata.name",
+                super::DecodeFault::Invalid { message },
+            );
+            continue;
+        }
+        let own_collections: Vec<_> = collections
+            .extract_if(.., |one| one.object.spec.store_ref.name == *name)
+            .collect();
+        let own_users: Vec<_> = users
+            .extract_if(.., |one| one.object.spec.store_ref.name == *name)
+            .collect();
+        manifests.extend(assemble(
+            Some(store),
+            &own_collections,
+            &own_users,
+            &mut report,
+        ));
+    }
+    // The remaining documents may belong to a store that could not be read.
+    if damaged_stores == 0 {
+        let collections = collections
+            .iter()
+            .map(|one| (&one.place, &one.object.spec.store_ref.name));
+        let users = users
+            .iter()
+            .map(|one| (&one.place, &one.object.spec.store_ref.name));
+        for (place, name) in collections.chain(users) {
+            let message = format!("no GeoStore is named {name}: declare it, or correct the name");
+            report.add(
+                place,
+                "spec.storeRef.name",
+                super::DecodeFault::Invalid { message },
+            );
+        }
+    }
+    if report.errors.is_empty() && !manifests.is_empty() {
+        Ok(manifests)
+    } else {
+        Err(in_order(report.errors, &order))
+    }
+}
+
+/// Checks one store with its collections and users. The result is valid only if `report` has no errors.
+fn assemble(
+    store: Option<&StoreDocument>,
+    collections: &[CollectionDocument],
+    users: &[super::users::UserDocument],
+    report: &mut Report,
+) -> Option<StoreManifest> {
+    let declared = store.and_then(|store| regions::declare(store, report));
+    let collections = collections::declare(collections, store, report);
+    let users = store.map(|store| super::users::declare(users, store, report));
     let (users, preferred_regions) = users.unwrap_or_default();
     if let Some(store) = store.filter(|_| report.errors.is_empty())
         && let Some(redis) = &store.object.spec.redis
@@ -61,15 +152,12 @@ pub fn parse<P: AsRef<str>, T: AsRef<str>>(
             super::DecodeFault::Invalid { message },
         );
     }
-    match declared {
-        Some(store) if report.errors.is_empty() => Ok(StoreManifest {
-            collections,
-            users,
-            preferred_regions,
-            ..store
-        }),
-        _ => Err(in_order(report.errors, &order)),
-    }
+    declared.map(|store| StoreManifest {
+        collections,
+        users,
+        preferred_regions,
+        ..store
+    })
 }
 
 /// Checks a store that was read already, as the operator reads it, and fills in its defaults. Collections are

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use atoll_api::manifest::{
     DataType, DeclaredPolicy, GeoStoreSpec, Role, StoreManifest, TimeSpan, Topology, UpdateDelete,
-    parse,
+    parse, parse_stores,
 };
 use atoll_api::topology::links;
 
@@ -203,4 +203,30 @@ fn a_spec_is_written_as_it_was_read() {
         .unwrap();
     let spec: GeoStoreSpec = serde_yaml_ng::from_value(whole["spec"].clone()).unwrap();
     assert_eq!(serde_yaml_ng::to_value(&spec).unwrap(), whole["spec"]);
+}
+
+fn residency_files() -> [(&'static str, String); 3] {
+    ["clinic.yaml", "records.yaml", "gateway.yaml"]
+        .map(|name| (name, sample(&format!("../residency/{name}"))))
+}
+
+#[test]
+fn stores_that_are_parsed_together_equal_those_parsed_alone() {
+    let files = residency_files();
+    let alone = [parse(&files[..1]).unwrap(), parse(&files[1..]).unwrap()];
+    assert_eq!(parse_stores(&files).unwrap(), alone);
+}
+
+#[test]
+fn several_stores_need_distinct_names_and_valid_references() {
+    for (field, name, expected) in [
+        ("metadata", "clinic", "GeoStore clinic is already declared"),
+        ("storeRef", "typo", "no GeoStore is named typo"),
+    ] {
+        let mut files = residency_files();
+        let [old, new] = ["records", name].map(|name| format!("{field}: {{ name: {name} }}"));
+        files[1].1 = files[1].1.replace(&old, &new);
+        let errors = parse_stores(&files).unwrap_err();
+        assert!(errors[0].to_string().contains(expected), "{errors:?}");
+    }
 }

@@ -6,6 +6,7 @@ use atoll_api::manifest::TimeSpan;
 use clap::{Args, Subcommand};
 
 use crate::dev;
+use crate::dev::rate::RateLimit;
 use crate::dev::{cut, files};
 use crate::failure::Failure;
 use crate::output;
@@ -25,7 +26,10 @@ pub(crate) struct DevCommand {
     /// Simulated round-trip time between regions, such as 80ms
     #[arg(long, value_name = "TIME")]
     wan: Option<TimeSpan>,
-    /// Port of the first region; the other nodes use the following ports. 0 picks free ports
+    /// Simulated bandwidth of each link, such as 2Mbit, or of one region's links, such as ap=64kbit. Can be repeated
+    #[arg(long = "wan-rate", value_name = "[REGION=]RATE")]
+    wan_rates: Vec<RateLimit>,
+    /// Port of the first region; the other nodes use the following ports, and each further store starts 100 higher. 0 picks free ports
     #[arg(long, value_name = "PORT", default_value_t = 7400)]
     port: u16,
 }
@@ -60,6 +64,7 @@ impl DevCommand {
                     files: self.files,
                     data: self.data,
                     wan: self.wan.map(TimeSpan::as_duration),
+                    wan_rates: self.wan_rates,
                     port: self.port,
                 };
                 Box::pin(dev::run(settings)).await

@@ -27,7 +27,6 @@ impl ProxyCommand {
     pub(crate) async fn run(self) -> Result<(), Failure> {
         let delay = self.delay.as_duration();
         let proxy = Proxy::start(self.listen, self.to, delay)
-            .await
             .map_err(|error| Failure::new(format!("cannot listen on {}: {error}", self.listen)))?;
         output::line(&format!(
             "{} forwards to {}, adding {} in each direction",

@@ -38,6 +38,9 @@ pub(crate) struct DevStore {
     /// Of its administrator, if its manifests declare users.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) token: Option<String>,
+    /// The other stores of the process. Only the top level of the control file has them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) others: Vec<DevStore>,
 }
 
 /// One region of it.
@@ -62,6 +65,17 @@ pub(crate) struct DevNode {
 }
 
 impl DevStore {
+    /// The store of this process with the given name, or else the first.
+    pub(crate) fn select(&self, name: Option<&str>) -> Result<&DevStore, Failure> {
+        let name = name.unwrap_or(&self.store);
+        let stores = || std::iter::once(self).chain(&self.others);
+        stores().find(|one| one.store == name).ok_or_else(|| {
+            let names: Vec<&str> = stores().map(|one| one.store.as_str()).collect();
+            Failure::usage(format!("`atoll dev` is not running a store named {name}"))
+                .help(format!("available stores: {}", names.join(", ")))
+        })
+    }
+
     /// A client of one of its servers, which signs in as its administrator.
     pub(crate) fn client(&self, server: &str) -> Result<Client, ClientError> {
         Client::with_settings(
@@ -84,6 +98,7 @@ impl DevStore {
             store: manifest.name.to_string(),
             pid: std::process::id(),
             token: None,
+            others: Vec::new(),
             data: data.to_owned(),
             regions: regions
                 .map(|(region, nodes)| DevRegion::new(&region.name, nodes))
@@ -155,6 +170,21 @@ pub(crate) fn publish(store: &DevStore) -> Result<Published, Failure> {
         pid: store.pid,
         file,
     })
+}
+
+/// Publishes the current regions and token of one store, if this process still owns the control file.
+pub(crate) fn update(store: &DevStore) -> Result<(), Failure> {
+    let published = read(&file()?).ok().flatten();
+    let Some(mut first) = published.filter(|first| first.pid == store.pid) else {
+        return Ok(());
+    };
+    let entry = match first.others.iter().position(|one| one.store == store.store) {
+        Some(index) => &mut first.others[index],
+        None => &mut first,
+    };
+    entry.regions.clone_from(&store.regions);
+    entry.token.clone_from(&store.token);
+    rewrite(&first).map(drop)
 }
 
 /// Tells them again, after its regions changed.

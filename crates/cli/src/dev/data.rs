@@ -183,6 +183,27 @@ impl StoreFile {
     }
 }
 
+/// The directory of one of `stores` stores below `--data`. A single store uses `root`, and several use subdirectories.
+///
+/// A store keeps its directory when other stores are added to the manifests or removed.
+pub(super) fn directory_of(root: &Path, manifest: &StoreManifest, stores: usize) -> PathBuf {
+    // No region's directory has a dot in its name.
+    let own = root.join(format!("{}.store", manifest.name));
+    // If the owner of `root` is unknown, `Data::open` reports the error.
+    let owns_root = match fs::read(root.join(STORE_FILE)) {
+        Ok(bytes) => {
+            let owner = serde_json::from_slice::<StoreFile>(&bytes).ok();
+            owner.is_none_or(|owner| owner.name == manifest.name.as_str())
+        }
+        Err(error) => error.kind() != ErrorKind::NotFound,
+    };
+    if own.exists() || (stores > 1 && !owns_root) {
+        own
+    } else {
+        root.to_owned()
+    }
+}
+
 /// A new store's id.
 pub(crate) fn store_id() -> String {
     format!("{ID_BEGINS}{:010x}", rand::random::<u64>() >> 24)

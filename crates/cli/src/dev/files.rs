@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use atoll_api::manifest::{StoreManifest, parse};
+use atoll_api::manifest::{ManifestError, StoreManifest, parse, parse_stores};
 
 use crate::failure::Failure;
 use crate::input;
@@ -15,8 +15,21 @@ pub(crate) const SAMPLE: &str = include_str!("../../../../manifests/samples/thre
 
 /// Reads manifests; a directory stands for the YAML and JSON files in it, nothing for the sample.
 pub(crate) fn read(paths: &[PathBuf]) -> Result<StoreManifest, Failure> {
+    parsed(&texts(paths)?)
+}
+
+/// Like [`read`], for manifests that may declare several stores.
+pub(crate) fn read_stores(paths: &[PathBuf]) -> Result<Vec<StoreManifest>, Failure> {
+    let manifests = parse_stores(&texts(paths)?).map_err(|errors| invalid(&errors))?;
+    for warning in manifests.iter().flat_map(StoreManifest::warnings) {
+        output::note(&warning);
+    }
+    Ok(manifests)
+}
+
+fn texts(paths: &[PathBuf]) -> Result<Vec<(String, String)>, Failure> {
     if paths.is_empty() {
-        return parsed(&[("the built-in sample".to_owned(), SAMPLE.to_owned())]);
+        return Ok(vec![("the built-in sample".to_owned(), SAMPLE.to_owned())]);
     }
     let mut files = Vec::new();
     for path in paths {
@@ -28,20 +41,22 @@ pub(crate) fn read(paths: &[PathBuf]) -> Result<StoreManifest, Failure> {
             files.push(text_of(path)?);
         }
     }
-    parsed(&files)
+    Ok(files)
 }
 
 /// What manifests declare; each is a name and a text.
 pub(crate) fn parsed(files: &[(String, String)]) -> Result<StoreManifest, Failure> {
-    let manifest = parse(files).map_err(|errors| {
-        let lines: Vec<_> = errors.iter().map(|error| format!("- {error}")).collect();
-        let count = wording::counted(errors.len() as u64, "error", "errors");
-        Failure::usage(format!("the manifests have {count}\n{}", lines.join("\n")))
-    })?;
+    let manifest = parse(files).map_err(|errors| invalid(&errors))?;
     for warning in &manifest.warnings() {
         output::note(warning);
     }
     Ok(manifest)
+}
+
+fn invalid(errors: &[ManifestError]) -> Failure {
+    let lines: Vec<_> = errors.iter().map(|error| format!("- {error}")).collect();
+    let count = wording::counted(errors.len() as u64, "error", "errors");
+    Failure::usage(format!("the manifests have {count}\n{}", lines.join("\n")))
 }
 
 fn text_of(path: &Path) -> Result<(String, String), Failure> {

@@ -3,7 +3,8 @@
 //! - `files`: the manifests; `data`: the directory and the store's id; `ports`: who listens where
 //! - `plan`: the configuration of each region's node; `store`: the nodes, running
 //! - `access`: its users, and their bindings
-//! - `proxy`: the delay between regions; `cut`: partitions, through the admin API
+//! - `instance`: starting, reloading and stopping each store
+//! - `wan`, `proxy`, `rate`: latency and bandwidth between regions; `cut`: partitions, through the admin API
 //! - `control`: how other commands find the store; `reload`: what SIGHUP changes, `regions`: of its regions
 //!
 //! All of it stays on the loopback interface.
@@ -14,13 +15,16 @@ pub(crate) mod cut;
 mod data;
 pub(crate) mod files;
 mod former;
+mod instance;
 pub(crate) mod plan;
 pub(crate) mod ports;
 pub(crate) mod proxy;
+pub(crate) mod rate;
 mod regions;
 mod reload;
 pub(crate) mod signals;
 mod store;
+mod wan;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -31,7 +35,8 @@ use crate::failure::Failure;
 use crate::output;
 use crate::wording;
 use control::DevStore;
-use data::Data;
+use instance::Instance;
+use rate::RateLimit;
 use signals::{Signal, Signals};
 use store::LocalStore;
 
@@ -43,60 +48,75 @@ pub(crate) struct Settings {
     pub(crate) data: Option<PathBuf>,
     /// Round trip between any two regions.
     pub(crate) wan: Option<Duration>,
+    /// Bandwidth limits between regions.
+    pub(crate) wan_rates: Vec<RateLimit>,
     /// First port; 0: any.
     pub(crate) port: u16,
 }
 
-/// Runs the store until a signal ends it.
+/// Runs the stores until a signal ends them. If one cannot start, all stop.
 pub(crate) async fn run(settings: Settings) -> Result<(), Failure> {
-    let manifest = files::read(&settings.files)?;
-    let mut data = Data::open(settings.data.as_deref(), &manifest)?;
-    if data.is_empty(&manifest)
-        && let Some(id) = former::store_id(&manifest).await
-    {
-        data.go_on_as(id)?;
+    let mut instances = Vec::new();
+    let mut outcome = Box::pin(serve(&settings, &mut instances)).await;
+    for instance in instances {
+        let stopped = Box::pin(instance.stop()).await;
+        outcome = outcome.and(stopped);
     }
-    let addresses = ports::of_nodes(settings.port, &manifest)?;
+    outcome
+}
+
+async fn serve(settings: &Settings, instances: &mut Vec<Instance>) -> Result<(), Failure> {
+    let manifests = files::read_stores(&settings.files)?;
+    for region in settings
+        .wan_rates
+        .iter()
+        .filter_map(|limit| limit.region.as_ref())
+    {
+        if manifests
+            .iter()
+            .all(|one| one.region(region.as_str()).is_none())
+        {
+            return Err(Failure::usage(format!(
+                "--wan-rate: the manifests have no region {region}"
+            )));
+        }
+    }
     let mut signals = Signals::new()?;
     let announced = control::announce();
-    let starting = Box::pin(LocalStore::start(
-        &manifest,
-        &data,
-        &addresses,
-        settings.wan,
-    ));
-    let mut store = tokio::select! {
-        started = starting => started?,
-        // Reading an archive may take long.
-        () = async { while signals.next().await == Signal::Reload {} }, if manifest.restore_from.is_some() || data.goes_on() => {
-            return Err(Failure::new("the store was stopped during startup"));
-        }
-    };
-    let mut entry = DevStore::new(&manifest, &addresses, data.root());
-    if let Err(failure) = Box::pin(access::declare(&manifest, &store, &mut entry)).await {
-        store.stop().await;
-        return Err(failure);
+    for (index, manifest) in manifests.iter().enumerate() {
+        let started = Box::pin(Instance::start(&manifests, index, settings, &mut signals)).await;
+        instances.push(started.map_err(|failure| match manifests.len() {
+            1 => failure,
+            _ => failure.during(format!("store {}", manifest.name)),
+        })?);
     }
-    let published = control::publish(&entry)?;
+    let _published = control::publish(&control_entry(instances))?;
     drop(announced);
-    output::line(&welcome(&manifest, &entry, &settings, &store));
-    let mut manifest = manifest;
+    for (index, one) in instances.iter().enumerate() {
+        output::line(&welcome(
+            &one.manifest,
+            &one.entry,
+            settings,
+            &one.store,
+            index == 0,
+        ));
+    }
     while signals.next().await == Signal::Reload {
-        let mut running = reload::Running {
-            manifest: &mut manifest,
-            entry: &mut entry,
-            store: &mut store,
-            data: &data,
-        };
-        running.reload(&settings.files).await;
-        if let Err(failure) = control::rewrite(&entry) {
+        let reloaded = Box::pin(instance::reload(instances, &settings.files)).await;
+        if let Err(failure) = reloaded.and(control::rewrite(&control_entry(instances))) {
             failure.report();
         }
     }
     output::note("Stopping.");
-    drop(published);
-    store.stop().await;
-    data.close()
+    Ok(())
+}
+
+/// Valid manifests declare at least one store.
+fn control_entry(instances: &[Instance]) -> DevStore {
+    DevStore {
+        others: instances[1..].iter().map(|one| one.entry.clone()).collect(),
+        ..instances[0].entry.clone()
+    }
 }
 
 fn welcome(
@@ -104,6 +124,7 @@ fn welcome(
     entry: &DevStore,
     settings: &Settings,
     store: &LocalStore,
+    is_default: bool,
 ) -> String {
     let rows: Vec<_> = entry
         .regions
@@ -144,6 +165,13 @@ fn welcome(
         protocols += &format!(
             "\nUser credentials: export SERVICE_BINDING_ROOT={}\n",
             access::root(entry).display()
+        );
+    }
+    if !is_default {
+        return format!(
+            "\nStore {name} is also running: {regions}. To use it, add `--geostore {name}` to a command.\n\n{}\n{protocols}",
+            output::table(["REGION", "ADDRESS"], &rows),
+            name = manifest.name,
         );
     }
     let sample = if settings.files.is_empty() {

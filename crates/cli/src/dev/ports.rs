@@ -11,6 +11,18 @@ use crate::failure::Failure;
 /// of which could take a port before its node has it.
 const ANY: std::ops::Range<u16> = 10_000..30_000;
 const ATTEMPTS_MAX: usize = 1000;
+const PORTS_PER_STORE: usize = 100;
+
+/// The first port of the store at `index`, or 0 for any free ports.
+pub(crate) fn of_store(first: u16, index: usize) -> Result<u16, Failure> {
+    if first == 0 {
+        return Ok(0);
+    }
+    u16::try_from(usize::from(first) + index * PORTS_PER_STORE).map_err(|_| {
+        Failure::usage("cannot allocate ports: the highest port is 65535")
+            .help("choose a lower --port")
+    })
+}
 
 /// Free loopback addresses for every node of every region: first each region's first node, in order, as if
 /// it were alone; then the others.

@@ -81,12 +81,9 @@ impl Running<'_> {
             .iter()
             .map(|&count| free.by_ref().take(count).collect())
             .collect();
-        let mut ways = BTreeMap::<String, Vec<SocketAddr>>::new();
+        let mut listeners = BTreeMap::<String, Vec<SocketAddr>>::new();
         for (name, nodes) in added.iter().zip(&addresses) {
-            for node in nodes {
-                let way = self.store.way_to(*node).await?;
-                ways.entry(name.to_string()).or_default().push(way);
-            }
+            listeners.insert(name.to_string(), nodes.clone());
         }
         for region in &self.entry.regions {
             let first = [&region.server];
@@ -98,9 +95,15 @@ impl Running<'_> {
                 let address = address.map_err(|_| {
                     Failure::new(format!("{server} is not an IP address with a port"))
                 })?;
-                let way = self.store.way_to(address).await?;
-                ways.entry(region.name.clone()).or_default().push(way);
+                listeners
+                    .entry(region.name.clone())
+                    .or_default()
+                    .push(address);
             }
+        }
+        let mut ways = BTreeMap::<String, Vec<SocketAddr>>::new();
+        for (name, nodes) in &listeners {
+            ways.insert(name.clone(), self.store.wan.routes(None, name, nodes)?);
         }
         let endpoint = |name: &str| {
             let ways = ways.get(name).into_iter().flatten();
@@ -115,15 +118,22 @@ impl Running<'_> {
         let stay = |region: &&DevRegion| !removed.iter().any(|gone| gone.as_str() == region.name);
         for (name, nodes) in added.iter().zip(&addresses) {
             let others = new.regions.iter().map(|region| &region.name);
-            let peers = others.filter(|peer| *peer != name);
-            let peers = peers.filter_map(|peer| Some((peer, ways.get(peer.as_str())?.clone())));
-            let peers: Vec<_> = peers.collect();
+            let mut peers = Vec::new();
+            for peer in others.filter(|peer| *peer != name) {
+                if let Some(theirs) = listeners.get(peer.as_str()) {
+                    let wan = &mut self.store.wan;
+                    peers.push((
+                        peer,
+                        wan.routes(Some(name.as_str()), peer.as_str(), theirs)?,
+                    ));
+                }
+            }
             self.store.add(new, self.data, name, nodes, &peers).await?;
             let region = DevRegion::new(name, nodes);
             let client = self.entry.client(&region.server)?;
             self.entry.regions.push(region);
             // Commands can ask it how far it is.
-            control::rewrite(self.entry)?;
+            control::update(self.entry)?;
             within(name, joined(&client, name)).await?;
         }
         for name in &removed {

@@ -1,17 +1,13 @@
 //! SIGHUP: what the manifests say now, applied to the running store as far as that is possible.
 
-use std::path::PathBuf;
-
 use atoll_api::http::DefinitionList;
 use atoll_api::manifest::{DeclaredRegion, StoreManifest};
 
 use super::control::DevStore;
 use super::data::Data;
-use super::files;
 use super::regions::Change;
 use super::store::LocalStore;
 use crate::failure::Failure;
-use crate::output;
 use crate::wording;
 
 /// A store that runs, and what it was declared as.
@@ -23,18 +19,8 @@ pub(crate) struct Running<'a> {
 }
 
 impl Running<'_> {
-    /// Rereads the manifests. What is refused is told, and changes nothing.
-    pub(crate) async fn reload(&mut self, files: &[PathBuf]) {
-        match self.apply(files).await {
-            Ok(told) => output::line(&told),
-            Err(failure) => {
-                failure.during("cannot reload the manifests").report();
-            }
-        }
-    }
-
-    async fn apply(&mut self, files: &[PathBuf]) -> Result<String, Failure> {
-        let new = files::read(files)?;
+    /// Applies the store's new manifest, and returns a summary of the changes.
+    pub(super) async fn apply(&mut self, new: StoreManifest) -> Result<String, Failure> {
         // Somebody may have closed it meanwhile.
         if self.entry.token.is_none() {
             Box::pin(super::access::declare(
@@ -104,12 +90,6 @@ impl Running<'_> {
 /// Changes that need more than a new list of collections, by name.
 fn not_possible_online(old: &StoreManifest, new: &StoreManifest) -> Vec<String> {
     let mut refused = Vec::new();
-    if old.name != new.name {
-        refused.push(format!(
-            "the store's name changed from {} to {}",
-            old.name, new.name
-        ));
-    }
     for region in &old.regions {
         let name = &region.name;
         let differs = |now: &DeclaredRegion| {

@@ -1,7 +1,7 @@
 //! The nodes of a local store, running in this process.
 
 use std::collections::BTreeSet;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use atoll_api::http::{MemberState, RegionSettings, Status};
@@ -12,7 +12,7 @@ use futures_util::future;
 
 use super::data::Data;
 use super::plan::{NodePlan, node_name};
-use super::proxy::Proxy;
+use super::wan::Wan;
 use crate::failure::Failure;
 use crate::output;
 
@@ -25,8 +25,7 @@ const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
 /// All nodes of all regions; the delays between regions end with them.
 pub(crate) struct LocalStore {
     nodes: Vec<(RegionName, Running)>,
-    proxies: Vec<Proxy>,
-    wan: Option<Duration>,
+    pub(super) wan: Wan,
 }
 
 impl LocalStore {
@@ -36,28 +35,17 @@ impl LocalStore {
         manifest: &StoreManifest,
         data: &Data,
         addresses: &[Vec<SocketAddr>],
-        wan: Option<Duration>,
+        mut wan: Wan,
     ) -> Result<Self, Failure> {
         let names = manifest.regions.iter().map(|region| &region.name);
         let regions: Vec<(&RegionName, &[SocketAddr])> =
             names.zip(addresses.iter().map(Vec::as_slice)).collect();
-        let (mut proxies, mut starting) = (Vec::new(), Vec::new());
+        let mut starting = Vec::new();
         for (region, nodes) in &regions {
             for (place, listen) in nodes.iter().enumerate() {
                 let mut peers = Vec::new();
                 for (peer, theirs) in regions.iter().filter(|(peer, _)| peer != region) {
-                    let mut reached_at = Vec::new();
-                    for address in *theirs {
-                        reached_at.push(match wan {
-                            Some(wan) => {
-                                let proxy = between(*address, wan).await?;
-                                let reached_at = proxy.address();
-                                proxies.push(proxy);
-                                reached_at
-                            }
-                            None => *address,
-                        });
-                    }
+                    let reached_at = wan.routes(Some(region.as_str()), peer.as_str(), theirs)?;
                     peers.push((*peer, reached_at));
                 }
                 let plan = NodePlan {
@@ -86,11 +74,7 @@ impl LocalStore {
                 Err(error) => failure = failure.or(Some(error)),
             }
         }
-        let store = LocalStore {
-            nodes,
-            proxies,
-            wan,
-        };
+        let store = LocalStore { nodes, wan };
         if failure.is_none() && (manifest.restore_from.is_some() || data.goes_on()) {
             failure = store.restored().await.err();
         }
@@ -217,17 +201,6 @@ impl LocalStore {
         let _ = tokio::time::timeout(LEVEL_WITHIN, even).await;
     }
 
-    /// Where the others are to reach a node that listens at `address`.
-    pub(crate) async fn way_to(&mut self, address: SocketAddr) -> Result<SocketAddr, Failure> {
-        let Some(wan) = self.wan else {
-            return Ok(address);
-        };
-        let proxy = between(address, wan).await?;
-        let reached_at = proxy.address();
-        self.proxies.push(proxy);
-        Ok(reached_at)
-    }
-
     /// Starts the nodes of a region that joins.
     pub(crate) async fn add(
         &mut self,
@@ -310,10 +283,4 @@ async fn start(
         .set_settings(&settings)
         .map_err(|error| failed(error.to_string()))?;
     Ok((region.clone(), running))
-}
-
-/// A way to `address` whose round trip takes `wan` longer.
-async fn between(address: SocketAddr, wan: Duration) -> Result<Proxy, Failure> {
-    let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
-    Ok(Proxy::start(any, address, wan / 2).await?)
 }

@@ -16,6 +16,7 @@ mod region_of_three;
 mod released;
 mod retries;
 mod rules;
+mod several_stores;
 mod slow_link;
 mod support;
 mod topology_change;
