@@ -3,7 +3,7 @@
 
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
-.PHONY: verify fix crds bench image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies telemetry-test
+.PHONY: verify fix crds bench image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies residency telemetry-test
 .PHONY: test-tools stress coverage docs nightly nightly-clients nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
@@ -173,10 +173,12 @@ crds: build ## write crds/, docs/manifest.md and docs/commands.md from the code
 
 # Alone it runs the suite that is part of `atoll`. PEERS, AGAINST or PART runs bench/, which compares by turns.
 WITH_PEERS := $(if $(filter-out 0 no,$(PEERS)),--peers)
-bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority|redis BENCH_ARGS="…"
+bench: setup ## make a release build and run the benchmarks; PEERS=1 AGAINST=program PART=writes|region|large|reads|growth|counts|recovery|rules|couch|views|copies|live|access|majority|redis|wan|sizing BENCH_ARGS="…"
 	$(CARGO_RELEASE)
 ifeq ($(WITH_PEERS)$(AGAINST)$(PART),)
 	"$(CARGO_TARGET_DIR)/release/atoll" bench --suite $(BENCH_ARGS)
+else ifneq ($(filter wan sizing,$(PART)),)
+	python3 -m bench.netns $(PART) "atoll=$(CARGO_TARGET_DIR)/release/atoll" $(if $(AGAINST),"other=$(AGAINST)") $(BENCH_ARGS)
 else ifeq ($(PART),views)
 	ATOLL="$(CARGO_TARGET_DIR)/release/atoll" node tests/compat/couchdb/bench.mjs
 else ifeq ($(PART),access)
@@ -246,12 +248,15 @@ mixed-%: build
 proxies: build ## test a region behind nginx, Apache and Varnish, if they are installed
 	@python3 e2e/proxies/run.py "$(CARGO_TARGET_DIR)/debug/atoll"
 
+residency: build ## test that a store's data reaches no file or link of a region outside the store
+	@PYTHONPATH=e2e/mixed python3 e2e/residency.py "$(CARGO_TARGET_DIR)/debug/atoll"
+
 telemetry-test: build ## test every dashboard panel, alert and trace with Prometheus and an OpenTelemetry Collector
 	@e2e/cluster/build.sh etcd kube-apiserver kubectl
 	@python3 e2e/telemetry/run.py "$(CARGO_TARGET_DIR)/debug/atoll" --tools "$$(scripts/telemetry.sh)" $(TELEMETRY_ARGS)
 
 # One target at a time, because each needs the whole machine. A failure does not stop the others.
-NIGHTLY := mixed torture telemetry-test nightly-clients nightly-sim e2e-chart nightly-e2e
+NIGHTLY := mixed residency torture telemetry-test nightly-clients nightly-sim e2e-chart nightly-e2e
 nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
 	@failed=; \
 	for target in $(NIGHTLY); do $(MAKE) --no-print-directory $$target MINUTES=$(or $(MINUTES),15) || failed="$$failed $$target"; done; \

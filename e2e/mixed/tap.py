@@ -31,6 +31,10 @@ class Tap:
         ]
         return max(exchanges, key=lambda exchange: len(exchange[0]))
 
+    def streams(self) -> list[bytes]:
+        """Everything that has passed, for each connection and direction."""
+        return [bytes(stream) for connection in self._connections for stream in connection]
+
     def _accept(self) -> None:
         while True:
             client, _ = self._listener.accept()
