@@ -57,7 +57,7 @@ class Queue:
             return now
         if self._idle_at - now > uplink.queue_seconds:
             return None
-        self._idle_at = max(self._idle_at, now) + size / uplink.bytes_per_second
+        self._idle_at = max(self._idle_at, now) + size / float(uplink.bytes_per_second)
         return self._idle_at
 
 

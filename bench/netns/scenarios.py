@@ -27,8 +27,9 @@ def loss(run: Run) -> Figures:
     network, nodes = start(run, TWO)
     network.shape("ap", 100, loss=0.01)
     # Otherwise, slow start can deliver most of the batch before the first loss.
-    nodes["eu"].put("warm-up", os.urandom(400_000)).json()
-    wait("the warm-up", lambda: nodes["ap"].get("warm-up").ok)
+    for number in range(25):
+        nodes["eu"].put(f"warm-up-{number}", os.urandom(100_000)).json()
+    wait("the warm-up", lambda: nodes["ap"].get("warm-up-24").ok, interval=0.25)
     nodes["eu"].put_batch(blobs(4, 500_000))
     partitioned: list[bool] = []
 
