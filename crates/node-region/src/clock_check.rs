@@ -6,6 +6,7 @@ use std::time::Duration;
 use atoll_core::Timestamp;
 use atoll_node_host::host::Host;
 use atoll_replication::Now;
+use atoll_replication::clock::{ClockState, skew};
 
 use crate::peers::Peers;
 use crate::raft_node::RaftNode;
@@ -43,7 +44,9 @@ impl ClockCheck {
         self.host.clock.jumps().observe(now)?;
         // A thread that was paused between its readings of the two clocks sees a jump that is none.
         let now = self.host.clock.now();
-        let is_confirmed = !self.peers.offsets(now).is_empty() && self.clock_skew(now).is_none();
+        let max = self.host.config.objectives.max_clock_skew.as_duration();
+        let witnesses_ms = self.peers.witnesses_ms(now);
+        let is_confirmed = !witnesses_ms.is_empty() && skew(witnesses_ms, max) == ClockState::Ok;
         let members = self.raft.catalog().regions.present().count();
         let is_alone = members <= 1 && self.host.config.peers.is_empty();
         let patience = if is_alone { PATIENCE_ALONE } else { PATIENCE };
@@ -68,6 +71,9 @@ impl ClockCheck {
 
 #[cfg(test)]
 mod tests {
+    use atoll_replication::clock::Offset;
+
+    use super::*;
     use crate::fixture::{Fixture, PEER};
 
     #[tokio::test]
@@ -75,7 +81,11 @@ mod tests {
         let eu = Fixture::new().await;
         assert_eq!(eu.time.clock_off_by(), None);
         let now = eu.host.clock.now();
-        eu.peers.read_clock(PEER, -3_600_000, true, now);
+        eu.peers.read_clock(
+            PEER,
+            Offset::new(now.wall_ms - 3_600_000, Duration::ZERO, now),
+            now,
+        );
         assert!(eu.time.clock_off_by().is_some_and(|ahead_ms| ahead_ms > 0));
         assert!(eu.time.expiry_time() < now.wall_ms);
     }

@@ -323,7 +323,10 @@ mod tests {
         let unconfirmed = guard.check(&request).await;
         assert_eq!(unconfirmed, Err(WriteError::ClockUnconfirmed));
 
-        peers.read_clock(PEER, 0, true, eu.host.clock.now());
+        let read_at = eu.host.clock.now();
+        let offset =
+            atoll_replication::clock::Offset::new(read_at.wall_ms, Duration::ZERO, read_at);
+        peers.read_clock(PEER, offset, read_at);
         guard.await_sample().await;
         let clock = &eu.host.clock;
         assert!(clock.with_floor(|floor, now| floor.is_witnessed(now)));

@@ -23,9 +23,9 @@ impl ClockCheck {
         let is_only_region = self.raft.catalog().regions.present().count() <= 1;
         let expects_peers = !self.host.config.peers.is_empty();
         let now = clock.now();
-        let offsets = self.peers.offsets(now).into_iter();
+        let offsets = self.peers.witnesses_ms(now).into_iter();
         let mut others_ms: Vec<_> = offsets
-            .map(|(_, ms)| now.wall_ms.saturating_add_signed(ms))
+            .map(|ms| now.wall_ms.saturating_add_signed(ms))
             .collect();
         if leads && is_only_region && !expects_peers {
             others_ms.extend(self.raft.group.levels().clocks.follower_times_ms());

@@ -12,7 +12,7 @@ use tokio::sync::watch;
 
 use atoll_core::{Dot, ReplicaId, VersionVector};
 use atoll_replication::Now;
-use atoll_replication::clock::{ClockState, skew};
+use atoll_replication::clock::{ClockState, Offset, skew};
 use atoll_replication::knowledge::Knowledge;
 use atoll_replication::level::RegionOffers;
 
@@ -46,10 +46,16 @@ pub(crate) struct Proved {
 /// What a peer's clock was last seen to say.
 #[derive(Debug, Clone, Copy)]
 struct Reading {
-    offset_ms: i64,
+    offset: Offset,
     at: Now,
-    /// Measured by a round trip, not guessed from one way.
-    precise: bool,
+}
+
+impl Reading {
+    /// The offset as it is `now`, unless the reading has reached `age_max`.
+    fn offset(self, age_max: Duration, now: Now) -> Option<Offset> {
+        (now.elapsed < self.at.elapsed + age_max)
+            .then(|| self.offset.after_jump(now.jump_ms_since(self.at)))
+    }
 }
 
 impl Peers {
@@ -137,46 +143,45 @@ impl Peers {
         proved.unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// A peer's clock was read: `offset_ms` is the peer's minus this one's.
-    pub(crate) fn read_clock(&self, replica: ReplicaId, offset_ms: i64, precise: bool, at: Now) {
+    /// Records a reading of a peer's clock, unless a recent one is more precise.
+    pub(crate) fn read_clock(&self, replica: ReplicaId, offset: Offset, at: Now) {
         let mut clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
-        let keeps = |r: &Reading| {
-            r.precise && !precise && at.elapsed.saturating_sub(r.at.elapsed) < CLOCK_FRESH
-        };
-        if !clocks.get(&replica).is_some_and(keeps) {
-            clocks.insert(
-                replica,
-                Reading {
-                    offset_ms,
-                    at,
-                    precise,
-                },
-            );
+        let recent = clocks
+            .get(&replica)
+            .and_then(|reading| reading.offset(CLOCK_FRESH / 2, at));
+        if !recent.is_some_and(|recent| recent.refines(offset)) {
+            clocks.insert(replica, Reading { offset, at });
         }
+    }
+
+    fn readings(&self, now: Now) -> Vec<(ReplicaId, Offset)> {
+        let clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
+        clocks
+            .iter()
+            .filter_map(|(replica, reading)| Some((*replica, reading.offset(CLOCK_FRESH, now)?)))
+            .collect()
     }
 
     /// The offsets of peers heard of lately, each the peer's clock minus this one's as it is `now`, in milliseconds.
     pub(crate) fn offsets(&self, now: Now) -> Vec<(ReplicaId, i64)> {
-        let clocks = self.clocks.lock().unwrap_or_else(PoisonError::into_inner);
-        let fresh = clocks
-            .iter()
-            .filter(|(_, r)| now.elapsed.saturating_sub(r.at.elapsed) < CLOCK_FRESH);
-        fresh
-            .map(|(replica, reading)| {
-                (
-                    *replica,
-                    reading
-                        .offset_ms
-                        .saturating_sub(now.jump_ms_since(reading.at)),
-                )
-            })
+        let readings = self.readings(now).into_iter();
+        readings
+            .map(|(replica, offset)| (replica, offset.estimate_ms()))
             .collect()
     }
 
-    /// By how many milliseconds this region's clock is off, when it is further off than `max`.
+    /// The offsets that are certain enough to confirm a time.
+    pub(crate) fn witnesses_ms(&self, now: Now) -> Vec<i64> {
+        let readings = self.readings(now).into_iter();
+        readings
+            .filter_map(|(_, offset)| offset.witness_ms())
+            .collect()
+    }
+
+    /// By how many milliseconds this region's clock is off, when it is further off than `max` whatever the delays were.
     pub(crate) fn clock_off_by(&self, max: Duration, now: Now) -> Option<i64> {
-        let offsets = self.offsets(now);
-        match skew(offsets.into_iter().map(|(_, offset)| offset), max) {
+        let readings = self.readings(now).into_iter();
+        match skew(readings.map(|(_, offset)| offset.proven_ms()), max) {
             ClockState::Ok => None,
             ClockState::Off { by_ms } => Some(by_ms),
         }

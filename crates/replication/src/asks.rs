@@ -20,17 +20,20 @@ pub(crate) struct Asks {
 #[derive(Debug)]
 struct Asked {
     to: u64,
+    link: LinkId,
     again_at: Duration,
     attempt: u32,
 }
 
 impl Asks {
     /// The questions to send now. `others` names the links that may also have entries of an origin.
+    /// A question is not repeated while its link `is_busy`, because the answer may be arriving.
     pub(crate) fn questions(
         &mut self,
         gaps: &[Gap],
         interval: Duration,
         now: Duration,
+        is_busy: impl Fn(LinkId) -> bool,
         others: impl Fn(&Gap) -> Vec<LinkId>,
     ) -> Vec<(LinkId, Want)> {
         self.asked
@@ -60,11 +63,15 @@ impl Asks {
                 let again_at = now + interval * (1 << round.min(DOUBLINGS));
                 Asked {
                     to,
+                    link,
                     again_at,
                     attempt,
                 }
             };
-            if let Some(first) = asked.front_mut().filter(|first| first.again_at <= now) {
+            if let Some(first) = asked
+                .front_mut()
+                .filter(|first| first.again_at <= now && !is_busy(first.link))
+            {
                 *first = ask(
                     first.attempt.wrapping_add(1),
                     gap.from,

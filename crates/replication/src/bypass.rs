@@ -19,7 +19,7 @@ pub struct RelayProgress {
     pub written: VersionVector,
     /// The entries that at least one relay has.
     pub relayed: VersionVector,
-    /// The latest round-trip time to the fastest relay. A queue delays vectors as much as entries, and shows only here.
+    /// The latest round-trip time to the fastest relay, including the wait of entries for a full link, which shows only here.
     pub round_trip: Duration,
     /// The number of regions in the topology.
     pub regions: u32,

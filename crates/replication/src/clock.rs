@@ -2,16 +2,20 @@
 //!
 //! NTP's way (RFC 5905): of the last probes, the one with the shortest round trip says most.
 
+mod offset;
+mod target;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 
+pub use self::offset::Offset;
+pub use self::target::TargetClock;
 use crate::Now;
 use crate::message::{Ping, Pong};
 
 const SAMPLES: usize = 8;
 const PROBES: usize = 16;
-/// No network takes so long: one side was kept waiting, as when it is short of CPU.
-const SLOW: Duration = Duration::from_millis(500);
+const SAMPLE_KEPT: Duration = Duration::from_secs(2);
 
 /// The clock of one peer.
 #[derive(Debug, Clone, Default)]
@@ -19,12 +23,14 @@ pub struct PeerClock {
     next_id: u64,
     under_way: VecDeque<(u64, Now)>,
     samples: VecDeque<Sample>,
+    /// Its id, and when it arrived.
+    last_pong: Option<(u64, Duration)>,
 }
 
 #[derive(Debug, Clone, Copy)]
 struct Sample {
     rtt: Duration,
-    offset_ms: i64,
+    offset: Offset,
     at: Now,
 }
 
@@ -42,31 +48,35 @@ impl PeerClock {
         if self.under_way.len() < PROBES {
             self.under_way.push_back((self.next_id, now));
         }
+        let (last_pong, received_at) = self.last_pong.unwrap_or((0, now.elapsed));
+        let held = now.elapsed.saturating_sub(received_at);
         Ping {
             id: self.next_id,
             sent_ms: now.wall_ms,
+            last_pong,
+            held_ms: u64::try_from(held.as_millis()).unwrap_or(0),
         }
     }
 
     /// The answer to a probe; `false` when it answers none that is under way.
     pub fn on_pong(&mut self, pong: &Pong, now: Now) -> bool {
+        self.last_pong = Some((pong.id, now.elapsed));
         let Some(at) = self.under_way.iter().position(|(id, _)| *id == pong.id) else {
             return false;
         };
         let (_, sent) = self.under_way[at];
         self.under_way.drain(..=at);
         let rtt = now.elapsed.saturating_sub(sent.elapsed);
-        let half = u64::try_from(rtt.as_millis() / 2).unwrap_or(u64::MAX);
-        let offset_ms = signed(pong.source_ms) - signed(now.wall_ms.saturating_sub(half));
-        // Nobody knows on which way a slow probe has waited, so only what is beyond doubt counts.
-        let doubt_ms = if rtt > SLOW { signed(half) + 1 } else { 0 };
-        let offset_ms = offset_ms - offset_ms.clamp(-doubt_ms, doubt_ms);
-        // Samples from before a jump of this region's clock compare the peer's with a time that is gone.
-        self.samples
-            .retain(|sample| now.jump_ms_since(sample.at) == 0);
+        let offset = Offset::new(pong.source_ms, rtt, now);
+        // Samples from before a jump of either clock describe a time that is gone.
+        self.samples.retain(|sample| {
+            now.jump_ms_since(sample.at) == 0
+                && sample.offset.overlaps(offset)
+                && now.elapsed < sample.at.elapsed + SAMPLE_KEPT
+        });
         self.samples.push_back(Sample {
             rtt,
-            offset_ms,
+            offset,
             at: now,
         });
         if self.samples.len() > SAMPLES {
@@ -78,7 +88,13 @@ impl PeerClock {
     /// The peer's clock minus this region's, in milliseconds.
     #[must_use]
     pub fn offset_ms(&self) -> Option<i64> {
-        self.best().map(|sample| sample.offset_ms)
+        self.offset().map(Offset::estimate_ms)
+    }
+
+    /// The narrowest bounds of the last probes.
+    #[must_use]
+    pub fn offset(&self) -> Option<Offset> {
+        self.best().map(|sample| sample.offset)
     }
 
     /// The shortest round trip of the last probes.
@@ -172,7 +188,7 @@ mod tests {
     fn a_node_that_is_kept_waiting_sees_only_skew_that_is_there() {
         for (source_ms, offset_ms) in [(0, 0), (4000, 0), (14_000, 9999)] {
             let mut clock = PeerClock::new();
-            let Ping { id, sent_ms } = clock.ping(at(0, 0));
+            let Ping { id, sent_ms, .. } = clock.ping(at(0, 0));
             clock.on_pong(
                 &Pong {
                     id,
@@ -210,7 +226,7 @@ mod tests {
     fn a_quick_probe_from_before_a_jump_does_not_confirm_the_new_time() {
         let mut clock = PeerClock::new();
         for (sent, rtt, jump) in [(0, 2, 0), (250, 20, 9000)] {
-            let Ping { id, sent_ms } = clock.ping(at(sent, sent + jump));
+            let Ping { id, sent_ms, .. } = clock.ping(at(sent, sent + jump));
             let pong = Pong {
                 id,
                 sent_ms,

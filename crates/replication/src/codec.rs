@@ -1,5 +1,5 @@
 //! Messages of links to and from their Protocol Buffers forms. Frame types are never reused:
-//! 1 to 15 go upstream, 16 and on downstream.
+//! 1 to 15 go upstream, 16 to 127 downstream, and 128 belongs to [`crate::mux`].
 
 use std::time::Duration;
 
@@ -76,10 +76,17 @@ pub(crate) fn pack_upstream(message: &Upstream) -> (u8, Vec<u8>) {
             };
             (PRUNE, prune.encode_to_vec())
         }
-        Upstream::Ping(Ping { id, sent_ms }) => {
+        Upstream::Ping(Ping {
+            id,
+            sent_ms,
+            last_pong,
+            held_ms,
+        }) => {
             let ping = pb::Ping {
                 id: *id,
                 sent_ms: *sent_ms,
+                last_pong: *last_pong,
+                held_ms: *held_ms,
             };
             (PING, ping.encode_to_vec())
         }
@@ -132,8 +139,18 @@ pub(crate) fn unpack_upstream(kind: u8, payload: Bytes) -> Result<Upstream, BadL
             Upstream::Prune(origins.into_iter().map(ReplicaId).collect())
         }
         PING => {
-            let pb::Ping { id, sent_ms } = read(payload)?;
-            Upstream::Ping(Ping { id, sent_ms })
+            let pb::Ping {
+                id,
+                sent_ms,
+                last_pong,
+                held_ms,
+            } = read(payload)?;
+            Upstream::Ping(Ping {
+                id,
+                sent_ms,
+                last_pong,
+                held_ms,
+            })
         }
         other => return Err(BadLinkFrame::UnknownType(other)),
     })
@@ -260,6 +277,7 @@ fn pack_hello(hello: &Hello) -> Vec<u8> {
         credit_bytes,
         pruned,
         stamps,
+        multiplexes,
     } = hello;
     pb::Hello {
         version: *version,
@@ -271,6 +289,7 @@ fn pack_hello(hello: &Hello) -> Vec<u8> {
         credit_bytes: *credit_bytes,
         pruned: pruned.iter().map(|r| r.0).collect(),
         stamps: stamps.clone(),
+        multiplexes: *multiplexes,
     }
     .encode_to_vec()
 }
@@ -286,6 +305,7 @@ fn unpack_hello(hello: pb::Hello) -> Result<Hello, BadLinkFrame> {
         credit_bytes,
         pruned,
         stamps,
+        multiplexes,
     } = hello;
     Ok(Hello {
         version,
@@ -297,6 +317,7 @@ fn unpack_hello(hello: pb::Hello) -> Result<Hello, BadLinkFrame> {
         credit_bytes,
         pruned: pruned.into_iter().map(ReplicaId).collect(),
         stamps,
+        multiplexes,
     })
 }
 

@@ -93,16 +93,20 @@ impl Encoder {
     /// The frame of a message.
     pub fn encode<M: LinkMessage>(&mut self, message: &M) -> Bytes {
         let (kind, payload) = message.pack(&mut self.zstd);
-        let length = u32::try_from(payload.len()).expect("batches are bounded far below 4 GiB");
-        let mut out = BytesMut::with_capacity(LINK_HEADER_BYTES + payload.len());
-        out.put_slice(&MAGIC);
-        out.put_u8(LINK_VERSION);
-        out.put_u8(kind);
-        out.put_u32_le(length);
-        out.put_u32_le(crc32c::crc32c(&payload));
-        out.put_slice(&payload);
-        out.freeze()
+        wrap(kind, &payload)
     }
+}
+
+pub(crate) fn wrap(kind: u8, payload: &[u8]) -> Bytes {
+    let length = u32::try_from(payload.len()).expect("batches are bounded far below 4 GiB");
+    let mut out = BytesMut::with_capacity(LINK_HEADER_BYTES + payload.len());
+    out.put_slice(&MAGIC);
+    out.put_u8(LINK_VERSION);
+    out.put_u8(kind);
+    out.put_u32_le(length);
+    out.put_u32_le(crc32c::crc32c(payload));
+    out.put_slice(payload);
+    out.freeze()
 }
 
 /// Reads frames of one direction from chunks of any size.
@@ -132,6 +136,17 @@ impl<M: LinkMessage> Decoder<M> {
     /// More bytes arrived.
     pub fn push(&mut self, chunk: &[u8]) {
         self.buffer.extend_from_slice(chunk);
+    }
+
+    /// The payload size of the frame that has partly arrived, once its header shows that.
+    pub(crate) fn incomplete_bytes(&self) -> Option<usize> {
+        let mut length = self.buffer.get(4..8)?;
+        Some(length.get_u32_le() as usize)
+    }
+
+    /// Removes the bytes after the last frame that was read.
+    pub(crate) fn take_unread(&mut self) -> BytesMut {
+        std::mem::take(&mut self.buffer)
     }
 
     /// The next whole message, or `None` until more bytes arrive.

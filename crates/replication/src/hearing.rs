@@ -19,3 +19,13 @@ pub struct Row {
     /// The level that its nodes can go on to. The first release says none, and drops it from rows that it passes on.
     pub offer: Option<Offer>,
 }
+
+impl Row {
+    /// Whether this row only shows that the region is still alive.
+    pub(crate) fn repeats(&self, earlier: &Row) -> bool {
+        let offered = |row: &Row| row.offer.map(|offer| (offer.level, offer.is_new));
+        self.hears == earlier.hears
+            && self.silent == earlier.silent
+            && offered(self) == offered(earlier)
+    }
+}

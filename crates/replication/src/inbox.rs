@@ -14,8 +14,9 @@ use atoll_core::{Dot, Entry, ReplicaId, Timestamp, TraceContext, VersionVector};
 use crate::asks::Asks;
 use crate::backlog::Backlogs;
 use crate::delivery::{InboxLimits, LinkId, Poison, Ready, Received};
+use crate::hedging::Hedging;
 use crate::message::{Batch, Carries, Heartbeat, Resume, Upstream, Want};
-use crate::room::{Item, Room, first_missing};
+use crate::room::{Gap, Item, Room, first_missing};
 use crate::routes::{Routes, Told};
 
 #[derive(Debug)]
@@ -47,6 +48,7 @@ pub struct Inbox {
     links: BTreeMap<LinkId, Link>,
     routes: Routes,
     asks: Asks,
+    hedging: Hedging,
     backlogs: Backlogs,
     arrivals: u64,
 }
@@ -67,6 +69,7 @@ impl Inbox {
             links: BTreeMap::new(),
             routes,
             asks: Asks::default(),
+            hedging: Hedging::default(),
             backlogs: Backlogs::default(),
             arrivals: 0,
         }
@@ -111,11 +114,37 @@ impl Inbox {
     pub fn close(&mut self, link: LinkId) {
         self.links.remove(&link);
         self.routes.close(link);
+        self.hedging.close(link);
     }
 
     /// From now on the link is to carry something else: [`Inbox::say`] tells it.
     pub fn carry(&mut self, link: LinkId, carries: Carries) {
         self.routes.carry(link, carries);
+    }
+
+    /// Bytes arrived on a link. `incomplete_bytes` is the size of the batch that they leave unfinished, if any.
+    /// Call this before passing on the messages in those bytes.
+    pub fn on_bytes(
+        &mut self,
+        link: LinkId,
+        bytes: usize,
+        incomplete_bytes: Option<usize>,
+        now: Duration,
+    ) {
+        let incomplete_bytes = incomplete_bytes.map(|size| size as u64);
+        self.hedging
+            .on_bytes(link, bytes as u64, incomplete_bytes, now);
+    }
+
+    /// Whether a link has recently been in the middle of a batch.
+    #[must_use]
+    pub fn is_busy(&self, link: LinkId, now: Duration) -> bool {
+        self.hedging.is_busy(link, now)
+    }
+
+    /// A request waits for other regions, so even a large missing entry is worth requesting from a second link.
+    pub fn hurry(&mut self) {
+        self.hedging.hurry();
     }
 
     /// A heartbeat came by a link.
@@ -202,6 +231,8 @@ impl Inbox {
             return;
         }
         self.routes.first(link, dot.replica);
+        self.hedging
+            .on_entry(link, dot, item.frame.size() as u64, item.since);
         if !self.is_behind(link) {
             self.backlogs.came(dot.replica, item.since);
         }
@@ -379,7 +410,8 @@ impl Inbox {
     /// What to tell the sources now: questions for missing entries, origins to leave out, and where to start
     /// over. Each is returned once.
     pub fn say(&mut self, now: Duration) -> Vec<(LinkId, Upstream)> {
-        self.routes.check(&self.scheduled, now);
+        self.routes
+            .check(&self.scheduled, now, |link| self.hedging.is_busy(link, now));
         self.routes.serve_all(&self.scheduled, now);
         self.resume_links(now);
         let mut said = Vec::new();
@@ -429,19 +461,44 @@ impl Inbox {
             return Vec::new();
         };
         self.backlogs.forget(&self.scheduled);
-        let mut gaps = self.room.gaps(&self.scheduled, before);
-        let (backlogs, patience) = (&self.backlogs, self.limits.ask_interval);
-        gaps.retain(|gap| !backlogs.is_coming(gap, patience, now));
-        let (links, routes) = (&self.links, &self.routes);
-        self.asks
-            .questions(&gaps, self.limits.ask_interval, now, |gap| {
-                let brought = links.contains_key(&gap.link).then_some(gap.link);
-                let having = routes.having(Dot::new(gap.origin, gap.from));
-                brought
-                    .into_iter()
-                    .chain(having.filter(|&l| Some(l) != brought))
-                    .collect()
-            })
+        let (gaps, interval) = (
+            self.room.gaps(&self.scheduled, before),
+            self.limits.ask_interval,
+        );
+        let (mut questions, mut arriving) = (Vec::new(), Vec::new());
+        for gap in &gaps {
+            if let Some(carrier) = self.busy_carrier(gap, now) {
+                arriving.push(gap.origin);
+                if self.links.contains_key(&gap.link)
+                    && let Some(want) = self.hedging.request(gap, carrier, now)
+                {
+                    questions.push((gap.link, want));
+                }
+            } else if self.backlogs.is_coming(gap, interval, now) {
+                arriving.push(gap.origin);
+            }
+        }
+        let (links, routes, hedging) = (&self.links, &self.routes, &self.hedging);
+        let is_busy = |link| hedging.is_busy(link, now);
+        questions.extend(self.asks.questions(&gaps, interval, now, is_busy, |gap| {
+            if arriving.contains(&gap.origin) {
+                return Vec::new();
+            }
+            let brought = links.contains_key(&gap.link).then_some(gap.link);
+            let having = routes.having(Dot::new(gap.origin, gap.from));
+            brought
+                .into_iter()
+                .chain(having.filter(|&l| Some(l) != brought))
+                .collect()
+        }));
+        questions
+    }
+
+    /// A busy link that will deliver the missing entries. The link that revealed the gap has already passed them.
+    fn busy_carrier(&self, gap: &Gap, now: Duration) -> Option<LinkId> {
+        self.routes
+            .bringing(gap.origin)
+            .find(|&link| link != gap.link && !self.is_behind(link) && self.is_busy(link, now))
     }
 
     /// When to call [`Inbox::say`] again if nothing arrives before; `None`: there is nothing to say.

@@ -24,6 +24,15 @@ pub struct Knowledge {
     /// What this region has told to have, as others know it.
     told: VersionVector,
     revision: u64,
+    revisions: Revisions,
+}
+
+/// Counts changes by kind. A row in which only the beat or the uptime has changed counts in neither.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Revisions {
+    pub(crate) vectors: u64,
+    /// Of regions, their links and the levels that they offer.
+    pub(crate) links: u64,
 }
 
 /// What is known of one replica. `safe` ≤ `candidate` ≤ `newest`.
@@ -57,6 +66,7 @@ impl Knowledge {
             hearing: BTreeMap::new(),
             told: VersionVector::new(),
             revision: 0,
+            revisions: Revisions::default(),
         }
     }
 
@@ -67,6 +77,7 @@ impl Knowledge {
             return;
         }
         row.newest.merge(vector);
+        self.revisions.vectors += 1;
         self.revision += 1;
         if replica == self.me {
             let mine = row.newest.clone();
@@ -115,6 +126,7 @@ impl Knowledge {
         for (replica, name) in regions {
             if !self.regions.contains_key(replica) {
                 self.regions.insert(*replica, name.clone());
+                self.revisions.links += 1;
                 self.revision += 1;
             }
         }
@@ -127,6 +139,7 @@ impl Knowledge {
         for row in rows {
             let known = self.hearing.get(&row.region);
             if known.is_none_or(|known| rank(known) < rank(row)) {
+                self.revisions.links += u64::from(known.is_none_or(|known| !row.repeats(known)));
                 self.hearing.insert(row.region.clone(), row.clone());
                 self.revision += 1;
             }
@@ -161,6 +174,7 @@ impl Knowledge {
     pub fn begin_anew(&mut self, me: ReplicaId) {
         *self = Knowledge {
             revision: self.revision + 1,
+            revisions: self.revisions,
             hearing: std::mem::take(&mut self.hearing),
             ..Knowledge::new(me)
         };
@@ -176,6 +190,12 @@ impl Knowledge {
     #[must_use]
     pub fn revision(&self) -> u64 {
         self.revision
+    }
+
+    /// Grows with the changes that can be [urgent](crate::cadence).
+    #[must_use]
+    pub fn revisions(&self) -> Revisions {
+        self.revisions
     }
 
     /// What is durable at `replica`, as far as known.

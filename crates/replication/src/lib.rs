@@ -10,7 +10,7 @@
 //!            └──Hello, Ack, Want, Prune, Resume, Ping───┘
 //! ```
 //!
-//! - [`message`]: what the two ends say → [`frame`]: as bytes
+//! - [`message`]: what the two ends say → [`frame`]: as bytes → [`mux`]: on one connection · [`cadence`]: how often
 //! - [`source`]: what to send next on one link, from a [`log`]
 //! - [`inbox`]: the waiting room of one region, for all of its links, and which of them brings which
 //!   origin ([`delivery`] has its answers)
@@ -26,6 +26,7 @@ mod asks;
 mod backlog;
 pub mod backoff;
 pub mod bypass;
+pub mod cadence;
 pub mod clock;
 pub mod clock_floor;
 pub mod clock_jump;
@@ -38,6 +39,7 @@ pub mod ephemeral;
 pub mod frame;
 pub mod healing;
 pub mod hearing;
+mod hedging;
 pub mod inbox;
 pub mod knowledge;
 pub mod lag;
@@ -45,6 +47,7 @@ pub mod level;
 pub mod log;
 pub mod membership;
 pub mod message;
+pub mod mux;
 pub mod proof;
 pub mod recovery;
 pub mod report;

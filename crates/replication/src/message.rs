@@ -43,6 +43,8 @@ pub struct Hello {
     pub pruned: Vec<ReplicaId>,
     /// Its last entry of each member; none from earlier versions.
     pub stamps: Vec<Stamp>,
+    /// Whether it reads [records](crate::mux). Versions before 0.4.0 neither set nor read this.
+    pub multiplexes: bool,
 }
 
 /// What a target has.
@@ -81,12 +83,16 @@ pub struct Resume {
 }
 
 /// A clock probe.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Ping {
     /// Chosen by the target.
     pub id: u64,
     /// The target's wall clock.
     pub sent_ms: u64,
+    /// The id of the last pong that the target has received. Zero if none, and from versions before 0.4.0.
+    pub last_pong: u64,
+    /// The time between receiving that pong and sending this ping.
+    pub held_ms: u64,
 }
 
 /// Target → source.
@@ -245,6 +251,8 @@ pub(crate) mod pb {
         pub(crate) pruned: Vec<u64>,
         #[prost(message, repeated, tag = "9")]
         pub(crate) stamps: Vec<Stamp>,
+        #[prost(bool, tag = "10")]
+        pub(crate) multiplexes: bool,
     }
 
     #[derive(Clone, PartialEq, Message)]
@@ -291,6 +299,10 @@ pub(crate) mod pb {
         pub(crate) id: u64,
         #[prost(uint64, tag = "2")]
         pub(crate) sent_ms: u64,
+        #[prost(uint64, tag = "3")]
+        pub(crate) last_pong: u64,
+        #[prost(uint64, tag = "4")]
+        pub(crate) held_ms: u64,
     }
 
     #[derive(Clone, PartialEq, Message)]

@@ -228,5 +228,7 @@ pub(crate) fn first_missing(
     dependencies
         .iter()
         .map(|(r, seq)| Dot::new(r, seq))
-        .find(|d| !scheduled.covers(*d))
+        .filter(|d| !scheduled.covers(*d))
+        // A decided write arrives inside its proposal, so requesting it separately would duplicate it.
+        .min_by_key(|d| d.replica.is_majority())
 }

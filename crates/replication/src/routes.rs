@@ -27,6 +27,8 @@ pub(crate) struct Routes {
 
 /// How many times `graft_after` an origin goes unserved: whoever fails over does so in that time.
 const WIDEN_AFTER: u32 = 8;
+/// How often the wait for a busy link quadruples. Each graft duplicates entries until a link is pruned again.
+const GRAFT_BACKOFFS: u32 = 3;
 
 #[derive(Debug)]
 struct Route {
@@ -38,6 +40,8 @@ struct Route {
     second: BTreeMap<ReplicaId, u32>,
     /// Pruned origins with announced entries that are missing: up to where, and since when.
     overdue: BTreeMap<ReplicaId, (u64, Duration)>,
+    /// How often each origin was grafted while another link was busy bringing it.
+    hasty_grafts: BTreeMap<ReplicaId, u32>,
     /// It was to carry own entries, and carries everything for the sake of this origin.
     widened_for: Option<ReplicaId>,
     told: Told,
@@ -104,6 +108,7 @@ impl Routes {
             pruned,
             second: BTreeMap::new(),
             overdue: BTreeMap::new(),
+            hasty_grafts: BTreeMap::new(),
             widened_for: None,
             told: if is_as_told {
                 Told::UpToDate
@@ -188,20 +193,43 @@ impl Routes {
         }
     }
 
+    /// The links that bring an origin.
+    pub(crate) fn bringing(&self, origin: ReplicaId) -> impl Iterator<Item = LinkId> + '_ {
+        let links = self.links.iter();
+        links
+            .filter(move |(_, route)| route.brings(origin))
+            .map(|(&link, _)| link)
+    }
+
     /// Grafts where announced entries stay away.
-    pub(crate) fn check(&mut self, scheduled: &VersionVector, now: Duration) {
+    pub(crate) fn check(
+        &mut self,
+        scheduled: &VersionVector,
+        now: Duration,
+        is_busy: impl Fn(LinkId) -> bool,
+    ) {
+        let routes = self.links.values();
+        let arriving: BTreeSet<ReplicaId> = routes
+            .flat_map(|route| route.pruned.iter().copied())
+            .filter(|origin| self.bringing(*origin).any(&is_busy))
+            .collect();
         for route in self.links.values_mut() {
             let pruned: Vec<_> = route.pruned.iter().copied().collect();
             for origin in pruned {
+                if !arriving.contains(&origin) {
+                    route.hasty_grafts.remove(&origin);
+                }
                 let (announced, here) = (route.announced.get(origin), scheduled.get(origin));
                 if announced <= here {
                     route.overdue.remove(&origin);
                     continue;
                 }
+                let grafts = route.hasty_grafts.entry(origin).or_default();
                 let overdue = route.overdue.entry(origin).or_insert((announced, now));
                 if here >= overdue.0 {
                     *overdue = (announced, now);
-                } else if now.saturating_sub(overdue.1) >= self.graft_after {
+                } else if now.saturating_sub(overdue.1) >= self.graft_after * 4_u32.pow(*grafts) {
+                    *grafts = (*grafts + 1).min(GRAFT_BACKOFFS);
                     route.graft(origin);
                 }
             }

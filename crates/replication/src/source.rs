@@ -15,9 +15,10 @@ use std::time::Duration;
 use atoll_core::{Dot, RegionName, ReplicaId, StoreId, VersionVector};
 
 use crate::Now;
+use crate::cadence::{self, Allowance, DEFERRED_MAX, Pending};
 use crate::draft::Draft;
 use crate::ephemeral::{Queue, Recent, Taken};
-use crate::knowledge::Knowledge;
+use crate::knowledge::{Knowledge, Revisions};
 use crate::log::{Arrived, Log};
 use crate::message::{
     Ack, Batch, Carries, Downstream, Heartbeat, Hello, LINK_VERSION, Pong, Upstream, Want, Welcome,
@@ -118,6 +119,10 @@ pub struct Source {
     is_held: bool,
     beat: Beat,
     ephemeral: Queue,
+    /// What the connection accepts in the next batch.
+    batch_bytes: usize,
+    /// Present if routine gossip waits for the next pong.
+    allowance: Option<Allowance>,
 }
 
 /// What the last heartbeat said.
@@ -126,7 +131,10 @@ struct Beat {
     at: Option<Duration>,
     vector: VersionVector,
     revision: u64,
+    revisions: Revisions,
     outdated: bool,
+    /// What has changed since and may wait, and when that was decided.
+    deferred: Option<(Pending, Duration)>,
 }
 
 impl Source {
@@ -145,6 +153,7 @@ impl Source {
             credit_bytes,
             pruned,
             stamps: _,
+            multiplexes: _,
         } = hello;
         if version != u32::from(LINK_VERSION) {
             return Err(Refused::Version(version));
@@ -182,12 +191,24 @@ impl Source {
             is_held: false,
             beat: Beat::default(),
             ephemeral: Queue::default(),
+            batch_bytes: usize::MAX,
+            allowance: None,
         })
     }
 
     /// Holds entries back, or no longer; says whether that is a change. Heartbeats go on.
     pub fn hold(&mut self, is_held: bool) -> bool {
         std::mem::replace(&mut self.is_held, is_held) != is_held
+    }
+
+    /// Limits batches to what the connection accepts now. Zero allows only control messages.
+    pub fn limit_batches(&mut self, bytes: usize) {
+        self.batch_bytes = bytes;
+    }
+
+    /// From now on, a heartbeat follows every pong, and [routine gossip](crate::cadence) waits for it.
+    pub fn defer_gossip(&mut self) {
+        self.allowance = Some(Allowance::default());
     }
 
     /// Stops lingering: somebody waits until the target has an entry.
@@ -259,6 +280,9 @@ impl Source {
                 };
                 self.pongs.truncate(self.limits.wants);
                 self.pongs.push_back(pong);
+                if self.allowance.is_some() {
+                    self.beat.at = None;
+                }
             }
         }
         Ok(None)
@@ -326,10 +350,41 @@ impl Source {
         self.beat.outdated = vector != self.beat.vector
             || knowledge().revision() != self.beat.revision
             || !self.ephemeral.is_empty();
+        self.beat.deferred = None;
         if self.beat.outdated && now.elapsed >= self.beat_earliest() {
-            return Ok(Some(self.heartbeat(vector, &knowledge(), now)));
+            let knowledge = knowledge();
+            match self.pending(&vector, &knowledge, now.elapsed) {
+                Pending::Urgent => return Ok(Some(self.heartbeat(vector, &knowledge, now))),
+                routine @ (Pending::Beats | Pending::Vectors) => {
+                    self.beat.deferred = Some((routine, now.elapsed))
+                }
+            }
         }
         Ok(None)
+    }
+
+    /// Classifies the changes since the last heartbeat.
+    fn pending(&mut self, vector: &VersionVector, knowledge: &Knowledge, now: Duration) -> Pending {
+        let may_wait =
+            self.ephemeral.is_empty() && self.beat.at.is_some_and(|at| now < at + DEFERRED_MAX);
+        let Some(allowance) = self.allowance.as_mut().filter(|_| may_wait) else {
+            return Pending::Urgent;
+        };
+        let revisions = self.beat.revisions;
+        if self.batch_bytes == 0 && revisions.links == knowledge.revisions().links {
+            // A full connection has no bandwidth to spare.
+            return Pending::Vectors;
+        }
+        // The target measures its lag by the heartbeats that accompany batches.
+        if vector.get(self.me.replica) != self.beat.vector.get(self.me.replica) {
+            return Pending::Urgent;
+        }
+        let pending =
+            cadence::pending(knowledge, revisions, [&self.me.region, &self.target_region]);
+        if pending == Pending::Vectors && allowance.take(now) {
+            return Pending::Urgent;
+        }
+        pending
     }
 
     /// When to call [`Source::next`] again if nothing happens before; may be in the past.
@@ -344,7 +399,12 @@ impl Source {
         }
         match self.beat.at {
             None => Duration::ZERO,
-            Some(_) if self.beat.outdated => self.beat_earliest(),
+            Some(at) if self.beat.outdated => match self.beat.deferred {
+                Some((Pending::Beats, _)) => at + DEFERRED_MAX,
+                // Vectors change with every write, so polling for urgent gossip is cheaper than waking for each change.
+                Some((Pending::Vectors, decided_at)) => decided_at + self.limits.heartbeat_min,
+                Some((Pending::Urgent, _)) | None => self.beat_earliest(),
+            },
             Some(at) => at + self.limits.heartbeat_every,
         }
     }
@@ -358,7 +418,8 @@ impl Source {
     /// Whether new [`Knowledge`] could be sent before [`Source::wakeup`].
     #[must_use]
     pub fn awaits_knowledge(&self) -> bool {
-        self.awaits_entries() && !self.beat.outdated
+        self.awaits_entries()
+            && (!self.beat.outdated || matches!(self.beat.deferred, Some((Pending::Beats, _))))
     }
 
     /// Entries of the log not looked at yet for this link: the most that may be queued.
@@ -397,7 +458,9 @@ impl Source {
             at: Some(now.elapsed),
             vector: vector.clone(),
             revision: knowledge.revision(),
+            revisions: knowledge.revisions(),
             outdated: false,
+            deferred: None,
         };
         Downstream::Heartbeat(Heartbeat {
             source_ms: now.wall_ms,
@@ -410,7 +473,7 @@ impl Source {
     }
 
     fn may_send(&self, beyond: u64) -> bool {
-        self.charged_bytes() < self.credit.saturating_add(beyond)
+        self.batch_bytes > 0 && self.charged_bytes() < self.credit.saturating_add(beyond)
     }
 
     /// What takes credit: bytes not consumed, but for those that were sent before the target started over.
@@ -433,7 +496,10 @@ impl Source {
             return Ok(None);
         }
         let left = usize::try_from(self.credit - self.charged_bytes()).unwrap_or(usize::MAX);
-        let mut draft = Draft::new(self.limits.batch_bytes.min(left), self.limits.batch_entries);
+        let mut draft = Draft::new(
+            self.limits.batch_bytes.min(self.batch_bytes).min(left),
+            self.limits.batch_entries,
+        );
         let mut relayed = 0;
         let next = log.read(from, self.limits.scan_bytes, &mut |arrived| {
             if !self.passes(&arrived) {
@@ -471,7 +537,10 @@ impl Source {
             let Some(want) = self.wants.front_mut() else {
                 break;
             };
-            let mut draft = Draft::new(self.limits.batch_bytes, self.limits.batch_entries);
+            let mut draft = Draft::new(
+                self.limits.batch_bytes.min(self.batch_bytes),
+                self.limits.batch_entries,
+            );
             let mut answered = false;
             while !answered {
                 match log.entry(Dot::new(want.origin, want.from))? {

@@ -156,6 +156,7 @@ impl World {
             credit_bytes: self.schedule.credit_bytes,
             pruned: pruned.clone(),
             stamps: Vec::new(),
+            multiplexes: false,
         };
         let connection = self.connections.len();
         one.connection = Some(connection);

@@ -63,6 +63,6 @@ impl Backups {
         let is_alone = self.raft.catalog().regions.present().count() == 1;
         self.time.clock_off_by().is_none()
             && self.host.clock.estimate().is_confirmed
-            && (is_alone || !self.peers.offsets(self.host.clock.now()).is_empty())
+            && (is_alone || !self.peers.witnesses_ms(self.host.clock.now()).is_empty())
     }
 }

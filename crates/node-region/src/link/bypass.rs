@@ -15,6 +15,8 @@ use crate::node::LocalRegion;
 pub(super) struct DirectLinks {
     bypass: Option<Bypass>,
     round_trips: BTreeMap<RegionName, Duration>,
+    /// How long entries wait for each link. Clock probes overtake them, so round trips do not show this.
+    queues: BTreeMap<RegionName, Duration>,
     /// When each link that the active bypass has added last delivered a message.
     heard_at: BTreeMap<RegionName, Option<Duration>>,
 }
@@ -43,6 +45,10 @@ impl DirectLinks {
 
     pub(super) fn record_round_trip(&mut self, from: &RegionName, round_trip: Duration) {
         self.round_trips.insert(from.clone(), round_trip);
+    }
+
+    pub(super) fn record_queue(&mut self, from: &RegionName, wait: Duration) {
+        self.queues.insert(from.clone(), wait);
     }
 
     /// While the relays among `pulls` are behind, adds a link from each reachable one of `regions` that has none.
@@ -93,7 +99,7 @@ impl DirectLinks {
     ) -> Option<RelayProgress> {
         let round_trips = relays
             .iter()
-            .filter_map(|relay| self.round_trips.get(relay));
+            .filter_map(|relay| Some(self.round_trips.get(relay)?.max(self.queues.get(relay)?)));
         let mut progress = RelayProgress {
             written: VersionVector::new(),
             relayed: VersionVector::new(),

@@ -11,17 +11,22 @@ use atoll_client::link::{self, LinkError, LinkStream};
 use atoll_core::RegionName;
 use atoll_replication::backoff::Backoff;
 use atoll_replication::delivery::LinkId;
-use atoll_replication::frame::Decoder;
 use atoll_replication::message::Downstream;
+use atoll_replication::mux::{Input, Receiver};
 
 use crate::node::LocalRegion;
 use crate::peers::board::{Phase, Trouble};
 use atoll_node_host::tls::{self, NodeTls, Side};
+use atoll_node_host::traffic::Purpose;
 
 /// For the connection, and again for the answer: several round trips of the slowest link there may be.
 const CONNECT_WITHIN: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(10));
 /// A source that says nothing for this long is taken for dead; it has heartbeats to send every second.
 const SILENCE_MAX: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(15));
+/// How often the socket is checked for bytes while no HTTP/2 frame completes.
+const PROGRESS_EVERY: Duration = Duration::from_millis(300);
+/// Fewer bytes may be HTTP/2's own frames, which a hung source still sends.
+const PROGRESS_BYTES_MIN: usize = 512;
 const BACKOFF_FIRST: Duration = Duration::from_millis(100);
 /// Writes for a home wait for its link, so a cut that has healed is noticed soon.
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
@@ -40,14 +45,22 @@ pub(crate) enum Event {
         link: LinkId,
         upstream: mpsc::Sender<Bytes>,
     },
-    /// The source said something.
-    Said {
+    /// Bytes arrived.
+    Received {
         from: RegionName,
         link: LinkId,
-        message: Box<Downstream>,
+        received: Received,
     },
     /// Disconnected.
     Closed { from: RegionName, link: LinkId },
+}
+
+/// Bytes from a source, and what they have completed.
+pub(crate) struct Received {
+    pub(super) bytes: usize,
+    /// The size of the batch that is still arriving, if any.
+    pub(super) incomplete_bytes: Option<usize>,
+    pub(super) inputs: Vec<Input<Downstream>>,
 }
 
 /// Why a link's connection ended.
@@ -97,7 +110,7 @@ impl Dial {
             let problem = match &endpoint {
                 None => Some(format!("no endpoint of {} is known", self.from).into()),
                 Some(endpoint) => {
-                    let dialer = self.node.host.dialer_to(&self.from);
+                    let dialer = self.node.host.dialer_for(&self.from, Purpose::Replication);
                     let changes = self.node.host.tls.as_ref().map(NodeTls::changes);
                     match link::open(dialer, endpoint, connect_within).await {
                         Ok(stream) => {
@@ -198,7 +211,7 @@ impl Dial {
         let from = || self.from.clone();
         let failover_after = self.node.host.config.failover_after.as_duration();
         let silence_max = failover_after.clamp(SILENCE_MAX.0, SILENCE_MAX.1);
-        let mut decoder = Decoder::<Downstream>::new();
+        let mut receiver = Box::<Receiver<Downstream>>::default();
         let opened = Event::Opened {
             from: from(),
             link,
@@ -207,16 +220,46 @@ impl Dial {
         if self.events.send(opened).await.is_err() {
             return Ended::Unwanted;
         }
+        let path = self.node.host.traffic.path(&self.from);
+        let mut counted_bytes = path.received_bytes(Purpose::Replication);
+        let mut progress_at = self.node.host.clock.elapsed();
+        let mut has_responded = false;
         loop {
+            // The wait for the response has its own timeout, which polling would restart.
+            let mut wait =
+                (progress_at + silence_max).saturating_sub(self.node.host.clock.elapsed());
+            if has_responded {
+                wait = wait.min(PROGRESS_EVERY);
+            }
             let chunk = tokio::select! {
-                chunk = tokio::time::timeout(silence_max, downstream.next()) => chunk,
+                chunk = tokio::time::timeout(wait, downstream.next()) => chunk,
                 () = &mut outlived => return Ended::Outlived,
                 _ = self.wanted.wait_for(|wanted| !*wanted) => return Ended::Unwanted,
             };
+            let total_bytes = path.received_bytes(Purpose::Replication);
+            let bytes = usize::try_from(total_bytes - counted_bytes).unwrap_or(usize::MAX);
+            let mut received = Received {
+                bytes,
+                incomplete_bytes: None,
+                inputs: Vec::new(),
+            };
+            let mut decoded = Ok(());
             match chunk {
-                Ok(Some(Ok(bytes))) => decoder.push(&bytes),
+                Ok(Some(Ok(chunk))) => {
+                    has_responded = true;
+                    receiver.push(&chunk);
+                    decoded = std::iter::from_fn(|| receiver.next_input().transpose())
+                        .try_for_each(|input| input.map(|input| received.inputs.push(input)));
+                    received.incomplete_bytes = receiver.incomplete_bytes();
+                }
                 Ok(Some(Err(error))) => return Ended::Broken(self.told(&error)),
                 Ok(None) => return Ended::Broken("the source closed the stream".to_owned().into()),
+                Err(_) if bytes >= PROGRESS_BYTES_MIN && has_responded => {
+                    // Until its header arrives, the batch may have any size.
+                    received.incomplete_bytes =
+                        Some(receiver.incomplete_bytes().unwrap_or(usize::MAX));
+                }
+                Err(_) if self.node.host.clock.elapsed() < progress_at + silence_max => continue,
                 Err(_) => {
                     let seconds = silence_max.as_secs_f64();
                     return Ended::Broken(
@@ -224,23 +267,21 @@ impl Dial {
                     );
                 }
             }
-            loop {
-                match decoder.next() {
-                    Ok(Some(message)) => {
-                        backoff.succeeded();
-                        let said = Event::Said {
-                            from: self.from.clone(),
-                            link,
-                            message: Box::new(message),
-                        };
-                        if self.events.send(said).await.is_err() {
-                            return Ended::Unwanted;
-                        }
-                    }
-                    Ok(None) => break,
-                    Err(error) => return Ended::Broken(error.to_string().into()),
-                }
+            if !received.inputs.is_empty() {
+                backoff.succeeded();
             }
+            let event = Event::Received {
+                from: self.from.clone(),
+                link,
+                received,
+            };
+            if self.events.send(event).await.is_err() {
+                return Ended::Unwanted;
+            }
+            if let Err(error) = decoded {
+                return Ended::Broken(error.to_string().into());
+            }
+            (counted_bytes, progress_at) = (total_bytes, self.node.host.clock.elapsed());
         }
     }
 }

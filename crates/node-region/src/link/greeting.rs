@@ -9,7 +9,9 @@ use atoll_core::{RegionName, ReplicaId, VersionVector};
 use atoll_replication::Now;
 use atoll_replication::clock::PeerClock;
 use atoll_replication::delivery::LinkId;
+use atoll_replication::knowledge::Revisions;
 use atoll_replication::message::{Carries, Hello, LINK_VERSION, Upstream, Welcome};
+use atoll_replication::mux::Sender;
 
 use super::inbound::{Inbound, Link, Open};
 use crate::peers::board::{Phase, Trouble};
@@ -41,6 +43,7 @@ impl Inbound {
             credit_bytes: CREDIT_BYTES,
             pruned: pruned.clone(),
             stamps: self.node.rollback.stamps_for(&VersionVector::new()),
+            multiplexes: true,
         });
         let open = Open {
             link,
@@ -51,6 +54,9 @@ impl Inbound {
             clock: PeerClock::new(),
             consumed: 0,
             revision: 0,
+            revisions: Revisions::default(),
+            skipped_probe: false,
+            sender: Sender::default(),
         };
         self.links.entry(from.clone()).or_default().open = Some(open);
         self.say(from, &hello);

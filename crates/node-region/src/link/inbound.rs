@@ -14,11 +14,13 @@ use atoll_replication::clock::PeerClock;
 use atoll_replication::delivery::{InboxLimits, LinkId};
 use atoll_replication::frame::Encoder;
 use atoll_replication::inbox::Inbox;
+use atoll_replication::knowledge::Revisions;
 use atoll_replication::membership::Joining;
 use atoll_replication::message::{Ack, Batch, Carries, Downstream, Heartbeat, Pong, Upstream};
+use atoll_replication::mux::{Input, Sender};
 use atoll_replication::proof::Proofs;
 
-use super::dial::Event;
+use super::dial::{Event, Received};
 use super::measuring::{Meter, TICK};
 use super::proposing::{NotApplied, UnderWay, end_of};
 use super::pulls::Pulls;
@@ -43,6 +45,10 @@ pub(super) struct Open {
     pub(super) clock: PeerClock,
     pub(super) consumed: u64,
     pub(super) revision: u64,
+    pub(super) revisions: Revisions,
+    /// Whether the last tick sent no clock probe.
+    pub(super) skipped_probe: bool,
+    pub(super) sender: Sender,
 }
 
 #[derive(Default)]
@@ -60,6 +66,8 @@ pub(crate) struct Inbound {
     pub(super) pulls: Pulls,
     events: mpsc::Receiver<Event>,
     pub(super) leads: watch::Receiver<bool>,
+    /// Changes when a request begins to wait for other regions.
+    pub(super) flushes: watch::Receiver<()>,
     pub(super) links: BTreeMap<RegionName, Link>,
     pub(super) under_way: Option<UnderWay>,
     pub(super) retry_at: Option<Duration>,
@@ -85,6 +93,7 @@ impl Inbound {
             pulls: Pulls::new(Arc::clone(&node), to_here),
             events,
             leads,
+            flushes: node.peers.flushes.subscribe(),
             links: BTreeMap::new(),
             under_way: None,
             retry_at: None,
@@ -234,11 +243,11 @@ impl Inbound {
                 link,
                 upstream,
             } => self.greet(&from, link, upstream),
-            Event::Said {
+            Event::Received {
                 from,
                 link,
-                message,
-            } => self.hear(&from, link, *message),
+                received,
+            } => self.on_received(&from, link, received),
             Event::Closed { from, link } => {
                 self.inbox.close(link);
                 if let Some(known) = self.links.get_mut(&from)
@@ -253,16 +262,47 @@ impl Inbound {
     /// Queues a frame; a connection that takes none is about to end, and its next Hello says it all again.
     pub(super) fn say(&mut self, from: &RegionName, message: &Upstream) -> bool {
         let frame = self.encoder.encode(message);
-        let open = self.links.get(from).and_then(|link| link.open.as_ref());
-        open.is_some_and(|open| open.upstream.try_send(frame).is_ok())
+        let open = self.links.get_mut(from).and_then(|link| link.open.as_mut());
+        let Some(open) = open.filter(|open| open.upstream.capacity() > 0) else {
+            return false;
+        };
+        open.sender.push_control(frame);
+        true
     }
 
-    fn hear(&mut self, from: &RegionName, link: LinkId, message: Downstream) {
+    fn connection(&mut self, from: &RegionName, link: LinkId) -> Option<&mut Open> {
+        let open = self.links.get_mut(from)?.open.as_mut();
+        open.filter(|open| open.link == link)
+    }
+
+    fn on_received(&mut self, from: &RegionName, link: LinkId, received: Received) {
+        let Received {
+            bytes,
+            incomplete_bytes,
+            inputs,
+        } = received;
         let now = self.node.host.clock.now();
-        let Some(known) = self.links.get(from) else {
-            return;
-        };
-        let Some(open) = known.open.as_ref().filter(|open| open.link == link) else {
+        if self.connection(from, link).is_some() {
+            self.inbox
+                .on_bytes(link, bytes, incomplete_bytes, now.elapsed);
+        }
+        for input in inputs {
+            // Any message can close the connection.
+            let Some(open) = self.connection(from, link) else {
+                return;
+            };
+            match input {
+                Input::Signal(signal) => open.sender.on_signal(signal, now.elapsed),
+                Input::Message(message) => self.hear(from, link, message, now),
+            }
+        }
+        self.note_alive(from, link, now);
+    }
+
+    /// Any bytes show that a link is alive, even if they complete no message.
+    fn note_alive(&mut self, from: &RegionName, link: LinkId, now: Now) {
+        let open = self.links.get(from).and_then(|known| known.open.as_ref());
+        let Some(open) = open.filter(|open| open.link == link) else {
             return;
         };
         if let Some(source) = open.source {
@@ -274,6 +314,9 @@ impl Inbound {
                 self.pulls.heard(from, now.elapsed);
             }
         }
+    }
+
+    fn hear(&mut self, from: &RegionName, link: LinkId, message: Downstream, now: Now) {
         match message {
             Downstream::Welcome(welcome) => self.welcomed(from, welcome, now),
             Downstream::Batch(_) if self.incarnation.is_copying => {}
@@ -363,10 +406,10 @@ impl Inbound {
             return;
         };
         if open.clock.on_pong(pong, now)
-            && let (Some(source), Some(offset)) = (open.source, open.clock.offset_ms())
+            && let (Some(source), Some(offset)) = (open.source, open.clock.offset())
         {
-            self.node.peers.read_clock(source, offset, true, now);
-            meter.offset_ms = offset;
+            self.node.peers.read_clock(source, offset, now);
+            meter.offset_ms = offset.estimate_ms();
             meter.rtt = open.clock.rtt();
             if let Some(rtt) = open.clock.rtt_last() {
                 self.pulls.direct.record_round_trip(from, rtt);
@@ -406,12 +449,24 @@ impl Inbound {
                 self.say(&from, &message);
             }
         }
-        self.acknowledge(false);
+        self.acknowledge(&[]);
+        // Everything since the last call shares one packet.
+        for open in self
+            .links
+            .values_mut()
+            .filter_map(|link| link.open.as_mut())
+        {
+            while let Ok(permit) = open.upstream.try_reserve()
+                && let Some(chunk) = open.sender.next_chunk(now)
+            {
+                permit.send(chunk);
+            }
+        }
     }
 
-    /// Acknowledges on every link that brought something since; with `gossip`, also where there is news of
+    /// Acknowledges on every link that brought something since; on those from `gossip`, also where there is news of
     /// other regions.
-    pub(super) fn acknowledge(&mut self, gossip: bool) {
+    pub(super) fn acknowledge(&mut self, gossip: &[RegionName]) {
         let greeted = |link: &Link| link.open.as_ref().is_some_and(|open| open.source.is_some());
         let links = self.links.iter().filter(|(_, link)| greeted(link));
         let links: Vec<RegionName> = links.map(|(from, _)| from.clone()).collect();
@@ -421,8 +476,8 @@ impl Inbound {
             };
             let consumed = self.inbox.consumed(open.link);
             let knowledge = self.node.peers.knowledge();
-            let revision = knowledge.revision();
-            let news = gossip && revision != open.revision;
+            let (revision, revisions) = (knowledge.revision(), knowledge.revisions());
+            let news = gossip.contains(&from) && revision != open.revision;
             if consumed == open.consumed && !news {
                 continue;
             }
@@ -447,7 +502,7 @@ impl Inbound {
             {
                 open.consumed = consumed;
                 if news {
-                    open.revision = revision;
+                    (open.revision, open.revisions) = (revision, revisions);
                 }
             }
         }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use atoll_core::{RegionName, ReplicaId, Timestamp};
+use atoll_replication::cadence::{self, Pending};
 use atoll_replication::healing::Role;
 use atoll_replication::lag::LagMeter;
 use atoll_replication::message::{Carries, Upstream};
@@ -21,6 +22,8 @@ const TRIM_EVERY: Duration = Duration::from_secs(60);
 const SILENT_AFTER: Duration = Duration::from_secs(3);
 /// What regions have is heard of within this, also by way of others.
 const KNOWN_WITHIN: Duration = Duration::from_secs(10);
+/// If more of a link's entries wait to be applied, its lag is not the network's.
+const QUEUED_BYTES_MAX: usize = 1 << 20;
 
 /// What is measured of a link, also while it is down.
 #[derive(Default)]
@@ -49,7 +52,11 @@ impl Inbound {
         self.ticked_at = now.elapsed;
         self.supervise();
         self.turn_away_removed();
-        self.acknowledge(true);
+        if self.flushes.borrow_and_update().has_changed() {
+            self.inbox.hurry();
+        }
+        let due = self.links_to_probe();
+        self.acknowledge(&due);
         let links: Vec<RegionName> = self.links.keys().cloned().collect();
         for from in links {
             self.measure(&from);
@@ -57,13 +64,36 @@ impl Inbound {
                 .links
                 .get_mut(&from)
                 .and_then(|link| link.open.as_mut());
-            if let Some(open) = open.filter(|open| open.source.is_some()) {
-                let ping = open.clock.ping(now);
+            let Some(open) = open.filter(|open| open.source.is_some()) else {
+                continue;
+            };
+            open.skipped_probe = !due.contains(&from);
+            if !open.skipped_probe {
+                let ping = open.clock.ping(self.node.host.clock.now());
                 self.say(&from, &Upstream::Ping(ping));
             }
         }
         self.prove(now.elapsed);
         self.housekeep(now.elapsed);
+    }
+
+    /// The sources that get a clock probe and gossip in this tick.
+    fn links_to_probe(&self) -> Vec<RegionName> {
+        let failover_after = self.node.host.config.failover_after.as_duration();
+        let regions = self.node.catalog().regions.present().count();
+        let knowledge = self.node.peers.knowledge();
+        let mut due = Vec::new();
+        for (from, link) in &self.links {
+            let ends = [from, &self.node.raft.identity.region];
+            if let Some(open) = &link.open
+                && (open.skipped_probe
+                    || !cadence::halves_probes(&knowledge, ends, regions, failover_after)
+                    || cadence::pending(&knowledge, open.revisions, ends) == Pending::Urgent)
+            {
+                due.push(from.clone());
+            }
+        }
+        due
     }
 
     /// Says since when the regions that are pulled from are known to be equal to this one, and what all are to have.
@@ -96,7 +126,7 @@ impl Inbound {
         });
     }
 
-    fn measure(&self, from: &RegionName) {
+    fn measure(&mut self, from: &RegionName) {
         let now = self.node.host.clock.now();
         let applied = self.node.vector();
         let Some(link) = self.links.get(from) else {
@@ -112,6 +142,11 @@ impl Inbound {
         let lag = meter.read(&applied, *offset_ms, *rtt, now);
         let open = link.open.as_ref();
         let (queued, queued_bytes) = open.map_or((0, 0), |open| self.inbox.queued(open.link));
+        let is_full = queued_bytes < QUEUED_BYTES_MAX
+            && open.is_some_and(|open| self.inbox.is_busy(open.link, now.elapsed));
+        self.pulls
+            .direct
+            .record_queue(from, lag.time.filter(|_| is_full).unwrap_or_default());
         let catalog = self.node.catalog();
         let origins = lag.by_origin.iter().map(|lag| OriginLag {
             origin: catalog.regions.shown(lag.origin),

@@ -12,6 +12,7 @@ use atoll_api::http::{Connectivity, ConnectivityState};
 use atoll_core::{Level, RegionName, ReplicaId, VersionVector};
 use atoll_replication::healing::{Healer, Pull, Role};
 use atoll_replication::hearing::Row;
+use atoll_replication::level::Offer;
 use atoll_replication::message::Carries;
 use atoll_replication::report::Connection;
 
@@ -189,7 +190,7 @@ impl Pulls {
             .add_to(&mut wanted, &self.node, healer.topology().regions());
         if let Some(mut row) = healer.beat(&rows, now) {
             self.direct.report(&mut row, &self.node);
-            row.offer = Some(self.node.raft.group.offer());
+            row.offer = Some(offer(&self.node));
             self.node
                 .peers
                 .learn(|knowledge| knowledge.learn_hearing([&row]));
@@ -199,6 +200,15 @@ impl Pulls {
         }
         wanted
     }
+}
+
+/// The region's offer. Once the offered level is reached, the uptime is rounded to minutes, because every change costs traffic.
+fn offer(node: &LocalRegion) -> Offer {
+    let mut offer = node.raft.group.offer();
+    if offer.level <= node.catalog().level {
+        offer.uptime = Duration::from_secs(offer.uptime.as_secs() / 60 * 60);
+    }
+    offer
 }
 
 /// Whether a region ever announced itself: one that is declared may still be to come.

@@ -2,18 +2,22 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream};
 use bytes::Bytes;
 use futures_util::StreamExt;
-use tokio::sync::mpsc;
+use tokio::sync::mpsc::{self, error::TrySendError};
 
 use atoll_client::otlp::UnixNanos;
 use atoll_core::collection::Regions;
 use atoll_core::{Dot, RegionName, ReplicaId, VersionVector, wire};
-use atoll_replication::frame::{Decoder, Encoder};
+use atoll_replication::cadence;
+use atoll_replication::clock::TargetClock;
+use atoll_replication::frame::Encoder;
 use atoll_replication::log::{Arrived, Log};
 use atoll_replication::message::{Batch, Downstream, Hello, Upstream, Welcome};
+use atoll_replication::mux::{Input, Receiver, Sender, Signal};
 use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
@@ -24,6 +28,8 @@ use atoll_node_host::telemetry::EntryResult;
 
 /// Frames under way to the connection.
 const FRAMES_UNDER_WAY: usize = 8;
+/// How often a link whose connection accepts nothing checks whether it has to close.
+const BLOCKED_CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// Serves a puller whose upstream frames come in `upstream`; the answer carries the downstream frames. `shown` is the
 /// region of its certificate.
@@ -48,15 +54,16 @@ async fn converse(
     shown: Option<&RegionName>,
     frames: &mpsc::Sender<Bytes>,
 ) -> Result<(), String> {
-    let mut decoder = Decoder::<Upstream>::new();
+    let mut receiver = Box::<Receiver<Upstream>>::default();
+    let mut sender = Box::<Sender>::default();
     let mut encoder = Encoder::new();
     let incarnation = node.raft.published.incarnation();
     if node.raft.is_restoring() {
         return Err("this region is being restored from an archive".into());
     }
     let mut source = loop {
-        if let Some(message) = decoder.next().map_err(|e| e.to_string())? {
-            let Upstream::Hello(hello) = message else {
+        if let Some(input) = receiver.next_input().map_err(|e| e.to_string())? {
+            let Input::Message(Upstream::Hello(hello)) = input else {
                 return Err("the first frame is not a Hello".into());
             };
             let me = Welcome {
@@ -75,21 +82,29 @@ async fn converse(
                 .check_visitor(&visitor, OpenTo::AllRegions)
                 .map_err(|e| e.to_string())?;
             let (target, stamps) = (hello.replica, hello.stamps.clone());
+            let multiplexes = hello.multiplexes;
             let source = Source::new(hello, me.clone(), SourceLimits::default());
-            let source = source.map_err(|e| e.to_string())?;
+            let mut source = source.map_err(|e| e.to_string())?;
             if let Err(why) = node.rollback.check_stamps(target, &stamps) {
                 // So that the other end sees it, too.
                 let _ = frames.send(encoder.encode(&Downstream::Welcome(me))).await;
                 return Err(why);
             }
+            if multiplexes {
+                sender.switch();
+                if node.host.config.failover_after.as_duration() >= cadence::DEFERS_FROM {
+                    source.defer_gossip();
+                }
+            }
             break source;
         }
-        push(&mut decoder, upstream.next().await)?;
+        push(&mut receiver, upstream.next().await)?;
     };
     tracing::info!(target_region = %source.target_region(), "outgoing link opened");
 
     let mut shipped = Shipped::to(node, source.target_region());
     let mut last_batch_at = node.host.clock.elapsed();
+    let mut clock = TargetClock::new(node.host.clock.elapsed());
     let mut arrivals = node.raft.published.arrivals();
     let mut revision = node.peers.revision();
     let mut flushes = node.peers.flushes.subscribe();
@@ -110,31 +125,56 @@ async fn converse(
             node,
             last: last_for(node, source.target()).map_err(|e| e.to_string())?,
         };
-        loop {
-            let (now, began) = (node.host.clock.now(), node.host.metrics.traces().begin());
-            let next = source.next_with(&log, || node.peers.knowledge(), now);
-            let Some(message) = next.map_err(|e| e.to_string())? else {
-                break;
+        let is_blocked = loop {
+            let permit = match frames.try_reserve() {
+                Ok(permit) => permit,
+                Err(TrySendError::Full(())) => break true,
+                Err(TrySendError::Closed(())) => return Ok(()),
             };
-            let frame = node.peers.last_batch.encode(&mut encoder, &message);
-            if frames.send(frame).await.is_err() {
-                return Ok(());
+            let now = node.host.clock.now();
+            while sender.accepts_control() {
+                let began = node.host.metrics.traces().begin();
+                source.limit_batches(sender.batch_bytes());
+                let next = source.next_with(&log, || node.peers.knowledge(), now);
+                let Some(message) = next.map_err(|e| e.to_string())? else {
+                    break;
+                };
+                let frame = node.peers.last_batch.encode(&mut encoder, &message);
+                if let Downstream::Batch(batch) = &message {
+                    sender.push_batch(frame, now.elapsed);
+                    shipped.tell(node, &source, batch, began);
+                    last_batch_at = now.elapsed;
+                } else {
+                    sender.push_control(frame);
+                }
             }
-            if let Downstream::Batch(batch) = &message {
-                shipped.tell(node, &source, batch, began);
-                last_batch_at = node.host.clock.elapsed();
+            match sender.next_chunk(node.host.clock.elapsed()) {
+                Some(chunk) => permit.send(chunk),
+                None => break false,
             }
+        };
+        if sender.batch_bytes() == 0 {
+            last_batch_at = node.host.clock.elapsed();
         }
         Position::of(&node.raft.group)
             .check(node.host.clock.elapsed().saturating_sub(last_batch_at))?;
-        let wake = source.wakeup().saturating_sub(node.host.clock.elapsed());
+        let wake = if is_blocked {
+            BLOCKED_CHECK_EVERY
+        } else {
+            source.wakeup().saturating_sub(node.host.clock.elapsed())
+        };
         tokio::select! {
             chunk = upstream.next() => {
-                push(&mut decoder, chunk)?;
-                while let Some(message) = decoder.next().map_err(|e| e.to_string())? {
-                    hear(node, &mut source, message)?;
+                push(&mut receiver, chunk)?;
+                while let Some(input) = receiver.next_input().map_err(|e| e.to_string())? {
+                    match input {
+                        Input::Message(message) => hear(node, &mut source, &mut clock, message)?,
+                        Input::Signal(Signal::Mark) => return Err("the target requested an echo".into()),
+                        Input::Signal(signal) => sender.on_signal(signal, node.host.clock.elapsed()),
+                    }
                 }
             }
+            _ = frames.reserve(), if is_blocked => {}
             _ = messages.changed() => node.ephemeral.pass_on_ephemeral(&mut source, &mut position),
             _ = flushes.changed() => source.flush(),
             _ = arrivals.changed(), if source.awaits_entries() => {}
@@ -209,11 +249,11 @@ fn hold(node: &LocalRegion, source: &mut Source) {
 }
 
 fn push(
-    decoder: &mut Decoder<Upstream>,
+    receiver: &mut Receiver<Upstream>,
     chunk: Option<Result<Bytes, axum::Error>>,
 ) -> Result<(), String> {
     match chunk {
-        Some(Ok(bytes)) => decoder.push(&bytes),
+        Some(Ok(bytes)) => receiver.push(&bytes),
         Some(Err(error)) => return Err(error.to_string()),
         None => return Err("the target closed the stream".into()),
     }
@@ -221,7 +261,12 @@ fn push(
 }
 
 /// Of a region that was removed nothing is noted: it counts for nothing, and another life may have its name.
-fn hear(node: &LocalRegion, source: &mut Source, message: Upstream) -> Result<(), String> {
+fn hear(
+    node: &LocalRegion,
+    source: &mut Source,
+    clock: &mut TargetClock,
+    message: Upstream,
+) -> Result<(), String> {
     let (now, target) = (node.host.clock.now(), source.target());
     if node.catalog().regions.is_removed(target) {
         let heard = source.on_frame(message, now);
@@ -229,9 +274,7 @@ fn hear(node: &LocalRegion, source: &mut Source, message: Upstream) -> Result<()
     }
     node.peers.heard(target, now.elapsed);
     if let Upstream::Ping(ping) = &message {
-        let offset = i64::try_from(ping.sent_ms).unwrap_or(i64::MAX)
-            - i64::try_from(now.wall_ms).unwrap_or(i64::MAX);
-        node.peers.read_clock(target, offset, false, now);
+        node.peers.read_clock(target, clock.on_ping(ping, now), now);
     }
     if let Some(ack) = source.on_frame(message, now).map_err(|e| e.to_string())? {
         node.peers.learn(|knowledge| {
@@ -394,6 +437,7 @@ mod tests {
                 credit_bytes: 0,
                 pruned: Vec::new(),
                 stamps: Vec::new(),
+                multiplexes: false,
             };
             check(&hello, shown.as_ref(), &regions)
         };

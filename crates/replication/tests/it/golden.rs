@@ -45,6 +45,7 @@ fn upstream() -> Vec<(Upstream, &'static str)> {
         credit_bytes: 1 << 20,
         pruned: Vec::new(),
         stamps: Vec::new(),
+        multiplexes: false,
     };
     let quiet_hello = Hello {
         pruned: vec![ReplicaId(1)],
@@ -102,6 +103,7 @@ fn upstream() -> Vec<(Upstream, &'static str)> {
             Upstream::Ping(Ping {
                 id: 1,
                 sent_ms: 1000,
+                ..Ping::default()
             }),
             "414c0106050000003ad2731f080110e807",
         ),
@@ -192,7 +194,11 @@ fn downstream_frames_have_the_bytes_of_version_1() {
 
 fn ping() -> Vec<u8> {
     Encoder::new()
-        .encode(&Upstream::Ping(Ping { id: 1, sent_ms: 1 }))
+        .encode(&Upstream::Ping(Ping {
+            id: 1,
+            sent_ms: 1,
+            ..Ping::default()
+        }))
         .to_vec()
 }
 

@@ -471,3 +471,21 @@ fn what_an_opened_link_is_about_to_bring_is_asked_of_nobody_else_while_it_comes(
     give(&mut inbox, FROM_B, &[entry(B, 101, &[(A, 102)])], 0);
     assert_eq!(asked(&mut inbox, 100), 1, "as soon as it is waited for");
 }
+
+#[test]
+fn entries_are_not_requested_again_while_their_bytes_arrive() {
+    let mut inbox = inbox(InboxLimits::default());
+    give(&mut inbox, FROM_B, &[entry(B, 1, &[(A, 3)])], 0);
+    // First on their own link, and then as the answer to a request.
+    for (link, from) in [(FROM_A, 0), (FROM_B, 11_000)] {
+        for at in (from..=from + 9000).step_by(1000) {
+            inbox.on_bytes(link, 4000, Some(1 << 20), ms(at));
+            assert_eq!(wants(&mut inbox, at), []);
+        }
+        assert_eq!(
+            wants(&mut inbox, from + 11_000),
+            [(FROM_B, 1, 3)],
+            "the link has stalled"
+        );
+    }
+}

@@ -3,5 +3,6 @@
 mod election;
 mod golden;
 mod inbox;
+mod mux;
 mod network;
 mod source;

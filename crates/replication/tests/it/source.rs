@@ -105,6 +105,7 @@ fn hello(vector: VersionVector, carries: Carries, credit_bytes: u64) -> Hello {
         credit_bytes,
         pruned: Vec::new(),
         stamps: Vec::new(),
+        multiplexes: false,
     }
 }
 
@@ -402,7 +403,14 @@ fn a_busy_link_still_beats_and_answers_the_clock_first() {
     for step in 0..9 {
         if step == 4 {
             source
-                .on_frame(Upstream::Ping(Ping { id: 1, sent_ms: 3 }), at(400))
+                .on_frame(
+                    Upstream::Ping(Ping {
+                        id: 1,
+                        sent_ms: 3,
+                        ..Ping::default()
+                    }),
+                    at(400),
+                )
                 .unwrap();
         }
         kinds += match source
@@ -513,4 +521,65 @@ fn a_link_of_a_large_mesh_lingers_longer() {
         }
         assert_eq!(source.wakeup(), at(1000 + ms).elapsed);
     }
+}
+
+#[test]
+fn a_full_connection_gets_pongs_but_no_batches() {
+    let log = log(&[(A, 1, None), (A, 2, None)]);
+    let mut source = open(hello(VersionVector::new(), Carries::OwnEntries, 1000), &log);
+    source.limit_batches(0);
+    assert_eq!(source.next(&log, &Knowledge::new(A), at(1)).unwrap(), None);
+    assert_eq!(source.wakeup(), Duration::from_secs(1));
+    source
+        .on_frame(Upstream::Ping(Ping::default()), at(2))
+        .unwrap();
+    let answer = source.next(&log, &Knowledge::new(A), at(2)).unwrap();
+    assert!(matches!(answer, Some(Downstream::Pong(_))));
+    source.limit_batches(10);
+    assert_eq!(batch(&mut source, &log, 3), "1:1");
+}
+
+/// The heartbeats of one minute with two pings a second, in which `change` alters the knowledge ten times a second.
+fn deferred_heartbeats(carries: Carries, change: impl Fn(&mut Knowledge, &mut Row)) -> usize {
+    let (log, mut knowledge) = (log(&[]), Knowledge::new(A));
+    let mut source = open(hello(VersionVector::new(), carries, 1000), &log);
+    source.defer_gossip();
+    let mut rows = [("a", "b"), ("b", "a")].map(|(region, other)| Row {
+        region: region.parse().unwrap(),
+        beat: 0,
+        hears: vec![(other.parse().unwrap(), carries)],
+        silent: Vec::new(),
+        offer: None,
+    });
+    let mut heartbeats = 0;
+    for step in 1..=600 {
+        let now = at(step * 100);
+        rows[0].beat = step;
+        change(&mut knowledge, &mut rows[0]);
+        knowledge.learn_hearing(&rows);
+        if step % 5 == 1 {
+            source
+                .on_frame(Upstream::Ping(Ping::default()), now)
+                .unwrap();
+        }
+        while let Some(message) = source.next(&log, &knowledge, now).unwrap() {
+            heartbeats += usize::from(matches!(message, Downstream::Heartbeat(_)));
+        }
+        assert!(source.wakeup() > now.elapsed);
+    }
+    heartbeats
+}
+
+#[test]
+fn only_routine_gossip_waits_for_a_ping() {
+    let write = |knowledge: &mut Knowledge, row: &mut Row| {
+        knowledge.learn(C, &VersionVector::from_iter([(C, row.beat)]));
+    };
+    let flap = |_: &mut Knowledge, row: &mut Row| {
+        row.silent = Vec::from_iter(row.silent.is_empty().then(|| "c".parse().unwrap()));
+    };
+    assert_eq!(deferred_heartbeats(Carries::Everything, |_, _| {}), 120);
+    assert!((130..=160).contains(&deferred_heartbeats(Carries::OwnEntries, write)));
+    assert_eq!(deferred_heartbeats(Carries::Everything, write), 600);
+    assert_eq!(deferred_heartbeats(Carries::OwnEntries, flap), 600);
 }

@@ -438,6 +438,7 @@ fn dial(id: LinkId, target: &Region, carries: Carries, is_quiet: bool, at: u64) 
         credit_bytes: 5000,
         pruned: pruned.clone(),
         stamps: Vec::new(),
+        multiplexes: false,
     };
     let mut connection = Connection {
         id,

@@ -1,0 +1,267 @@
+//! Multiplexes control frames and batches on one direction of a link. See docs/develop/links.md.
+//!
+//! A stream starts as plain [frames](crate::frame). After a switch frame, it consists of records: type (1 byte), length (2 bytes,
+//! little-endian) and payload. A source switches only if the Hello allows it, and a target only after the source.
+//!
+//! - Every frame arrives unchanged. Batches keep their order, and so do control frames, which overtake batches.
+//! - The control stream is stateful, so every chunk must be sent, in order.
+
+mod compression;
+mod window;
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+
+use self::compression::{BLOCK_BYTES_MAX, Compressor, Decompressor};
+use self::window::Window;
+use crate::frame::{self, BadLinkFrame, COMPRESS_FROM_BYTES, Decoder, LinkMessage};
+
+/// The frame type that ends the plain frames, in either direction.
+const SWITCH: u8 = 128;
+
+const CONTROL: u8 = 1;
+const FRAGMENT: u8 = 2;
+const MARK: u8 = 3;
+const ECHO: u8 = 4;
+const RECORD_HEADER_BYTES: usize = 3;
+
+/// Older versions see progress only in whole HTTP/2 frames. This size takes 2 s at 32 kbit/s.
+const PLAIN_CHUNK_BYTES: usize = 8 << 10;
+/// Small batches that follow each other faster are not compressed, which bounds the CPU cost.
+const COMPRESS_EVERY: Duration = Duration::from_millis(3);
+/// Smaller batches compress badly.
+const BATCH_BYTES_MIN: usize = 16 << 10;
+
+/// Turns frames into chunks for the connection.
+#[derive(Default)]
+pub struct Sender {
+    /// Present after the switch.
+    compressor: Option<Compressor>,
+    /// The start of the next chunk.
+    encoded: BytesMut,
+    /// Frames for the control stream.
+    control: Vec<u8>,
+    /// Batches that wait for the window. Before the switch, all frames.
+    queue: VecDeque<Bytes>,
+    window: Window,
+    compresses_from: Duration,
+}
+
+/// Turns chunks of any size into messages and signals.
+pub struct Receiver<M> {
+    /// Present after the switch.
+    decompressor: Option<Decompressor>,
+    records: BytesMut,
+    control: Decoder<M>,
+    /// Before the switch, this decodes all frames.
+    batches: Decoder<M>,
+}
+
+/// What a [`Receiver`] has read.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Input<M> {
+    /// For the replication protocol.
+    Message(M),
+    /// For [`Sender::on_signal`] at the same end of the link.
+    Signal(Signal),
+}
+
+/// A message between the two multiplexers.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Signal {
+    /// The peer has switched to records, so it also reads them.
+    Switch,
+    /// The peer requests an echo.
+    Mark,
+    /// The peer has received everything up to the oldest outstanding mark.
+    Echo,
+}
+
+impl Sender {
+    /// Switches to records, unless that has happened. The peer must support them.
+    pub fn switch(&mut self) {
+        if self.compressor.is_none() {
+            self.queue.push_back(frame::wrap(SWITCH, &[]));
+            for frame in self.queue.drain(..) {
+                self.encoded.put_slice(&frame);
+            }
+            self.compressor = Some(Compressor::new());
+        }
+    }
+
+    /// Handles a signal from the peer.
+    pub fn on_signal(&mut self, signal: Signal, now: Duration) {
+        match signal {
+            Signal::Switch => self.switch(),
+            Signal::Mark => put_record(&mut self.encoded, ECHO, &[]),
+            Signal::Echo => self.window.on_echo(now),
+        }
+    }
+
+    /// Whether a control frame would start in the next chunk.
+    #[must_use]
+    pub fn accepts_control(&self) -> bool {
+        self.compressor.is_some() || self.queue.is_empty()
+    }
+
+    /// The size for the next batch, so that it arrives within a few round trips. Zero while a batch is queued.
+    #[must_use]
+    pub fn batch_bytes(&self) -> usize {
+        if !self.queue.is_empty() {
+            0
+        } else if self.compressor.is_some() {
+            self.window.bytes().max(BATCH_BYTES_MIN)
+        } else {
+            usize::MAX
+        }
+    }
+
+    /// Queues any frame but a batch.
+    pub fn push_control(&mut self, frame: Bytes) {
+        if self.compressor.is_some() {
+            self.control.extend_from_slice(&frame);
+        } else {
+            self.queue.push_back(frame);
+        }
+    }
+
+    /// Queues the frame of a batch.
+    pub fn push_batch(&mut self, frame: Bytes, now: Duration) {
+        self.window.restart_if_idle(now);
+        // A small batch compresses well only with the history of the control stream.
+        let is_inline = self.compressor.is_some()
+            && frame.len() < COMPRESS_FROM_BYTES
+            && now >= self.compresses_from
+            && self.queue.is_empty()
+            && self.window.is_open();
+        self.compresses_from = now + COMPRESS_EVERY;
+        if !is_inline {
+            return self.queue.push_back(frame);
+        }
+        self.control.extend_from_slice(&frame);
+        if self.window.on_sent(frame.len(), COMPRESS_FROM_BYTES, now) {
+            self.encode_control();
+            put_record(&mut self.encoded, MARK, &[]);
+        }
+    }
+
+    /// The bytes to write now: all control frames, and one fragment of a batch if the window allows.
+    pub fn next_chunk(&mut self, now: Duration) -> Option<Bytes> {
+        if self.compressor.is_none() {
+            return self.dequeue(PLAIN_CHUNK_BYTES);
+        }
+        self.encode_control();
+        if self.window.is_open()
+            && let Some(fragment) = self.dequeue(self.window.fragment_bytes())
+        {
+            self.encoded
+                .reserve(fragment.len() + 2 * RECORD_HEADER_BYTES);
+            put_record(&mut self.encoded, FRAGMENT, &fragment);
+            if self.window.on_sent(fragment.len(), 0, now) {
+                put_record(&mut self.encoded, MARK, &[]);
+            }
+        }
+        (!self.encoded.is_empty()).then(|| self.encoded.split().freeze())
+    }
+
+    fn dequeue(&mut self, bytes_max: usize) -> Option<Bytes> {
+        let frame = self.queue.front_mut()?;
+        if frame.len() > bytes_max {
+            return Some(frame.split_to(bytes_max));
+        }
+        self.queue.pop_front()
+    }
+
+    fn encode_control(&mut self) {
+        if let Some(compressor) = &mut self.compressor {
+            for block in self.control.chunks(BLOCK_BYTES_MAX) {
+                put_record(&mut self.encoded, CONTROL, compressor.compress(block));
+            }
+            self.control.clear();
+        }
+    }
+}
+
+impl<M: LinkMessage> Default for Receiver<M> {
+    fn default() -> Self {
+        Receiver {
+            decompressor: None,
+            records: BytesMut::new(),
+            control: Decoder::new(),
+            batches: Decoder::new(),
+        }
+    }
+}
+
+impl<M: LinkMessage> Receiver<M> {
+    /// Adds bytes from the connection.
+    pub fn push(&mut self, chunk: &[u8]) {
+        if self.decompressor.is_some() {
+            self.records.extend_from_slice(chunk);
+        } else {
+            self.batches.push(chunk);
+        }
+    }
+
+    /// The full size of the batch that has partly arrived, if any. Call this after [`Receiver::next_input`] has returned `None`.
+    #[must_use]
+    pub fn incomplete_bytes(&self) -> Option<usize> {
+        self.batches.incomplete_bytes()
+    }
+
+    /// The next input, or `None` until more bytes arrive.
+    ///
+    /// # Errors
+    /// [`BadLinkFrame`]. The rest of the stream is unreadable too.
+    pub fn next_input(&mut self) -> Result<Option<Input<M>>, BadLinkFrame> {
+        let Some(decompressor) = &mut self.decompressor else {
+            return self.next_plain();
+        };
+        loop {
+            for decoder in [&mut self.control, &mut self.batches] {
+                if let Some(message) = decoder.next()? {
+                    return Ok(Some(Input::Message(message)));
+                }
+            }
+            let Some((kind, payload)) = take_record(&mut self.records) else {
+                return Ok(None);
+            };
+            match kind {
+                CONTROL => self.control.push(decompressor.decompress(&payload)?),
+                FRAGMENT => self.batches.push(&payload),
+                MARK => return Ok(Some(Input::Signal(Signal::Mark))),
+                ECHO => return Ok(Some(Input::Signal(Signal::Echo))),
+                other => return Err(BadLinkFrame::UnknownType(other)),
+            }
+        }
+    }
+
+    fn next_plain(&mut self) -> Result<Option<Input<M>>, BadLinkFrame> {
+        match self.batches.next() {
+            Err(BadLinkFrame::UnknownType(SWITCH)) => {
+                self.records = self.batches.take_unread();
+                self.decompressor = Some(Decompressor::new());
+                Ok(Some(Input::Signal(Signal::Switch)))
+            }
+            other => Ok(other?.map(Input::Message)),
+        }
+    }
+}
+
+fn put_record(out: &mut BytesMut, kind: u8, payload: &[u8]) {
+    out.put_u8(kind);
+    out.put_u16_le(u16::try_from(payload.len()).expect("blocks and fragments are below 64 KiB"));
+    out.put_slice(payload);
+}
+
+fn take_record(buffer: &mut BytesMut) -> Option<(u8, BytesMut)> {
+    let mut header = buffer.get(..RECORD_HEADER_BYTES)?;
+    let (kind, length) = (header.get_u8(), usize::from(header.get_u16_le()));
+    if buffer.len() < RECORD_HEADER_BYTES + length {
+        return None;
+    }
+    buffer.advance(RECORD_HEADER_BYTES);
+    Some((kind, buffer.split_to(length)))
+}

@@ -1,0 +1,236 @@
+//! The multiplexer: compatibility, order, overtaking, throughput and the cost of gossip.
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use atoll_core::{RegionName, ReplicaId, VersionVector};
+use atoll_dice::Dice;
+use atoll_replication::frame::Encoder;
+use atoll_replication::hearing::Row;
+use atoll_replication::message::{Batch, Carries, Downstream, Heartbeat, Upstream};
+use atoll_replication::mux::{Input, Receiver, Sender, Signal};
+
+fn batch(dice: &mut Dice, bytes: usize) -> Downstream {
+    let noise = std::iter::repeat_with(|| dice.draw().to_le_bytes());
+    Downstream::Batch(Batch {
+        min_reader: 1,
+        count: 1,
+        entries: noise.flatten().take(bytes).collect(),
+    })
+}
+
+fn heartbeat(source_ms: u64) -> Downstream {
+    Downstream::Heartbeat(Heartbeat {
+        source_ms,
+        ..Heartbeat::default()
+    })
+}
+
+fn is_batch(message: &Downstream) -> bool {
+    matches!(message, Downstream::Batch(_))
+}
+
+fn push(sender: &mut Sender, message: &Downstream, now: Duration) {
+    let frame = Encoder::new().encode(message);
+    if is_batch(message) {
+        sender.push_batch(frame, now);
+    } else {
+        sender.push_control(frame);
+    }
+}
+
+fn switched() -> Sender {
+    let mut sender = Sender::default();
+    sender.switch();
+    sender
+}
+
+#[test]
+fn an_older_peer_receives_exactly_the_plain_frames() {
+    let (mut sender, mut plain) = (Sender::default(), Vec::new());
+    for message in [heartbeat(1), batch(&mut Dice::new(1), 50_000), heartbeat(2)] {
+        push(&mut sender, &message, Duration::ZERO);
+        plain.extend_from_slice(&Encoder::new().encode(&message));
+    }
+    let chunks = Vec::from_iter(std::iter::from_fn(|| sender.next_chunk(Duration::ZERO)));
+    assert_eq!(chunks.concat(), plain);
+}
+
+#[test]
+fn the_record_format_is_stable() {
+    let mut sender = switched();
+    sender.on_signal(Signal::Mark, Duration::ZERO);
+    sender.push_batch(vec![7; 5000].into(), Duration::ZERO);
+    let chunk = sender.next_chunk(Duration::ZERO).unwrap();
+    assert!(chunk.starts_with(b"AL\x01\x80\0\0\0\0\0\0\0\0\x04\0\0\x02\x14\x05\x07"));
+    assert!(chunk.ends_with(b"\x07\x03\0\0"));
+}
+
+#[test]
+fn unreadable_records_are_errors() {
+    for record in [&b"\x09\0\0"[..], &b"\x01\x08\0not zstd"[..]] {
+        let mut receiver = Receiver::<Upstream>::default();
+        receiver.push(&switched().next_chunk(Duration::ZERO).unwrap());
+        receiver.push(record);
+        assert_eq!(
+            receiver.next_input(),
+            Ok(Some(Input::Signal(Signal::Switch)))
+        );
+        assert!(receiver.next_input().is_err());
+    }
+}
+
+#[test]
+fn batches_and_control_messages_each_keep_their_order_across_the_switch() {
+    for seed in 0..30 {
+        let mut dice = Dice::new(seed);
+        let (mut source, mut at_source) = (Sender::default(), Receiver::<Upstream>::default());
+        let (mut target, mut at_target) = (Sender::default(), Receiver::<Downstream>::default());
+        let (mut sent, mut received, mut now) = (Vec::new(), Vec::new(), Duration::ZERO);
+        for step in 0..1000 {
+            now += dice.ms(0, 6);
+            if step == seed {
+                source.switch();
+            }
+            if step < 60 {
+                let message = match *dice.pick(&[0, 0, 100, 3000, 15_000]) {
+                    0 => heartbeat(step),
+                    bytes => batch(&mut dice, bytes),
+                };
+                push(&mut source, &message, now);
+                sent.push(message);
+            }
+            for piece in source
+                .next_chunk(now)
+                .unwrap_or_default()
+                .chunks(1 + dice.index(500))
+            {
+                at_target.push(piece);
+                while let Some(input) = at_target.next_input().unwrap() {
+                    match input {
+                        Input::Message(message) => received.push(message),
+                        Input::Signal(signal) => target.on_signal(signal, now),
+                    }
+                }
+            }
+            at_source.push(&target.next_chunk(now).unwrap_or_default());
+            while let Some(Input::Signal(signal)) = at_source.next_input().unwrap() {
+                source.on_signal(signal, now);
+            }
+        }
+        sent.sort_by_key(is_batch);
+        received.sort_by_key(is_batch);
+        assert!(sent == received, "seed {seed}");
+    }
+}
+
+/// Saturates a path with an unlimited buffer for a minute. The path's bytes per millisecond and round trip change after 5 s.
+/// Returns the utilization in percent and the longest wait of a heartbeat in milliseconds, both for the last 20 s.
+fn saturate(before: (u64, u64), after: (u64, u64)) -> (u64, u64) {
+    let frame = Encoder::new().encode(&batch(&mut Dice::new(1), 300_000));
+    let (mut sender, mut receiver) = (switched(), Receiver::<Downstream>::default());
+    let (mut buffer, mut echoes) = (VecDeque::<(u64, Bytes)>::new(), VecDeque::<u64>::new());
+    let (mut free_us, mut bytes, mut longest_ms) = (0_u64, 0, 0_u64);
+    for ms in 0..60_000 {
+        let (now, is_measured) = (Duration::from_millis(ms), ms >= 40_000);
+        let (rate, round_trip_ms) = if ms < 5000 { before } else { after };
+        if sender.batch_bytes() > 0 {
+            sender.push_batch(frame.clone(), now);
+        }
+        if ms % 500 == 1 {
+            push(&mut sender, &heartbeat(ms), now);
+        }
+        while let Some(chunk) = sender.next_chunk(now) {
+            free_us = free_us.max(ms * 1000) + chunk.len() as u64 * 1000 / rate;
+            buffer.push_back((free_us / 1000, chunk));
+        }
+        while let Some((_, chunk)) = buffer.pop_front_if(|(due_ms, _)| *due_ms <= ms) {
+            bytes += chunk.len() as u64 * u64::from(is_measured);
+            receiver.push(&chunk);
+        }
+        while let Some(input) = receiver.next_input().unwrap() {
+            match input {
+                Input::Signal(Signal::Mark) => echoes.push_back(ms + round_trip_ms),
+                Input::Message(Downstream::Heartbeat(beat)) if is_measured => {
+                    longest_ms = longest_ms.max(ms - beat.source_ms);
+                }
+                Input::Signal(_) | Input::Message(_) => {}
+            }
+        }
+        while echoes.pop_front_if(|due_ms| *due_ms <= ms).is_some() {
+            sender.on_signal(Signal::Echo, now);
+        }
+    }
+    (bytes * 100 / (after.0 * 20_000), longest_ms)
+}
+
+#[test]
+fn a_backlog_fills_the_path_and_heartbeats_overtake_it() {
+    for (before, after, wait_max_ms) in [
+        ((4, 150), (4, 150), 2000),
+        ((125, 150), (4, 150), 2000),
+        ((4, 150), (1250, 150), 1500),
+        ((125, 1), (125, 1000), 2000),
+        ((1250, 1), (1250, 260), 1500),
+    ] {
+        let (percent, wait_ms) = saturate(before, after);
+        assert!(
+            percent >= 95 && (1..=wait_max_ms).contains(&wait_ms),
+            "{before:?} to {after:?}: {percent}%, {wait_ms} ms"
+        );
+    }
+}
+
+#[test]
+fn an_idle_heartbeat_of_sixteen_regions_takes_at_most_150_bytes() {
+    let mut dice = Dice::new(1);
+    let regions: Vec<(ReplicaId, RegionName)> = (0..16)
+        .map(|number| {
+            (
+                ReplicaId(dice.draw()),
+                format!("region-{number}").parse().unwrap(),
+            )
+        })
+        .collect();
+    let vector: VersionVector = regions
+        .iter()
+        .map(|(id, _)| (*id, dice.between(1, 1 << 30)))
+        .collect();
+    let row = |(_, region): &(ReplicaId, RegionName)| Row {
+        region: region.clone(),
+        beat: 1_800_000_000_000 + dice.below(750),
+        hears: regions
+            .iter()
+            .map(|(_, name)| (name.clone(), Carries::OwnEntries))
+            .collect(),
+        silent: Vec::new(),
+        offer: None,
+    };
+    let mut beat = Heartbeat {
+        hearing: regions.iter().map(row).collect(),
+        known: regions
+            .iter()
+            .map(|(id, _)| (*id, vector.clone()))
+            .collect(),
+        vector,
+        regions,
+        ..Heartbeat::default()
+    };
+    let (mut sender, mut sizes) = (switched(), Vec::new());
+    for _ in 0..=100 {
+        beat.source_ms += 500;
+        for row in &mut beat.hearing {
+            row.beat += dice.between(750, 755);
+        }
+        push(
+            &mut sender,
+            &Downstream::Heartbeat(beat.clone()),
+            Duration::ZERO,
+        );
+        sizes.push(sender.next_chunk(Duration::ZERO).unwrap().len());
+    }
+    assert!(sizes[1..].iter().sum::<usize>() <= 150 * 100, "{sizes:?}");
+}
