@@ -188,6 +188,14 @@ mod features {
     }
 
     #[test]
+    fn a_slow_link_causes_no_clock_skew_and_stops_no_majority() {
+        for (defect, seed) in [("delay-as-clock-skew", 9), ("slow-leader", 3)] {
+            let played = play(seed, &["--scenario", "features", "--defect", defect]);
+            assert_eq!(played.violation, None, "{defect}");
+        }
+    }
+
+    #[test]
     fn doctor_does_not_call_an_unreachable_store_healthy() {
         check("total-outage", 6);
     }

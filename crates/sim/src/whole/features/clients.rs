@@ -374,9 +374,7 @@ impl Client<'_> {
     }
 
     fn may_see_clock_skew(&self) -> bool {
-        let plan = &self.world.plan;
-        plan.fault == Fault::WrongClock
-            || plan.fault.delays_packets() && !plan.allows(Defect::DelayAsClockSkew)
+        self.world.plan.fault == Fault::WrongClock
     }
 
     fn may_be_undeclared(&self, collection: &Collection, region: usize) -> bool {

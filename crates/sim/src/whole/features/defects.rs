@@ -23,6 +23,7 @@ pub(super) const FIXED: &[Defect] = &[
     Defect::ShareAfterLeaderChange,
     Defect::ExpiryWithWrongClock,
     Defect::SlowLeader,
+    Defect::DelayAsClockSkew,
 ];
 
 /// A known defect.

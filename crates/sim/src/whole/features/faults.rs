@@ -15,7 +15,7 @@ use super::network::Condition;
 use super::plan::{AP, EU, SA, US};
 use super::runtime::{now_ms, sleep_ms};
 use super::world::{Checked, World, wait_until_none};
-use super::{administrator, diagnosis};
+use super::{administrator, diagnosis, slow_links};
 
 /// Long enough for requests to miss their bound, and for `doctor` to notice.
 const OBSERVED_MS: u64 = liveness::BOUND_MS + 3000;
@@ -35,7 +35,7 @@ pub enum Fault {
     PairPartition,
     /// Packets or connections between two regions fail in one direction
     OneWayPartition,
-    /// A region's outgoing links are slow, with seconds of data queued
+    /// A region's links are slow or congested in one direction
     SlowLink,
     /// A region loses two of three nodes
     QuorumLoss,
@@ -86,19 +86,6 @@ impl Fault {
         matches!(
             self,
             Fault::StaleDisk | Fault::DiskLoss | Fault::JoinAndDrain | Fault::ForcedRemoval
-        )
-    }
-
-    /// Whether packets can arrive seconds late.
-    pub(super) fn delays_packets(self) -> bool {
-        matches!(
-            self,
-            Fault::Crashes
-                | Fault::Partition
-                | Fault::PairPartition
-                | Fault::OneWayPartition
-                | Fault::SlowLink
-                | Fault::Eviction
         )
     }
 
@@ -196,7 +183,7 @@ async fn begin(world: &Rc<World>) -> Checked {
             network.set((US, EU), cut);
         }
         Fault::OneWayPartition => network.set(world.pick([(EU, US), (US, EU)]), cut),
-        Fault::SlowLink => congest(world).await,
+        Fault::SlowLink => slow_links::begin(world).await,
         Fault::QuorumLoss => {
             // A surviving leader keeps its links open, which is the harder case.
             let survivor = if world.one_in(4) {
@@ -322,41 +309,6 @@ async fn crash_repeatedly(world: &Rc<World>, cut: Condition) {
     // Among three regions, all that have a working link reach each other.
     let connected = links.into_iter().flat_map(|(one, other)| [one, other]);
     liveness::check_after_crashes(world, &connected.collect()).await;
-}
-
-/// Writes faster than the links transmit, so that their queues grow to several seconds.
-async fn congest(world: &World) {
-    let (plan, store) = (&world.plan, &world.store);
-    if plan.provokes(Defect::DelayAsClockSkew)
-        || plan.allows(Defect::DelayAsClockSkew) && world.one_in(2)
-    {
-        for other in [US, AP] {
-            store.network.set(
-                (other, EU),
-                Condition::Congested {
-                    queue_ms: world.between(700, 1400),
-                },
-            );
-        }
-        // After a restart, every clock sample has waited in the queue.
-        return store.restart(EU, &|_| {});
-    }
-    for other in [US, AP] {
-        store
-            .network
-            .set((EU, other), Condition::Slow { bytes_per_ms: 32 });
-    }
-    for _ in 0..16 {
-        let noise = Vec::from_iter((0..24_000).map(|_| rand::random::<u8>()));
-        let request = Request::new(
-            http::Method::PUT,
-            &key_path("local", "bulk"),
-            "application/octet-stream",
-            noise.into(),
-        );
-        request.send(world, EU).await;
-        sleep_ms(300).await;
-    }
 }
 
 fn old_definitions(world: &World) -> Vec<Value> {

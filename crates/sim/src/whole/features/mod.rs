@@ -24,6 +24,7 @@ mod redis;
 mod requests;
 mod results;
 mod runtime;
+mod slow_links;
 mod store;
 mod world;
 
