@@ -68,7 +68,7 @@ demo: build ## run a local three-region store and check its guarantees; DEMO_ARG
 	"$(CARGO_TARGET_DIR)/debug/atoll" demo $(DEMO_ARGS)
 
 # Tests of these packages run real nodes, sockets or deadlines, and fail when they get no CPU for seconds.
-WAITING := atoll $(addprefix atoll-,$(notdir $(wildcard crates/node*))) atoll-client atoll-archive atoll-testkit atoll-operator atoll-functions atoll-telemetry
+WAITING := atoll $(addprefix atoll-,$(notdir $(wildcard crates/node*))) atoll-client atoll-archive atoll-testkit atoll-operator atoll-functions atoll-isolation atoll-telemetry
 
 CRATES = $(patsubst crates/%/Cargo.toml,%,$(wildcard crates/*/Cargo.toml))
 PACKAGE = $(shell sed -n 's/^name = "\(.*\)"/\1/p' crates/$(CRATE)/Cargo.toml 2>/dev/null | head -n 1)

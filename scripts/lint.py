@@ -41,7 +41,7 @@ def main() -> None:
         check([tools / "ruff", "check", "--quiet", "--no-cache", "--config", SETTINGS / "ruff.toml"], python),
         check([tools / "mypy", "--config-file", SETTINGS / "mypy.ini", "--cache-dir", CACHE / "mypy"], typed),
         check(["shellcheck", "--external-sources", "--source-path=SCRIPTDIR"], shell),
-        check(["npx", "--yes", "--cache", CACHE / "npm", OXLINT, "--deny-warnings", "--config", SETTINGS / "oxlint.json"], javascript),
+        check(["npx", "--yes", "--cache", CACHE / "npm", OXLINT, "--deny-warnings"], javascript),
         check(["npx", "--yes", "--cache", CACHE / "npm", "--package", TYPESCRIPT, "tsc", "--project"], ["crates/console"]),
         check_go(go),
     ]

@@ -31,15 +31,15 @@ ARROWS = {
     "node-raft": {"core", "replication", "store", "api", "client", "node-host"},
     "node-access": {"core", "api", "client", "node-host"},
     "node-region": {"core", "replication", "store", "api", "client", "archive", "node-host", "node-raft"},
-    "node-data": {"core", "store", "api", "client", "archive", "functions", "node-access", "node-host", "node-raft", "node-region"},
+    "node-data": {"core", "store", "api", "client", "archive", "functions", "isolation", "node-access", "node-host", "node-raft", "node-region"},
     "node-http": {"core", "api", "client", "node-host", "node-access", "node-data"},
     "node-couch": PROTOCOL | {"store", "functions"},
     "node-live": PROTOCOL,
-    "node-redis": PROTOCOL - {"node-http"} | {"node-host"},
+    "node-redis": PROTOCOL - {"node-http"} | {"isolation", "node-host"},
     # It administers the region, and has the routes among nodes.
     "node-v1": PROTOCOL | {"store", "client", "node-host", "node-raft", "node-region"},
     "console": set(),
-    "node": PROTOCOL | {"console", "store", "client", "node-host", "node-raft", "node-region", "node-couch", "node-live", "node-redis", "node-v1"},
+    "node": PROTOCOL | {"console", "isolation", "store", "client", "node-host", "node-raft", "node-region", "node-couch", "node-live", "node-redis", "node-v1"},
     "operator": {"api", "client"},
     "cli": {"api", "client", "archive", "console", "node", "operator"},
     "sim": {"core", "replication", "store", "api", "node", "node-access", "client", "archive", "dice"},
@@ -47,7 +47,8 @@ ARROWS = {
     "testkit": {"api", "client", "dice"},
     "features": {"api"},
     "dice": set(),
-    "functions": {"pow"},
+    "functions": {"isolation", "pow"},
+    "isolation": set(),
     "pow": set(),
 }
 

@@ -48,10 +48,11 @@ use arguments::Arguments;
 use failure::Failure;
 use kubectl::KubectlArguments;
 
-/// Luau allows 200 nested native calls, which take up to 2.5 MB in an unoptimised build. Rust's default is 2 MiB.
+/// Unoptimized builds have large stack frames. Rust's default is 2 MiB.
 const THREAD_STACK_BYTES: usize = 8 << 20;
 
 fn main() -> ExitCode {
+    atoll_node::enable_workers();
     failure::init();
     if std::env::args()
         .next()

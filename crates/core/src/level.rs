@@ -75,6 +75,8 @@ impl Level {
     pub const TENTATIVE_SWEEPS: Level = Level::TENTH;
     /// A removal can delete an expired key, so that a corrected clock does not restore the key.
     pub const EXPIRED_DELETES: Level = Level::TENTH;
+    /// Nodes send Redis scripts to the leader that decides their keys.
+    pub const FORWARDED_SCRIPTS: Level = Level::TENTH;
     /// Routine repairs do not displace the record of a repair that removed the last copy of a value.
     pub const LAST_COPIES: Level = Level::TENTH;
     /// A quorum of regions distributes unowned stock, instead of the first region.

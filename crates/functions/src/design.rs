@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use rquickjs::Function;
 use rquickjs::context::intrinsic;
+use serde::{Deserialize, Serialize};
 
 use crate::{Failure, Intrinsics, MEMORY_BYTES, in_engine};
 
@@ -12,7 +13,7 @@ use crate::{Failure, Intrinsics, MEMORY_BYTES, in_engine};
 const MEMORY_A_BYTE: usize = 24;
 const STEPS_A_BYTE: usize = 10;
 /// After so long, others get the engine.
-const TURN: Duration = Duration::from_millis(250);
+pub(crate) const TURN: Duration = Duration::from_millis(250);
 
 type All = (
     Intrinsics,
@@ -22,7 +23,7 @@ type All = (
 );
 
 /// What a function is for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
     /// Its result is a boolean.
     Filter,
@@ -37,7 +38,7 @@ pub enum Role {
 }
 
 /// A function with all that it may see.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Source {
     /// What it is for.
     pub role: Role,
@@ -56,7 +57,7 @@ pub type Outcome = Result<String, Failure>;
 ///
 /// # Errors
 /// If the source is no function.
-pub fn run(source: &Source, calls: &[String]) -> Result<Vec<Outcome>, Failure> {
+pub(crate) fn run(source: &Source, calls: &[String]) -> Result<Vec<Outcome>, Failure> {
     let longest = calls.iter().map(String::len).max().unwrap_or(0);
     let memory_bytes = MEMORY_BYTES + MEMORY_A_BYTE * (longest + source.design.len());
     let (began, mut outcomes, mut is_compiled) = (Instant::now(), Vec::new(), false);

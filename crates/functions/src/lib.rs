@@ -4,14 +4,18 @@
 //! so the result is a function of source and arguments, in every region.
 
 pub mod design;
+mod job;
 
 use atoll_pow as _;
 use std::cell::Cell;
 use std::rc::Rc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rquickjs::context::{EvalOptions, Intrinsic, intrinsic};
 use rquickjs::{CatchResultExt, CaughtError, Context, Ctx, Function, Runtime};
+use serde::{Deserialize, Serialize};
+
+pub use self::job::{Job, PROGRAM};
 
 const MEMORY_BYTES: usize = 12 << 20;
 const STACK_BYTES: usize = 256 << 10;
@@ -19,7 +23,7 @@ const STACK_BYTES: usize = 256 << 10;
 const STEPS_MAX: u32 = 5_000_000;
 /// QuickJS asks whether to go on after so many.
 const STEPS_A_POLL: u32 = 10_000;
-/// One step can compare megabytes. Only a function that does so all the time gets here.
+/// A built-in function counts as one step, however long it takes. The worker is killed after this much CPU time.
 const TIME_MAX: Duration = Duration::from_secs(2);
 const RESULT_BYTES_MAX: usize = 1 << 20;
 const MESSAGE_CHARS_MAX: usize = 200;
@@ -29,7 +33,7 @@ const FILE: &str = "user.js";
 type Intrinsics = (intrinsic::Eval, intrinsic::Json, intrinsic::MapSet);
 
 /// Why a function has no result.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Failure {
     /// A syntax error, or what it threw; with line and column where they are known.
     #[error("{0}")]
@@ -52,18 +56,12 @@ pub enum Failure {
 }
 
 /// Compiles a source, and runs what stands outside of its functions.
-///
-/// # Errors
-/// [`Failure`].
-pub fn check(source: &str) -> Result<(), Failure> {
+fn check(source: &str) -> Result<(), Failure> {
     with_function(source, |_, _| Ok(()))
 }
 
 /// Calls `merge`. `arguments` is the JSON object `{versions, bases, at}`; the answer is JSON, or `None` for `undefined`.
-///
-/// # Errors
-/// [`Failure`].
-pub fn merge(source: &str, arguments: &str) -> Result<Option<String>, Failure> {
+fn merge(source: &str, arguments: &str) -> Result<Option<String>, Failure> {
     let result: Option<String> =
         with_function(source, |call, merge| call.call((merge, arguments)))?;
     match result {
@@ -89,7 +87,6 @@ fn with_function<T>(
 
 /// What the call that is under way may still use.
 struct Budget {
-    began: Cell<Instant>,
     steps: Cell<u32>,
     /// The bound that has stopped it.
     stopped: Cell<Option<Failure>>,
@@ -97,16 +94,7 @@ struct Budget {
 
 impl Budget {
     fn renew(&self, more_steps: u32) {
-        self.began.set(Instant::now());
         self.steps.set(STEPS_MAX.saturating_add(more_steps));
-    }
-
-    fn is_late(&self) -> bool {
-        let is_late = self.began.get().elapsed() > TIME_MAX;
-        if is_late {
-            self.stopped.set(Some(Failure::Time));
-        }
-        is_late
     }
 
     fn is_spent(&self) -> bool {
@@ -115,11 +103,11 @@ impl Budget {
             return true;
         };
         self.steps.set(left);
-        self.is_late()
+        false
     }
 }
 
-/// Gives `run` a new engine in which `bounds.js` has run.
+/// Gives `run` a new engine.
 fn in_engine<I: Intrinsic, T>(
     memory_bytes: usize,
     run: impl for<'js> FnOnce(&Ctx<'js>, &Budget) -> rquickjs::Result<T>,
@@ -127,22 +115,14 @@ fn in_engine<I: Intrinsic, T>(
     let runtime = Runtime::new().map_err(|_| Failure::Memory)?;
     let context = Context::custom::<I>(&runtime).map_err(|_| Failure::Memory)?;
     let budget = Rc::new(Budget {
-        began: Instant::now().into(),
         steps: STEPS_MAX.into(),
         stopped: None.into(),
     });
-    let (polled, asked) = (Rc::clone(&budget), Rc::clone(&budget));
+    let polled = Rc::clone(&budget);
     runtime.set_memory_limit(memory_bytes);
     runtime.set_max_stack_size(STACK_BYTES);
     runtime.set_interrupt_handler(Some(Box::new(move || polled.is_spent())));
-    let result = context.with(|ctx| {
-        let is_late = Function::new(ctx.clone(), move || asked.is_late());
-        ctx.eval(include_str!("bounds.js"))
-            .and_then(|set_up: Function<'_>| set_up.call((is_late?,)))
-            .and_then(|()| run(&ctx, &budget))
-            .catch(&ctx)
-            .map_err(failure)
-    });
+    let result = context.with(|ctx| run(&ctx, &budget).catch(&ctx).map_err(failure));
     budget.stopped.take().map_or(result, Err)
 }
 
@@ -243,20 +223,6 @@ mod tests {
             ("for (;;) try { for (;;) {} } catch {}", "steps"),
             ("return 'x'.repeat(1e9)", "memory"),
             ("let list; for (;;) list = [list, {}]", "memory"),
-            (
-                "return Array.prototype.reverse.call({length: 2e8})",
-                "reverse",
-            ),
-            ("return new Array(2e8).sort()", "sort"),
-            ("return [].concat(new Array(2e8))", "concat"),
-            (
-                "return 'a'.repeat(3e6).indexOf('a'.repeat(15e5) + 'b')",
-                "indexOf",
-            ),
-            (
-                "return 'a'.repeat(3e6).split('a'.repeat(15e5) + 'b')",
-                "split",
-            ),
             ("return merge()", "stack"),
             ("return Math.random()", "Math.random"),
             ("return Date.now()", "Date"),

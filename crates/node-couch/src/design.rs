@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 use atoll_core::lenient;
 use atoll_core::revisions::{Rev, keys};
 use atoll_functions::Failure;
-use atoll_functions::design::{self, Outcome, Role, Source};
+use atoll_functions::design::{Outcome, Role, Source};
 use atoll_store::StoreError;
 use atoll_store::revisions::{Document, Reader, Span};
 
@@ -176,11 +176,7 @@ impl Design {
         }
         for (name, source) in functions {
             let role = source.role;
-            match database
-                .data
-                .in_engine(move || design::run(&source, &[]))
-                .await
-            {
+            match database.data.run_design(&source, &[]).await {
                 Ok(Err(Failure::Thrown(why))) => {
                     let reason = format!(
                         "Compilation of the {role} function in the '{name:.100}' view failed: {why}"
@@ -217,18 +213,14 @@ pub(super) async fn run(
     source: &Arc<Source>,
     calls: Vec<String>,
 ) -> Result<Vec<Outcome>> {
-    let (calls, mut outcomes) = (Arc::new(calls), Vec::new());
+    let mut outcomes = Vec::new();
     while outcomes.len() < calls.len() {
-        let (own, all, done) = (Arc::clone(source), Arc::clone(&calls), outcomes.len());
         let ran = database
             .data
-            .in_engine(move || design::run(&own, &all[done..]))
+            .run_design(source, &calls[outcomes.len()..])
             .await?;
         match ran {
             Err(Failure::Time) => return Err(DataError::FunctionsBusy.into()),
-            Ok(more) if more.contains(&Err(Failure::Time)) => {
-                return Err(DataError::FunctionsBusy.into());
-            }
             Ok(more) => {
                 if let Some(why) = more
                     .iter()
@@ -261,10 +253,9 @@ fn may_be_its_own(role: Role, why: &Failure) -> bool {
 
 /// What also fails for an empty document is no document's fault. A replication that went on would pass over all of them for good.
 async fn check_own_fault(database: &Database, source: &Arc<Source>, why: &Failure) -> Result<()> {
-    let own = Arc::clone(source);
     let empty = database
         .data
-        .in_engine(move || design::run(&own, &[r#"{"_id":"a","_rev":"1-a"}"#.into()]))
+        .run_design(source, &[r#"{"_id":"a","_rev":"1-a"}"#.into()])
         .await?;
     let is_undefined = matches!(why, Failure::Thrown(why) if why.starts_with("ReferenceError"));
     if is_undefined || empty == Ok(vec![Err(why.clone())]) {

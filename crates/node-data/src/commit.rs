@@ -8,6 +8,7 @@ use atoll_core::intent::{Intent, Refusal};
 use atoll_core::{Dot, RegionName, Timestamp, VersionVector};
 use atoll_store::{Request, Written};
 
+use super::scripts::ScriptStep;
 use super::session::shown_regions;
 use super::{Data, DataError};
 use atoll_node_raft::write_error::WriteError;
@@ -26,6 +27,7 @@ pub struct Write {
     pub is_at_home: bool,
     /// It writes nothing, and its concern is that of this earlier entry.
     pub confirms: Option<Dot>,
+    pub script: Option<ScriptStep>,
     /// [`Data::write`] fills it in.
     pub by: Writer,
 }
@@ -53,13 +55,14 @@ impl Write {
             within: Duration::from_secs(5),
             is_at_home: false,
             confirms: None,
+            script: None,
             by: Writer::default(),
         }
     }
 
     /// Whether it may be sent again when its answer was lost.
     pub(super) fn can_be_repeated(&self) -> bool {
-        self.request.idempotency.is_some() || self.request.only_checks()
+        self.request.idempotency.is_some() || (self.request.only_checks() && self.script.is_none())
     }
 }
 
@@ -132,15 +135,25 @@ impl Data {
             mut request,
             seen,
             concern,
-            within,
+            mut within,
             is_at_home: _,
             confirms,
+            script,
             by: _,
         } = write;
         self.check_concern(concern)?;
         for seen in seen.iter().chain(contexts(&request.intents)) {
             self.reach(seen, within).await?;
         }
+        let locked_keys = match script {
+            Some(ScriptStep::Run(batch)) => {
+                return Box::pin(self.serve_scripts(batch, within)).await;
+            }
+            None if self.0.scripts.locks.is_used() && !request.only_checks() => {
+                Box::pin(self.wait_for_scripts(&request, &mut within)).await
+            }
+            Some(ScriptStep::Commit) | None => None,
+        };
         self.check_write(&request)?;
         if self.has_functions_for(&request) && !request.is_drop() {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
@@ -162,6 +175,7 @@ impl Data {
         } else {
             self.node().write(request).await?
         };
+        drop(locked_keys);
         let seen_by = self.confirm(&written, concern, within).await?;
         Ok(Receipt {
             written,

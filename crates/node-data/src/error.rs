@@ -79,7 +79,7 @@ pub enum DataError {
     /// Nothing was written.
     #[error(transparent)]
     Memory(#[from] MemoryError),
-    #[error("the merge functions are busy; try again")]
+    #[error("no worker process is available for scripts, functions or texts; try again")]
     FunctionsBusy,
     #[error("cannot merge this text: its updates contradict each other")]
     NotMerged,

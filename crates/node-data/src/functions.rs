@@ -1,9 +1,11 @@
-//! Runs users' functions away from the threads that serve requests, two at a time, and remembers the results of merges.
+//! Runs users' functions in worker processes, and remembers the results of merges.
 
+use std::borrow::Cow;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use serde::de::DeserializeOwned;
 use tokio::sync::Semaphore;
 
 use atoll_api::node_config::Functions as Setting;
@@ -12,13 +14,15 @@ use atoll_core::merge::Plan;
 use atoll_core::state::SlotName;
 use atoll_core::view::Lens;
 use atoll_core::{CollectionSpec, Value};
-use atoll_functions::Failure;
+pub use atoll_functions::PROGRAM;
+use atoll_functions::design::{Outcome, Source};
+use atoll_functions::{Failure, Job};
 
+use super::workers::{self, Queue};
 use super::{Data, DataError};
 
 const ENGINES: usize = 2;
-/// For a free engine and its result.
-const RESULT_WITHIN: Duration = Duration::from_secs(10);
+const ENGINE_WITHIN: Duration = Duration::from_secs(10);
 /// Of each of the cache's two generations.
 const GENERATION_BYTES: usize = 2 << 20;
 /// What a result takes beside its value, also for a failure.
@@ -31,7 +35,8 @@ pub(crate) type Merged = Result<Option<Value>, String>;
 type Call = (u128, u128);
 
 pub(crate) struct Functions {
-    engines: Arc<Semaphore>,
+    /// Readers wait here and then check the cache again, so a popular key is not merged once for each reader.
+    engines: Semaphore,
     cache: Mutex<Cache>,
 }
 
@@ -45,7 +50,7 @@ struct Cache {
 impl Default for Functions {
     fn default() -> Self {
         Functions {
-            engines: Arc::new(Semaphore::new(ENGINES)),
+            engines: Semaphore::new(ENGINES),
             cache: Mutex::default(),
         }
     }
@@ -82,31 +87,49 @@ impl Cache {
     }
 }
 
-/// Refuses a function that cannot be used. This runs the source's top level, so it may take a moment.
+/// Rejects an unusable merge function at startup. Runs the top level of each source, and blocks meanwhile.
 pub fn check(setting: Setting, specs: &[CollectionSpec]) -> Result<(), String> {
-    for CollectionSpec { name, rules, .. } in specs {
-        match (&rules.merge, setting) {
-            (None, _) => {}
-            (Some(_), Setting::Off) => {
-                return Err(format!(
-                    "collection {name} has a merge function, but this node's configuration file sets `functions: Off`"
-                ));
-            }
-            (Some(source), Setting::On) => atoll_functions::check(source)
-                .map_err(|why| format!("conflicts.merge.source of {name}: {why}"))?,
+    for spec in specs {
+        let Some(job) = check_job(setting, spec)? else {
+            continue;
+        };
+        // A node that cannot start workers still serves all other requests.
+        let output = workers::run_at_startup(&PROGRAM, &job.encode());
+        if let Some(Err(why)) = Job::result::<()>(output) {
+            return Err(invalid_source(spec, &why));
         }
     }
     Ok(())
 }
 
+fn check_job(setting: Setting, spec: &CollectionSpec) -> Result<Option<Job<'_>>, String> {
+    match (spec.rules.merge.as_deref(), setting) {
+        (None, _) => Ok(None),
+        (Some(_), Setting::Off) => Err(format!(
+            "collection {} has a merge function, but this node's configuration file sets `functions: Off`",
+            spec.name
+        )),
+        (Some(source), Setting::On) => Ok(Some(Job::Check(source.into()))),
+    }
+}
+
+fn invalid_source(spec: &CollectionSpec, why: &Failure) -> String {
+    format!("conflicts.merge.source of {}: {why}", spec.name)
+}
+
 impl Data {
-    /// The same, away from the threads that serve requests.
-    pub async fn check_functions(&self, specs: Vec<CollectionSpec>) -> Result<(), Rejection> {
+    /// Like [`check`], on a running node.
+    pub async fn check_functions(&self, specs: Vec<CollectionSpec>) -> Result<(), DataError> {
         let setting = self.node().config().functions;
-        let checked = self.work().run(move || check(setting, &specs)).await;
-        checked
-            .unwrap_or_else(|error| Err(error.to_string()))
-            .map_err(Rejection::InvalidValue)
+        for spec in &specs {
+            let job = check_job(setting, spec).map_err(Rejection::InvalidValue)?;
+            let Some(input) = job.map(|job| job.encode()) else {
+                continue;
+            };
+            let checked = self.run_javascript::<()>(Queue::Merges, input).await?;
+            checked.map_err(|why| Rejection::InvalidValue(invalid_source(spec, &why)))?;
+        }
+        Ok(())
     }
 
     /// What a function makes of one slot.
@@ -129,13 +152,7 @@ impl Data {
                 let known = self.0.functions.cache().get(call);
                 match known {
                     Some(merged) => merged,
-                    None => {
-                        let run = tokio::time::timeout(
-                            RESULT_WITHIN,
-                            self.run_function(call, Arc::clone(source), arguments.clone()),
-                        );
-                        run.await.ok().flatten().ok_or(DataError::FunctionsBusy)?
-                    }
+                    None => self.run_function(call, source, arguments).await?,
                 }
             }
         };
@@ -155,44 +172,43 @@ impl Data {
         Ok(merged)
     }
 
-    /// Runs a design document's function when an engine is free.
-    pub async fn in_engine<T: Send + 'static>(
+    /// Calls a design document's function for the first few of `calls`, and for at least one.
+    pub async fn run_design(
         &self,
-        run: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, DataError> {
+        source: &Source,
+        calls: &[String],
+    ) -> Result<Result<Vec<Outcome>, Failure>, DataError> {
         if self.node().config().functions == Setting::Off {
             return Err(Rejection::InvalidValue("cannot run the design document's function: this node's configuration file sets `functions: Off`".into()).into());
         }
-        let run = async {
-            let engine = Arc::clone(&self.0.functions.engines)
-                .acquire_owned()
-                .await
-                .ok()?;
-            Some(self.work().run(move || (run(), engine)).await.ok()?.0)
-        };
-        tokio::time::timeout(RESULT_WITHIN, run)
-            .await
-            .ok()
-            .flatten()
-            .ok_or(DataError::FunctionsBusy)
+        let input = Job::Design(Cow::Borrowed(source), Cow::Borrowed(calls)).encode();
+        self.run_javascript(Queue::DesignFunctions, input).await
+    }
+
+    async fn run_javascript<T: DeserializeOwned>(
+        &self,
+        queue: Queue,
+        input: Vec<u8>,
+    ) -> Result<Result<T, Failure>, DataError> {
+        let output = self.run_isolated(queue, PROGRAM, input).await?;
+        Job::result(output).ok_or(DataError::FunctionsBusy)
     }
 
     async fn run_function(
         &self,
         call: Call,
-        source: Arc<str>,
-        arguments: String,
-    ) -> Option<Merged> {
-        let engine = Arc::clone(&self.0.functions.engines)
-            .acquire_owned()
-            .await
-            .ok()?;
+        source: &str,
+        arguments: &str,
+    ) -> Result<Merged, DataError> {
+        let waiting = tokio::time::timeout(ENGINE_WITHIN, self.0.functions.engines.acquire());
+        let _engine = waiting.await.map_err(|_| DataError::FunctionsBusy)?;
         if let Some(merged) = self.0.functions.cache().get(call) {
-            return Some(merged);
+            return Ok(merged);
         }
-        // The engine stays taken if the reader goes away.
-        let run = move || (atoll_functions::merge(&source, &arguments), engine);
-        let (result, _engine) = self.work().run(run).await.ok()?;
+        let input = Job::Merge(source.into(), arguments.into()).encode();
+        let result = self
+            .run_javascript::<Option<String>>(Queue::Merges, input)
+            .await?;
         let is_final = result != Err(Failure::Time);
         let merged = result
             .map(|json| json.map(Value::json))
@@ -200,7 +216,7 @@ impl Data {
         if is_final {
             self.0.functions.cache().insert(call, merged.clone());
         }
-        Some(merged)
+        Ok(merged)
     }
 }
 

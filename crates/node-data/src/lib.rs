@@ -9,6 +9,8 @@
 //! | [`revisions`] | CouchDB's databases; [`batch`] writes many revisions |
 //! | [`texts`] | what Yjs shares; [`yjs`] reads its updates |
 //! | [`mixed`] | Redis' commands |
+//! | [`scripts`] | routes Redis scripts; [`key_locks`] orders them with other writes |
+//! | [`workers`] | runs users' code in other processes |
 //! | [`restore`] | writes an archive's keys back |
 //! | [`process`] | what a protocol needs of its node beside data |
 //! | [`conflicts`] | the ledger; [`new_conflicts`] follows it |
@@ -45,6 +47,7 @@ mod feed;
 pub mod functions;
 mod home;
 pub mod home_call;
+mod key_locks;
 pub mod leader;
 mod list;
 mod majority;
@@ -58,9 +61,11 @@ mod read;
 pub mod restore;
 mod revisions;
 mod rights;
+pub mod scripts;
 mod session;
 mod texts;
 mod watchers;
+pub mod workers;
 mod write;
 pub mod yjs;
 
@@ -122,6 +127,8 @@ struct Shared {
     outdated: Mutex<Option<Leader>>,
     write_streams: WriteStreams,
     functions: functions::Functions,
+    scripts: scripts::State,
+    workers: workers::Workers,
     folds: Semaphore,
     watchers: watchers::Watchers,
     creating: creating::Creating,
@@ -143,6 +150,8 @@ impl Data {
             read_index: Rounds::default(),
             outdated: Mutex::default(),
             functions: functions::Functions::default(),
+            scripts: scripts::State::default(),
+            workers: workers::Workers::default(),
             creating: creating::Creating::default(),
             escrow: rights::State::default(),
             watchers: watchers::Watchers::default(),

@@ -20,6 +20,7 @@ use atoll_store::{Command, Output, Written};
 
 use super::DataError;
 use super::commit::{Receipt, Write, WriteOutcome};
+use super::scripts::ScriptStep;
 use atoll_node_raft::write_error::WriteError;
 
 #[derive(Clone, PartialEq, Message)]
@@ -42,6 +43,9 @@ struct WritePb {
     decided_with: Option<pb::Vector>,
     #[prost(message, optional, tag = "8")]
     confirms: Option<pb::Dot>,
+    /// See [`ScriptStep::Run`]. Sent from feature level 10.
+    #[prost(bytes = "bytes", optional, tag = "12")]
+    scripts: Option<Bytes>,
 }
 
 /// Has a receipt or an error.
@@ -135,6 +139,7 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         within,
         is_at_home,
         confirms,
+        script,
         by,
     } = write;
     let command = Command::Write {
@@ -151,6 +156,11 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
             replica: dot.replica.0,
             seq: dot.seq,
         }),
+        scripts: match script {
+            Some(ScriptStep::Run(batch)) => Some(batch.clone()),
+            // The sender's locks mean nothing to the receiver.
+            Some(ScriptStep::Commit) | None => None,
+        },
         proof: by.proof.clone(),
         decided_with: by.decided_with.as_deref().map(Into::into),
     };
@@ -171,6 +181,7 @@ pub(super) fn decode_write(bytes: Bytes) -> Option<Write> {
         within: Duration::from_nanos(message.within_ns).min(RequestTimeout::MAX.as_duration()),
         is_at_home: message.is_at_home,
         confirms: message.confirms.map(|it| dot(it.replica, it.seq)),
+        script: message.scripts.map(ScriptStep::Run),
         by: Writer {
             proof: message.proof,
             decided_with: message
@@ -303,6 +314,11 @@ fn coded(code: &str, texts: &[&String], numbers: &[u64]) -> ErrorPb {
     }
 }
 
+/// An error as another node would receive it.
+pub(super) fn round_trip(error: &DataError) -> Option<DataError> {
+    decode_error(&encode_error(error), &Write::of(Vec::new()))
+}
+
 fn encode_error(error: &DataError) -> ErrorPb {
     match error {
         DataError::Write(error) => encode_write_error(error),
@@ -332,10 +348,10 @@ fn encode_error(error: &DataError) -> ErrorPb {
             encode_write_error(&WriteError::Overloaded)
         }
         DataError::Memory(error) => encode_rejection(&Rejection::TooLarge(error.to_string())),
+        DataError::FunctionsBusy => encode_write_error(&WriteError::Overloaded),
         // Errors of reads: a commit does not end in them.
         DataError::UnknownCollection(_)
         | DataError::NoDatabase
-        | DataError::FunctionsBusy
         | DataError::AnswerTooLarge { .. }
         | DataError::TooManyFollowers
         | DataError::CursorExpired

@@ -7,17 +7,18 @@ use bytes::Bytes;
 use tokio::sync::watch;
 
 use atoll_api::http::WriteConcern;
-use atoll_core::Dot;
 use atoll_core::expand::Failure;
 use atoll_core::permission::Verb;
 use atoll_core::state::SlotName;
 use atoll_core::types::mixed::{
     Batch, Call, Draft, Outcome, Protocol, Reply, Scope, Watched, names,
 };
+use atoll_core::{CollectionName, Dot};
 use atoll_store::engine::{Budgeted, Read};
 use atoll_store::mixed::Space;
 use atoll_store::{StoreError, Written};
 
+use super::scripts::ScriptStep;
 use super::{Data, DataError, Retains, Write};
 
 /// A draft limits its own memory.
@@ -113,6 +114,15 @@ impl Data {
 
     /// Commits one entry.
     pub async fn write_batch(&self, batch: &Batch) -> Result<Written, DataError> {
+        self.write_batch_as(batch, None).await
+    }
+
+    /// Like [`Data::write_batch`], optionally on behalf of scripts.
+    pub async fn write_batch_as(
+        &self,
+        batch: &Batch,
+        script: Option<ScriptStep>,
+    ) -> Result<Written, DataError> {
         self.check_current(|data| data.check_batch(batch)).await?;
         let needed = batch.level();
         if self.catalog().level < needed {
@@ -121,6 +131,7 @@ impl Data {
             supported.map_err(|error| self.qualify(error.into()))?;
         }
         let mut write = Write::of(batch.intents());
+        write.script = script;
         let intents = &write.request.intents;
         if intents
             .iter()
@@ -135,15 +146,22 @@ impl Data {
         Ok(result.map_err(|error| self.qualify(error))?.written)
     }
 
+    /// Whether a home region or consensus may decide the writes to a collection.
+    pub fn is_decided(&self, name: &CollectionName) -> bool {
+        let catalog = self.catalog();
+        catalog.is_meant_for_majority(name)
+            || (catalog.collections.get(name)).is_some_and(|spec| catalog.claims.concern(spec))
+    }
+
+    pub fn may_write_key(&self, root: &SlotName) -> bool {
+        self.check_right(Verb::Write, &root.collection, root.key.as_str())
+            .is_ok()
+    }
+
     /// Whether a call names a key that a home or the majority may decide.
     pub fn has_homes_for(&self, scope: &Scope, call: &Call) -> bool {
-        let catalog = self.catalog();
-        let has_homes = |name| {
-            catalog.is_meant_for_majority(name)
-                || (catalog.collections.get(name)).is_some_and(|spec| catalog.claims.concern(spec))
-        };
         call.keys().any(|name| {
-            has_homes(
+            self.is_decided(
                 scope
                     .prefix_of(name)
                     .map_or(&scope.database, |(_, collection)| collection),

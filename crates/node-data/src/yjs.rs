@@ -7,6 +7,7 @@
 //! | [`merged`], [`garbage`] | many updates as one, without what was deleted. Content is copied, and never interpreted |
 //! | [`updates`], [`folding`] | check and merge updates, and store few in place of many |
 //! | [`document`], [`shown`], [`undo`] | load them into `yrs`, to show a text or to take it back to what it was |
+//! | [`isolated`], [`repair`] | run `yrs` in a worker process, on consistent input |
 
 mod clocks;
 mod decode;
@@ -14,15 +15,19 @@ mod document;
 mod encode;
 pub mod folding;
 mod garbage;
+mod isolated;
 pub mod lib0;
 mod merged;
+mod repair;
 mod run;
 pub mod shape;
-pub mod shown;
-pub(crate) mod undo;
+mod shown;
+mod undo;
 pub mod updates;
 
 use atoll_core::intent::Rejection;
+
+pub use self::isolated::PROGRAM;
 
 /// Most bytes of one text as it is stored, and so of one update.
 pub const TEXT_BYTES_MAX: usize = 16 << 20;

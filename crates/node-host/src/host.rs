@@ -11,6 +11,7 @@ use atoll_core::RegionName;
 use crate::clock::Clock;
 use crate::config::NodeConfig;
 use crate::memory::MemoryBudget;
+use crate::replication_gate::ReplicationGate;
 use crate::surroundings::Surroundings;
 use crate::tasks::Tasks;
 use crate::telemetry::Metrics;
@@ -25,6 +26,7 @@ pub struct Host {
     pub tls: Option<NodeTls>,
     pub metrics: Arc<Metrics>,
     pub memory: MemoryBudget,
+    pub replication_gate: ReplicationGate,
     pub tasks: Tasks,
     /// Set as soon as this node is told to stop: clients are to go elsewhere, and those who come are answered.
     pub leaving: AtomicBool,
@@ -50,6 +52,7 @@ impl Host {
             tls,
             metrics,
             memory,
+            replication_gate: ReplicationGate::default(),
             tasks: Tasks::default(),
             leaving: AtomicBool::new(false),
             draining: AtomicBool::new(false),

@@ -20,6 +20,7 @@ pub mod guarded_engine;
 pub mod host;
 pub mod limits;
 pub mod memory;
+pub mod replication_gate;
 pub mod sizing;
 pub mod spare_worker;
 pub mod subscribers;

@@ -318,7 +318,7 @@ impl Conversation {
                 held.get_or_insert(0);
             }
             Heard::Difference(update) | Heard::Update(update) => {
-                let mut update = Checked::of(message.slice_ref(update), &text.data).await?;
+                let mut update = Checked::of(message.slice_ref(update), &text.data).await??;
                 if !*may_write {
                     let said = match Box::pin(unless_known(text, update)).await?.is_empty() {
                         true => name.map(|_| Said::Durable),

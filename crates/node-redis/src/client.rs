@@ -46,6 +46,14 @@ impl Client {
         Client::arrived(redis, id, guest.arrival.clone(), lacks_certificate)
     }
 
+    /// A client of another node, which has authenticated it.
+    pub(crate) fn remote(redis: Arc<Redis>, data: Data) -> Client {
+        Client {
+            data,
+            ..Client::arrived(redis, 0, Arrival::default(), false)
+        }
+    }
+
     fn arrived(redis: Arc<Redis>, id: usize, arrival: Arrival, lacks_certificate: bool) -> Client {
         let certified = arrival.certified.as_ref().filter(|_| {
             redis.data.check_access_replayed().is_err()
@@ -164,7 +172,7 @@ impl Client {
         });
     }
 
-    fn user(&self) -> Option<String> {
+    pub(crate) fn user(&self) -> Option<String> {
         self.data
             .access()
             .own_standing(self.data.actor())

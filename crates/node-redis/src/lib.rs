@@ -47,6 +47,7 @@ use atoll_node_data::Data;
 use atoll_node_host::surroundings::Listener;
 
 use self::connection::Connection;
+pub use self::lua::PROGRAM;
 
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
 /// How long commands under way may take once the node is about to stop.
@@ -93,6 +94,7 @@ impl Redis {
             scripts: scripts::Scripts::default(),
             settings: about::Settings::default(),
         });
+        data.set_script_runner(Arc::<Redis>::downgrade(&redis));
         let connections = redis.connections.clone();
         data.metrics().add_observer(Arc::new(move |gauges| {
             gauges.redis_connections = connections.len() as u64;

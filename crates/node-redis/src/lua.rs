@@ -1,36 +1,245 @@
-//! Runs one script in an engine of its own, within bounds.
+//! Runs scripts on Luau, in a worker process.
 //!
-//! The engine is Luau, a Lua 5.1 that is made for others' code: unlike the original, it can be stopped inside a pattern.
+//! One engine serves all users, so everything that outlives a script is read-only (`lua/library.lua`).
 
 mod values;
+pub(crate) mod wire;
 
+use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::sync::LazyLock;
-use std::time::Instant;
+use std::rc::Rc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use mlua::chunk::{ChunkMode, Compiler};
 use mlua::state::{GcIncParams, GcMode};
-use mlua::{Function, Lua, LuaOptions, LuaString, StdLib, Value, Variadic, VmState};
+use mlua::{Function, Lua, LuaOptions, LuaString, StdLib, Table, Value, Variadic, VmState};
+use prost::Message as _;
 
-use atoll_core::intent::Rejection;
-use atoll_core::types::mixed::{Outcome, Reply};
+use atoll_core::types::mixed::{Protocol, Reply};
+use atoll_isolation::{Callback, Program};
 
+use self::wire::{CallPb, JobPb, OutputPb, RunPb};
 use crate::about::VERSION;
 
-const SOURCE_BYTES_MAX: usize = 512 << 10;
+/// Compiles and runs Redis scripts.
+pub const PROGRAM: Program = Program {
+    name: "lua",
+    time_max: Duration::from_secs(2),
+    run,
+};
+
+/// Of all replies of one job.
+pub(crate) const REPLIES_BYTES_MAX: usize = 64 << 20;
 const MEMORY_BYTES_MAX: usize = 32 << 20;
+/// More garbage is collected between scripts, because it counts towards the next script's limit.
+const GARBAGE_BYTES_MAX: usize = 1 << 20;
+const COMPILED_BYTES_MAX: usize = 2 << 20;
+/// Replaces the time limit in executables without worker processes.
+const STEPS_MAX: u64 = 50_000_000;
+const MODULES: [(&str, &str); 3] = [
+    ("cjson", include_str!("lua/cjson.lua")),
+    ("cmsgpack", include_str!("lua/cmsgpack.lua")),
+    ("struct", include_str!("lua/struct.lua")),
+];
 
-static LIBRARY: LazyLock<Vec<u8>> = LazyLock::new(|| compiled(include_str!("lua/library.lua")));
-static CJSON: LazyLock<Vec<u8>> = LazyLock::new(|| compiled(include_str!("lua/cjson.lua")));
-static CMSGPACK: LazyLock<Vec<u8>> = LazyLock::new(|| compiled(include_str!("lua/cmsgpack.lua")));
+thread_local! {
+    static ENGINE: Cell<Option<Engine>> = const { Cell::new(None) };
+    static STEPS: Cell<u64> = const { Cell::new(0) };
+}
 
-type Caller<'a> = dyn FnMut(Vec<Bytes>) -> Outcome<Reply> + 'a;
+struct Engine {
+    host: Table,
+    globals: Table,
+    /// The function that `library.lua` returns.
+    execute: Function,
+    lua: Lua,
+    /// By source instead of digest, because SHA-1 has collisions.
+    compiled: BTreeMap<Bytes, Rc<Compiled>>,
+    compiled_bytes: usize,
+}
 
-pub(crate) struct Script {
-    pub(crate) digest: String,
-    pub(crate) only_reads: bool,
+struct Compiled {
+    digest: String,
     code: Vec<u8>,
+}
+
+fn run(input: &[u8], callback: &mut Callback<'_>) -> Option<Vec<u8>> {
+    let job = JobPb::decode(input).ok()?;
+    let mut engine = ENGINE.take().or_else(|| Engine::new().ok())?;
+    STEPS.set(0);
+    let scripts: mlua::Result<Vec<_>> = job
+        .sources
+        .iter()
+        .map(|source| engine.compile(source))
+        .collect();
+    let mut output = OutputPb::default();
+    match scripts.and_then(|scripts| engine.run_all(&scripts, job, callback)) {
+        Ok(replies) => {
+            output.replies = replies;
+            ENGINE.set(Some(engine));
+        }
+        Err(mlua::Error::MemoryError(_)) => {
+            output.failure = Some("it needs more than 32 MiB".into())
+        }
+        Err(error) => output.failure = Some(values::first_line(&error)),
+    }
+    Some(output.encode_to_vec())
+}
+
+impl Engine {
+    fn new() -> mlua::Result<Engine> {
+        let lua = Lua::new_with(
+            StdLib::TABLE | StdLib::STRING | StdLib::MATH | StdLib::BIT,
+            LuaOptions::new(),
+        )?;
+        lua.set_memory_limit(MEMORY_BYTES_MAX + GARBAGE_BYTES_MAX)?;
+        // Garbage counts towards the limit. By default, it may be as much as all else.
+        let collecting = GcIncParams::default().goal(125).step_multiplier(500);
+        lua.gc_set_mode(GcMode::Incremental(collecting));
+        let (host, globals, modules) = (
+            lua.create_table()?,
+            lua.create_table()?,
+            lua.create_table()?,
+        );
+        host.set("version", VERSION)?;
+        host.set("null", Value::NULL)?;
+        host.set(
+            "sha1",
+            lua.create_function(|_, text: LuaString| Ok(digest(&text.as_bytes())))?,
+        )?;
+        host.set(
+            "decode",
+            lua.create_function(|lua, text: LuaString| {
+                values::of_json_text(lua, &text.as_bytes())
+            })?,
+        )?;
+        for (name, source) in MODULES {
+            modules.set(name, library(&lua, source)?)?;
+        }
+        let execute: Function =
+            library(&lua, include_str!("lua/library.lua"))?.call((&host, &globals, modules))?;
+        if !atoll_isolation::is_enabled() {
+            lua.set_interrupt(|_| {
+                (STEPS.replace(STEPS.get() + 1) < STEPS_MAX)
+                    .then_some(VmState::Continue)
+                    .ok_or_else(|| mlua::Error::runtime("too many steps"))
+            });
+        }
+        Ok(Engine {
+            host,
+            globals,
+            execute,
+            lua,
+            compiled: BTreeMap::new(),
+            compiled_bytes: 0,
+        })
+    }
+
+    fn compile(&mut self, source: &Bytes) -> mlua::Result<Rc<Compiled>> {
+        if let Some(known) = self.compiled.get(source) {
+            return Ok(Rc::clone(known));
+        }
+        let code = Compiler::new()
+            .set_optimization_level(0)
+            .compile(split_shebang(source).1)?;
+        if self.compiled_bytes > COMPILED_BYTES_MAX {
+            (self.compiled, self.compiled_bytes) = (BTreeMap::new(), 0);
+        }
+        self.compiled_bytes += size_of::<Compiled>() + source.len() + code.len();
+        let script = Rc::new(Compiled {
+            digest: digest(source),
+            code,
+        });
+        self.compiled.insert(source.clone(), Rc::clone(&script));
+        Ok(script)
+    }
+
+    /// A script's own error is a reply, as in Redis. An exceeded limit fails the whole job.
+    fn run_all(
+        &self,
+        scripts: &[Rc<Compiled>],
+        job: JobPb,
+        callback: &mut Callback<'_>,
+    ) -> mlua::Result<Vec<Bytes>> {
+        let protocol = if job.is_resp3 {
+            Protocol::Resp3
+        } else {
+            Protocol::Resp2
+        };
+        let (position, runs) = (Cell::new(0_u32), job.runs);
+        let call = |lua: &Lua, (is_resp3, words): (bool, Variadic<Value>)| -> mlua::Result<Value> {
+            let reply = match values::words(&words) {
+                Ok(words) => callback(
+                    CallPb {
+                        position: position.get(),
+                        words,
+                    }
+                    .encode_to_vec(),
+                )
+                .and_then(|bytes| wire::decode_reply(&mut Bytes::from(bytes)))
+                .ok_or_else(|| mlua::Error::runtime("aborted"))?,
+                Err(error) => Reply::Error(error.into()),
+            };
+            values::of_reply(lua, reply, is_resp3)
+        };
+        self.lua.scope(|scope| {
+            self.host.set("call", scope.create_function_mut(call)?)?;
+            let (mut replies, mut bytes) = (Vec::new(), 0);
+            for run in runs {
+                position.set(run.position);
+                let script = &scripts[run.source as usize];
+                let reply = self.run_one(script, run)?.encoded(protocol);
+                bytes += reply.len();
+                if bytes > REPLIES_BYTES_MAX {
+                    return Err(mlua::Error::runtime("the reply is over 64 MiB"));
+                }
+                replies.push(reply);
+                if self.lua.used_memory() > GARBAGE_BYTES_MAX {
+                    self.lua.gc_collect()?;
+                }
+            }
+            Ok(replies)
+        })
+    }
+
+    fn run_one(&self, script: &Compiled, run: RunPb) -> mlua::Result<Reply> {
+        let function = self
+            .lua
+            .load(&script.code)
+            .set_mode(ChunkMode::Binary)
+            .set_name("=user_script")
+            .set_environment(self.globals.clone())
+            .into_function()?;
+        let list = |words: Vec<Bytes>| values::of_reply(&self.lua, Reply::array(words), false);
+        let arguments = (
+            function,
+            script.digest.as_str(),
+            list(run.keys)?,
+            list(run.values)?,
+            run.seed % (1 << 31),
+        );
+        let (result, is_resp3): (Value, bool) = self.execute.call(arguments)?;
+        values::reply(&result, is_resp3)
+    }
+}
+
+fn library(lua: &Lua, source: &str) -> mlua::Result<Function> {
+    let code = Compiler::new().compile(source)?;
+    let chunk = lua.load(&code).set_mode(ChunkMode::Binary);
+    chunk.set_name("=library").into_function()
+}
+
+/// Separates a first line such as `#!lua flags=no-writes` from the code.
+pub(crate) fn split_shebang(source: &[u8]) -> (&[u8], &[u8]) {
+    let text = source.strip_prefix("\u{FEFF}".as_bytes()).unwrap_or(source);
+    let line = text.iter().take_while(|byte| **byte != b'\n');
+    text.split_at(if text.starts_with(b"#!") {
+        line.count()
+    } else {
+        0
+    })
 }
 
 /// The name of a script.
@@ -45,173 +254,59 @@ pub(crate) fn digest(source: &[u8]) -> String {
         })
 }
 
-impl Script {
-    pub(crate) fn compile(source: &[u8]) -> Result<Script, String> {
-        if source.len() > SOURCE_BYTES_MAX {
-            return Err(
-                "ERR the script is too large: the limit is 512 KiB; pass data in ARGV".into(),
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn eval(source: &str) -> Bytes {
+        let job = JobPb {
+            sources: vec![source.to_owned().into()],
+            runs: vec![RunPb::default()],
+            is_resp3: false,
+        };
+        let output = run(&job.encode_to_vec(), &mut |_| None).unwrap();
+        OutputPb::decode(&output[..]).unwrap().replies.remove(0)
+    }
+
+    #[test]
+    fn a_script_leaves_nothing_for_the_next_script() {
+        for table in [
+            "_G",
+            "KEYS",
+            "ARGV",
+            "redis",
+            "bit",
+            "math",
+            "string",
+            "table",
+            "cjson",
+            "cmsgpack",
+            "struct",
+            "getmetatable(_G)",
+            "getmetatable('')",
+            "getmetatable('').__index",
+        ] {
+            eval(&format!("rawset({table}, 'left', 1)"));
+            assert_eq!(
+                eval(&format!("return rawget({table}, 'left')")),
+                "$-1\r\n",
+                "{table}"
             );
         }
-        let text = source.strip_prefix("\u{FEFF}".as_bytes()).unwrap_or(source);
-        let head = text
-            .split(|byte| *byte == b'\n')
-            .next()
-            .filter(|line| line.starts_with(b"#!"))
-            .unwrap_or_default();
-        let only_reads = says_no_writes(&String::from_utf8_lossy(head))?;
-        let code = Compiler::new()
-            .set_optimization_level(0)
-            .compile(&text[head.len()..]);
-        let code = code.map_err(|error| {
-            format!("ERR Error compiling script (new function): user_script: {error}")
-        })?;
-        Ok(Script {
-            digest: digest(source),
-            only_reads,
-            code,
-        })
+        let probe = "return { cjson.encode(1 / 3), false, math.random(1e6) }";
+        let before = eval(probe);
+        assert_eq!(
+            eval("cjson.encode_number_precision(2) redis.setresp(3) math.randomseed(7) return 1"),
+            ":1\r\n"
+        );
+        assert_eq!(eval(probe), before);
     }
 
-    pub(crate) fn bytes(&self) -> usize {
-        size_of::<Script>() + 2 * self.digest.len() + self.code.len()
+    #[test]
+    fn a_script_can_extend_its_own_standard_library() {
+        assert_eq!(
+            eval("function string.twice(s) return s .. s end return ('a'):twice()"),
+            "$2\r\naa\r\n"
+        );
     }
-
-    /// Its own error is a reply, and what it wrote before that stands, as in Redis. Beyond a bound nothing stands.
-    pub(crate) fn run(
-        &self,
-        keys: &[Bytes],
-        values: &[Bytes],
-        until: Instant,
-        call: &mut Caller<'_>,
-    ) -> Outcome<Reply> {
-        let mut fault = None;
-        let ran = self.evaluate(keys, values, until, &mut |words| {
-            call(words).inspect_err(|it| fault = Some(it.clone()))
-        });
-        let why = match (fault, ran) {
-            (Some(fault), _) => return Err(fault),
-            _ if Instant::now() >= until => "exceeded the time limit of two seconds".to_owned(),
-            (None, Ok(reply)) => return Ok(reply),
-            (None, Err(mlua::Error::MemoryError(_))) => "needs more than 32 MiB".to_owned(),
-            (None, Err(error)) => format!("failed: {}", values::first_line(&error)),
-        };
-        Err(Rejection::InvalidValue(format!(
-            "the script {why}, and nothing was written; do less work in one call"
-        ))
-        .into())
-    }
-
-    fn evaluate(
-        &self,
-        keys: &[Bytes],
-        values: &[Bytes],
-        until: Instant,
-        call: &mut Caller<'_>,
-    ) -> mlua::Result<Reply> {
-        let lua = Lua::new_with(
-            StdLib::TABLE | StdLib::STRING | StdLib::MATH | StdLib::BIT,
-            LuaOptions::new(),
-        )?;
-        lua.set_memory_limit(MEMORY_BYTES_MAX)?;
-        // Garbage counts towards the limit. By default, it may be as much as all else.
-        let collecting = GcIncParams::default().goal(125).step_multiplier(500);
-        lua.gc_set_mode(GcMode::Incremental(collecting));
-        lua.set_interrupt(move |_| {
-            (Instant::now() < until)
-                .then_some(VmState::Continue)
-                .ok_or_else(|| mlua::Error::runtime("out of time"))
-        });
-        let (host, globals) = (lua.create_table()?, lua.create_table()?);
-        for (name, words) in [("keys", keys), ("values", values)] {
-            host.set(
-                name,
-                values::of_reply(&lua, Reply::array(words.to_vec()), false)?,
-            )?;
-        }
-        host.set("digest", &*self.digest)?;
-        host.set("version", VERSION)?;
-        host.set("null", Value::NULL)?;
-        host.set(
-            "sha1",
-            lua.create_function(|_, text: LuaString| Ok(digest(&text.as_bytes())))?,
-        )?;
-        host.set(
-            "decode",
-            lua.create_function(|lua, text: LuaString| {
-                values::of_json_text(lua, &text.as_bytes())
-            })?,
-        )?;
-        host.set(
-            "module",
-            lua.create_function(|lua, name: LuaString| module(lua, &name.as_bytes()))?,
-        )?;
-        let script = lua
-            .load(&self.code)
-            .set_mode(ChunkMode::Binary)
-            .set_name("=user_script")
-            .set_environment(globals.clone())
-            .into_function()?;
-        let (result, is_resp3) = lua.scope(|scope| {
-            let called =
-                scope.create_function_mut(|lua, (is_resp3, words): (bool, Variadic<Value>)| {
-                    let reply = values::words(&words)
-                        .map_or_else(|error| Ok(Reply::Error(error.into())), &mut *call);
-                    values::of_reply(
-                        lua,
-                        reply.map_err(|_| mlua::Error::runtime("refused"))?,
-                        is_resp3,
-                    )
-                })?;
-            host.set("call", called)?;
-            loaded(&lua, &LIBRARY)?.call((&host, &globals, script))
-        })?;
-        values::reply(&result, is_resp3)
-    }
-}
-
-fn compiled(source: &str) -> Vec<u8> {
-    Compiler::new().compile(source).expect("it is valid")
-}
-
-fn loaded(lua: &Lua, code: &[u8]) -> mlua::Result<Function> {
-    let chunk = lua.load(code).set_mode(ChunkMode::Binary);
-    chunk.set_name("=library").into_function()
-}
-
-/// What is loaded only for a script that names it.
-fn module(lua: &Lua, name: &[u8]) -> mlua::Result<Option<Function>> {
-    match name {
-        b"cjson" => loaded(lua, &CJSON).map(Some),
-        b"cmsgpack" => loaded(lua, &CMSGPACK).map(Some),
-        _ => Ok(None),
-    }
-}
-
-/// By a first line such as `#!lua flags=no-writes`. The other flags allow what is never forbidden here.
-fn says_no_writes(line: &str) -> Result<bool, String> {
-    const FLAGS: [&str; 6] = [
-        "",
-        "no-writes",
-        "allow-oom",
-        "allow-stale",
-        "no-cluster",
-        "allow-cross-slot-keys",
-    ];
-    let mut words = line.split_whitespace();
-    if let Some(engine) = words.next().filter(|engine| *engine != "#!lua") {
-        return Err(format!(
-            "ERR Unexpected engine in script shebang: {engine:.100}"
-        ));
-    }
-    for word in words {
-        let flags = word
-            .strip_prefix("flags=")
-            .ok_or_else(|| format!("ERR Unknown lua shebang option: {word:.100}"))?;
-        if let Some(flag) = flags.split(',').find(|flag| !FLAGS.contains(flag)) {
-            return Err(format!(
-                "ERR Unexpected flag in script shebang: {flag:.100}"
-            ));
-        }
-    }
-    Ok(line.contains("no-writes"))
 }

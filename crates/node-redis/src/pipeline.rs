@@ -46,7 +46,7 @@ impl Connection {
 }
 
 /// Whether nothing was written, and some of the calls may do well alone.
-fn may_spare_some(error: &DataError) -> bool {
+pub(crate) fn may_spare_some(error: &DataError) -> bool {
     use Reason::{
         ClockSkew, DiskFull, Forbidden, TooLarge, Unauthorized, UnknownCollection, WrongState,
     };

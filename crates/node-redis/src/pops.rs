@@ -65,10 +65,10 @@ impl Pops {
 
     /// The lines at a batch's keys, and at those that these move elements to.
     pub(crate) fn fed_by(&self, batch: &Batch) -> Vec<Arc<Line>> {
-        let calls = batch
-            .calls
-            .iter()
-            .filter(|call| call.command.effect == Effect::Writes && !self.lines.is_unused());
+        let calls = batch.calls.iter().filter(|call| {
+            matches!(call.command.effect, Effect::Writes | Effect::Script)
+                && !self.lines.is_unused()
+        });
         let names = calls.flat_map(Call::keys);
         let (mut roots, mut fed) = (
             Vec::from_iter(names.flat_map(|name| batch.scope.locate(name))),

@@ -1,257 +1,253 @@
-//! A script runs on this node. Its writes are one entry, on the condition that what it has read is unchanged; otherwise it runs again.
+//! `SCRIPT`, `EVAL` and `EVALSHA` on the client's node. See docs/develop/redis.md.
+//!
+//! | File | Purpose |
+//! |---|---|
+//! | [`cache`] | Sources by digest, and the users who need them |
+//! | [`forwarded`] | Scripts that another node sent, and their results |
+//! | [`queue`] | Groups concurrent scripts on one key into one entry |
+//! | [`execution`] | Locks keys, and commits the writes |
+//! | [`attempt`] | Runs a batch once, on a snapshot |
 
-use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
-use std::time::Duration;
+mod attempt;
+mod cache;
+mod execution;
+mod forwarded;
+mod queue;
+
+use std::sync::Mutex;
 
 use bytes::Bytes;
-use tokio::sync::Semaphore;
-use tokio::time::Instant;
+use prost::Message as _;
 
-use atoll_core::intent::Rejection;
-use atoll_core::types::mixed::{Batch, Call, Effect, Fault, Outcome, Reply};
-use atoll_node_data::Trial;
+use atoll_core::types::mixed::{Batch, Call, Command, Effect, Reply};
+use atoll_isolation::Stopped;
+use atoll_node_data::DataError;
+use atoll_node_data::workers::Queue;
 
-use crate::channels::Message;
+use self::cache::Cache;
+use self::execution::Request;
 use crate::client::Client;
-use crate::lines::Lines;
-use crate::lua::{self, Script};
-use crate::memory::{self, REQUEST_BYTES_MAX};
+use crate::lua::wire::{JobPb, OutputPb};
 use crate::refusals::{self, Answer, Refused, lower};
-use crate::{about, locked};
+use crate::{locked, lua};
 
-/// Beyond it all are forgotten: clients send a script again after `NOSCRIPT`.
-const KEPT_BYTES_MAX: usize = 32 << 20;
-const AT_ONCE: usize = 4;
-const RUNS_FOR: Duration = Duration::from_secs(2);
-const TRIES_FOR: Duration = Duration::from_secs(5);
-const REPLIES_BYTES_MAX: usize = 64 << 20;
-
-pub(crate) struct Scripts {
-    kept: Mutex<Kept>,
-    turns: Semaphore,
-    lines: Lines<atoll_core::state::SlotName, tokio::sync::Mutex<()>>,
-}
+const SOURCE_BYTES_MAX: usize = 512 << 10;
 
 #[derive(Default)]
-struct Kept {
-    by_digest: HashMap<String, Arc<Script>>,
-    bytes: usize,
-}
-
-/// One run of a script, or of a transaction that has some.
-struct Run<'a> {
-    client: Client,
-    trial: Trial<'a>,
-    until: std::time::Instant,
-    /// They are published once the writes stand.
-    messages: Vec<Message>,
-    written_bytes: usize,
-}
-
-struct Tried {
-    replies: Vec<Bytes>,
-    writes: Batch,
-    messages: Vec<Message>,
-}
-
-impl Default for Scripts {
-    fn default() -> Scripts {
-        Scripts {
-            kept: Mutex::default(),
-            turns: Semaphore::new(AT_ONCE),
-            lines: Lines::default(),
-        }
-    }
+pub(crate) struct Scripts {
+    cache: Mutex<Cache>,
+    queues: queue::Queues,
 }
 
 impl Scripts {
     pub(crate) fn count(&self) -> usize {
-        locked(&self.kept).by_digest.len()
-    }
-
-    fn named(&self, digest: &[u8]) -> Option<Arc<Script>> {
-        locked(&self.kept).by_digest.get(&lower(digest)).cloned()
-    }
-
-    fn load(&self, source: &[u8]) -> Answer<Arc<Script>> {
-        if let Some(known) = self.named(lua::digest(source).as_bytes()) {
-            return Ok(known);
-        }
-        let (script, mut kept) = (Arc::new(Script::compile(source)?), locked(&self.kept));
-        if kept.bytes > KEPT_BYTES_MAX {
-            *kept = Kept::default();
-        }
-        kept.bytes += script.bytes();
-        kept.by_digest
-            .insert(script.digest.clone(), Arc::clone(&script));
-        Ok(script)
+        locked(&self.cache).count()
     }
 }
 
 impl Client {
     /// `SCRIPT`.
     pub(crate) async fn keep_scripts(&self, call: &Call) -> Answer<Reply> {
-        let scripts = &self.redis.scripts;
         match (&*lower(&call.arguments[0]), &call.arguments[1..]) {
-            ("load", [source]) => {
-                let (redis, source, _turn) = (
-                    Arc::clone(&self.redis),
-                    source.clone(),
-                    scripts.turns.acquire().await,
-                );
-                Ok(self
-                    .data
-                    .work()
-                    .run(move || redis.scripts.load(&source))
-                    .await??
-                    .digest
-                    .clone()
-                    .into())
+            ("load", [source]) => Ok(self.load_script(source).await?.into()),
+            ("exists", digests @ [_, ..]) => {
+                Ok(Reply::array(digests.iter().map(|digest| {
+                    self.cached_script(&lower(digest)).is_some()
+                })))
             }
-            ("exists", digests @ [_, ..]) => Ok(Reply::array(
-                digests.iter().map(|digest| scripts.named(digest).is_some()),
-            )),
             ("flush", mode) => {
                 refusals::check_flush_mode(mode)?;
-                *locked(&scripts.kept) = Kept::default();
+                let user = self.user().unwrap_or_default();
+                locked(&self.redis.scripts.cache).flush(&user);
                 Ok(Reply::OK)
             }
-            ("kill", []) => Err(
-                "NOTBUSY Scripts do not block other clients, and time out after two seconds".into(),
-            ),
+            ("kill", []) => Err("NOTBUSY Scripts time out after two seconds".into()),
             _ => Err(refusals::subcommand(call, "LOAD, EXISTS, FLUSH")),
         }
     }
 
-    /// As [`Client::run`]. Those of one first key take turns, or most would run in vain.
-    pub(crate) async fn run_with_scripts(&mut self, batch: Batch) -> Answer<Vec<Bytes>> {
-        let first = batch
-            .calls
-            .iter()
-            .flat_map(Call::keys)
-            .next()
-            .and_then(|name| batch.scope.locate(name).ok());
-        let _turn = futures_util::future::OptionFuture::from(
-            first.map(|root| self.redis.scripts.lines.join(root).lock_owned()),
-        )
-        .await;
-        let until = Instant::now() + TRIES_FOR;
-        while Instant::now() < until {
-            let Tried {
-                replies,
-                writes,
-                messages,
-            } = self.try_once(batch.clone()).await?;
-            if writes.calls.is_empty() || !self.run(&writes).await?.is_empty() {
-                for message in &messages {
-                    self.publish(message);
-                }
-                return Ok(replies);
+    /// Like [`Client::run`], for a script or a transaction that contains scripts.
+    pub(crate) async fn run_with_scripts(&mut self, mut batch: Batch) -> Answer<Vec<Bytes>> {
+        let (mut errors, is_single) = (Vec::new(), is_single(&batch));
+        for (position, call) in batch.calls.iter_mut().enumerate() {
+            if call.command.effect != Effect::Script {
+                continue;
             }
-        }
-        Err("TRYAGAIN other clients kept changing the script's keys, and nothing was written; try again".into())
-    }
-
-    async fn try_once(&self, batch: Batch) -> Answer<Tried> {
-        self.catch_up().await?;
-        let (client, _turn) = (self.clone(), self.redis.scripts.turns.acquire().await);
-        let tried = self.data.trial(Arc::clone(&batch.scope), move |trial| {
-            Run {
-                client,
-                trial,
-                until: std::time::Instant::now() + RUNS_FOR,
-                messages: Vec::new(),
-                written_bytes: 0,
-            }
-            .all(batch)
-        });
-        Ok(tried.await?)
-    }
-}
-
-impl Run<'_> {
-    fn all(mut self, batch: Batch) -> Outcome<Tried> {
-        let (mut replies, mut bytes, runs) =
-            (Vec::new(), 0, self.trial.finds_unchanged(&batch.watched)?);
-        for call in batch.calls.into_iter().filter(|_| runs) {
-            let reply = match call.command.effect {
-                Effect::Script => self.script(&call).unwrap_or_else(as_reply)?,
-                _ => self.trial.run(call)?,
+            let reply = match self.inline_script(call).await {
+                Ok(()) => continue,
+                Err(LoadError::Unavailable(error)) => return Err(error.into()),
+                Err(LoadError::Invalid(refused)) => self.or_error(Err(refused))?,
             };
-            let reply = reply.encoded(batch.protocol);
-            bytes += reply.len();
-            if bytes > REPLIES_BYTES_MAX {
-                return Err(Rejection::TooLarge(
-                    "a script's reply can be at most 64 MiB; read less at once".into(),
-                )
-                .into());
+            if is_single {
+                return Ok(vec![reply]);
             }
-            replies.push(reply);
+            // The rest of the transaction still runs.
+            errors.push((position, reply));
+            *call = refusals::call(vec!["time".into()])?;
         }
-        Ok(Tried {
-            replies,
-            writes: self.trial.into_batch(),
-            messages: self.messages,
-        })
-    }
-
-    fn script(&mut self, call: &Call) -> Answer<Outcome<Reply>> {
-        let (scripts, name) = (&self.client.redis.scripts, call.command.name);
-        let keys = usize::try_from(refusals::integer(&call.arguments[1])?)
-            .map_err(|_| "ERR Number of keys can't be negative")?;
-        let (keys, values) = call.arguments[2..]
-            .split_at_checked(keys)
-            .ok_or("ERR Number of keys can't be greater than number of args")?;
-        let script = match name.contains("sha") {
-            true => scripts
-                .named(&call.arguments[0])
-                .ok_or("NOSCRIPT No matching script. Please use EVAL.")?,
-            false => scripts.load(&call.arguments[0])?,
+        let fed = self.redis.pops.fed_by(&batch);
+        let remote = match may_write(&batch) && !self.reads_any {
+            true => self.data.forward_scripts(&batch).await?,
+            false => None,
         };
-        let may_write = !name.ends_with("_ro") && !script.only_reads;
-        Ok(script.run(keys, values, self.until, &mut |words| {
-            self.called(words, may_write).unwrap_or_else(as_reply)
-        }))
+        let finished = match remote {
+            Some(written) => forwarded::decode(written),
+            None => {
+                queue::run(Request {
+                    client: self.clone(),
+                    batch,
+                    start_by: None,
+                })
+                .await?
+            }
+        };
+        let mut finished = finished.ok_or(Refused::Close)?;
+        self.last_write = finished
+            .written
+            .entry
+            .map(|(dot, _)| dot)
+            .or(self.last_write);
+        for (_, message) in &finished.messages {
+            self.publish(message);
+        }
+        if finished.written.entry.is_some() && !fed.is_empty() {
+            Box::pin(self.redis.pops.served(&fed)).await;
+        }
+        if !finished.replies.is_empty() {
+            for (position, error) in errors {
+                finished.replies[position] = error;
+            }
+        }
+        Ok(finished.replies)
     }
 
-    /// `redis.call`.
-    fn called(&mut self, words: Vec<Bytes>, may_write: bool) -> Answer<Outcome<Reply>> {
-        let call = refusals::call(words).map_err(|error| {
-            match error.strip_prefix("ERR unknown command") {
-                Some(way_out) => format!("ERR Unknown Redis command called from script:{way_out}"),
-                None => "ERR Wrong number of args calling Redis command from script".to_owned(),
-            }
-        })?;
-        if call.writes() || call.command.name == "publish" {
-            may_write
-                .then_some(())
-                .ok_or("ERR Write commands are not allowed from read-only scripts.")?;
-            self.written_bytes += size_of::<Call>() + memory::bytes_of(&call.arguments);
+    /// Rewrites a call as an `EVAL` or `EVAL_RO` with a valid source, which any node can run.
+    async fn inline_script(&self, call: &mut Call) -> Result<(), LoadError> {
+        let keys = refusals::integer(&call.arguments[1]).map_err(invalid)?;
+        let keys =
+            usize::try_from(keys).map_err(|_| invalid("ERR Number of keys can't be negative"))?;
+        if keys > call.arguments.len() - 2 {
+            return Err(invalid(
+                "ERR Number of keys can't be greater than number of args",
+            ));
         }
-        Ok(match call.command.name {
-            _ if self.written_bytes > REQUEST_BYTES_MAX => Err(Rejection::TooLarge(
-                "a script can write at most 16 MiB; split it".into(),
-            )
-            .into()),
-            "ping" | "echo" => Ok(about::answer(&self.client.redis, &call)?),
-            "publish" => {
-                self.messages.push(self.client.message(&call)?);
-                Ok(self
-                    .client
-                    .redis
-                    .channels
-                    .for_listeners(&call.arguments[0], |_, _| ())
-                    .into())
+        if call.command.name.contains("sha") {
+            let source = self.cached_script(&lower(&call.arguments[0]));
+            call.arguments[0] =
+                source.ok_or_else(|| invalid("NOSCRIPT No matching script. Please use EVAL."))?;
+        } else {
+            self.load_script(&call.arguments[0]).await?;
+        }
+        let only_reads = says_no_writes(&call.arguments[0]).map_err(invalid)?
+            || call.command.name.ends_with("_ro");
+        let name = if only_reads { "eval_ro" } else { "eval" };
+        call.command = Command::named(name.as_bytes()).expect("the command table has both");
+        Ok(())
+    }
+
+    fn cached_script(&self, digest: &str) -> Option<Bytes> {
+        let user = self.user().unwrap_or_default();
+        locked(&self.redis.scripts.cache).get(&user, digest)
+    }
+
+    /// Compiles and caches a new script. Returns its digest.
+    async fn load_script(&self, source: &Bytes) -> Result<String, LoadError> {
+        if source.len() > SOURCE_BYTES_MAX {
+            return Err(invalid(
+                "ERR the script is too large: the limit is 512 KiB; pass data in ARGV",
+            ));
+        }
+        let digest = lua::digest(source);
+        if self.cached_script(&digest).is_some() {
+            return Ok(digest);
+        }
+        says_no_writes(source).map_err(invalid)?;
+        let input = JobPb {
+            sources: vec![source.clone()],
+            ..JobPb::default()
+        }
+        .encode_to_vec();
+        let output = self
+            .data
+            .run_isolated(Queue::Scripts, lua::PROGRAM, input)
+            .await;
+        let failure = match output.map_err(LoadError::Unavailable)? {
+            Ok(output) => OutputPb::decode(&output[..])
+                .map_or_else(|error| Some(error.to_string()), |output| output.failure),
+            Err(stopped @ (Stopped::Time | Stopped::Memory | Stopped::Crashed)) => {
+                Some(stopped.to_string())
             }
-            _ => self.trial.run(call),
-        })
+            Err(Stopped::MemoryInUse | Stopped::Aborted | Stopped::Unavailable(_)) => {
+                return Err(LoadError::Unavailable(DataError::FunctionsBusy));
+            }
+        };
+        if let Some(why) = failure {
+            return Err(invalid(format!(
+                "ERR Error compiling script (new function): user_script: {why}"
+            )));
+        }
+        let user = self.user().unwrap_or_default();
+        locked(&self.redis.scripts.cache).insert(&user, &digest, source);
+        Ok(digest)
     }
 }
 
-fn as_reply(refused: Refused) -> Outcome<Reply> {
-    match refused {
-        Refused::Error(error) => Ok(Reply::Error(error)),
-        Refused::Close => Err(Fault::Error("the script was interrupted".into())),
+enum LoadError {
+    Invalid(Refused),
+    Unavailable(DataError),
+}
+
+impl From<LoadError> for Refused {
+    fn from(error: LoadError) -> Refused {
+        match error {
+            LoadError::Invalid(refused) => refused,
+            LoadError::Unavailable(error) => error.into(),
+        }
     }
+}
+
+fn invalid(error: impl Into<Refused>) -> LoadError {
+    LoadError::Invalid(error.into())
+}
+
+/// Whether a batch is one unconditional call.
+fn is_single(batch: &Batch) -> bool {
+    batch.calls.len() == 1 && batch.watched.is_empty()
+}
+
+fn may_write(batch: &Batch) -> bool {
+    batch
+        .calls
+        .iter()
+        .any(|call| call.command.name == "eval" || call.writes())
+}
+
+/// By a first line such as `#!lua flags=no-writes`. The other flags allow what is never forbidden here.
+fn says_no_writes(source: &[u8]) -> Result<bool, String> {
+    const FLAGS: [&str; 6] = [
+        "",
+        "no-writes",
+        "allow-oom",
+        "allow-stale",
+        "no-cluster",
+        "allow-cross-slot-keys",
+    ];
+    let line = String::from_utf8_lossy(lua::split_shebang(source).0);
+    let mut words = line.split_whitespace();
+    if let Some(engine) = words.next().filter(|engine| *engine != "#!lua") {
+        return Err(format!(
+            "ERR Unexpected engine in script shebang: {engine:.100}"
+        ));
+    }
+    for word in words {
+        let flags = word
+            .strip_prefix("flags=")
+            .ok_or_else(|| format!("ERR Unknown lua shebang option: {word:.100}"))?;
+        if let Some(flag) = flags.split(',').find(|flag| !FLAGS.contains(flag)) {
+            return Err(format!(
+                "ERR Unexpected flag in script shebang: {flag:.100}"
+            ));
+        }
+    }
+    Ok(line.contains("no-writes"))
 }

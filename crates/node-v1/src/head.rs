@@ -149,6 +149,7 @@ impl Head {
             },
             is_at_home: false,
             confirms: None,
+            script: None,
             by: atoll_node_data::Writer::default(),
             seen: self.session.into_iter().chain(self.context).collect(),
         }

@@ -18,7 +18,7 @@ use atoll_store::texts::Reader;
 use super::head::Head;
 use super::{Answer, V1, condition, query, reply};
 use atoll_node_data::yjs::updates::{self, Checked};
-use atoll_node_data::yjs::{self, TEXT_BYTES_MAX, folding, shown};
+use atoll_node_data::yjs::{self, TEXT_BYTES_MAX, folding};
 use atoll_node_data::{self as data, DataError, Text};
 use atoll_node_http::bounds::JSON_DEPTH_MAX;
 use atoll_node_http::media::Media;
@@ -41,6 +41,12 @@ pub(super) enum Asked {
     Purge,
 }
 
+/// What a read takes from its snapshot. An update is rendered after the snapshot is released.
+enum Found {
+    Response(Box<axum::response::Response>),
+    Update(Bytes),
+}
+
 pub(super) async fn get(http: &V1, head: Head, uri: &Uri, text: Text) -> Answer {
     let asked: TextQuery = query::read(uri)?;
     let mut roots = asked.roots().map(|(kind, name)| (kind, name.to_owned()));
@@ -56,6 +62,10 @@ pub(super) async fn get(http: &V1, head: Head, uri: &Uri, text: Text) -> Answer 
         text.collection.clone(),
         asked.versions,
     );
+    let _turn = match root {
+        Some(_) => Some(text.data.turn_to_render().await?),
+        None => None,
+    };
     let read = text.read(move |reader| {
         if !reader.text.is_present() {
             return Ok(Err(absent(if reader.text.is_deleted() {
@@ -65,22 +75,34 @@ pub(super) async fn get(http: &V1, head: Head, uri: &Uri, text: Text) -> Answer 
             })));
         }
         let tag = condition::tag(&data::lens(&catalog, &collection)?, &reader.slots);
-        let mut answer = match head
+        let found = match head
             .if_none_match
             .as_deref()
             .map(|known| condition::is_known(tag, known))
         {
             Some(Err(refused)) => Err(refused),
-            Some(Ok(true)) => Ok(StatusCode::NOT_MODIFIED.into_response()),
-            _ if wants_versions => reply::json(StatusCode::OK, &versions(reader)?),
-            _ => content(reader, at, root)?,
+            Some(Ok(true)) => Ok(Found::Response(Box::new(
+                StatusCode::NOT_MODIFIED.into_response(),
+            ))),
+            _ if wants_versions => reply::json(StatusCode::OK, &versions(reader)?)
+                .map(Box::new)
+                .map(Found::Response),
+            _ => content(reader, at)?.map(Found::Update),
         };
-        answer
-            .iter_mut()
-            .for_each(|response| reply::tag(response, tag));
-        Ok(answer)
+        Ok(found.map(|found| (found, tag)))
     });
-    let (answer, vector) = read.await?;
+    let (found, vector) = read.await?;
+    let answer: Answer = match found {
+        Ok((found, tag)) => {
+            let mut response = match found {
+                Found::Response(response) => *response,
+                Found::Update(update) => render(&text, update, root).await?,
+            };
+            reply::tag(&mut response, tag);
+            Ok(response)
+        }
+        Err(refused) => Err(refused),
+    };
     let mut response = answer.into_response();
     reply::saw(http, &mut response, &vector);
     Ok(response)
@@ -127,7 +149,7 @@ pub(super) async fn asked(
     };
     let node = http.node();
     let update = Checked::of(update, http.data())
-        .await
+        .await?
         .map_err(Rejection::from)?;
     let me = node.replica();
     let ((mut bytes, mut fold), _) = text
@@ -145,8 +167,7 @@ pub(super) async fn asked(
 fn content(
     reader: &Reader<'_>,
     at: Option<Timestamp>,
-    root: Option<(RootKind, String)>,
-) -> Result<Answer, DataError> {
+) -> Result<Result<Bytes, Refused>, DataError> {
     let parts = at.map_or_else(
         || reader.updates(reader.text.parts()),
         |at| reader.updates_at(at),
@@ -156,15 +177,21 @@ fn content(
             "the text has no version at or before that time; ?versions=true lists the versions",
         )));
     }
-    let update = updates::merge(&parts)?;
+    updates::merge(&parts).map(Ok)
+}
+
+async fn render(text: &Text, update: Bytes, root: Option<(RootKind, String)>) -> Answer {
     let (media, data) = match root {
         None => (media_type::BYTES, update),
-        Some((kind, name)) => (kind.media_type(), shown::root(&update, kind, &name)?.into()),
+        Some((kind, name)) => (
+            kind.media_type(),
+            text.data.render_text(update, kind, name).await?,
+        ),
     };
-    Ok(Ok(reply::value(Value {
+    Ok(reply::value(Value {
         media: Some(media.into()),
         data,
-    })))
+    }))
 }
 
 fn versions(reader: &Reader<'_>) -> Result<TextVersions, DataError> {

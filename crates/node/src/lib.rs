@@ -17,3 +17,13 @@ pub use config::NodeConfig;
 pub use handle::Node;
 pub use start::{Running, StartError};
 pub use surroundings::Surroundings;
+
+/// Makes this executable run users' code in worker processes. Must be the first call in `main`, and never returns in a worker.
+pub fn enable_workers() {
+    static PROGRAMS: [atoll_isolation::Program; 3] = [
+        atoll_node_data::functions::PROGRAM,
+        atoll_node_data::yjs::PROGRAM,
+        atoll_node_redis::PROGRAM,
+    ];
+    atoll_isolation::init(&PROGRAMS);
+}

@@ -119,6 +119,8 @@ test("a closed store lets users reach their own keys, for as long as they are us
   for (const line of [...others, ["eval", "return redis.call('get', 'n')", 0]]) assert.deepEqual(await codes([line]), ["-NOPERM"], line);
   const root = await store.client();
   await root(`auth ${store.token}`);
+  const digest = await root("script", "load", "return 5");
+  assert.deepEqual([await redis("script flush"), await root("evalsha", digest, 0)], ["+OK", 5]);
   assert.match(String(await atOnce([root, redis], () => "incr all:n")), /^1,-NOPERM/);
   await store.call("DELETE", "eu", "/v1/access/users/ann");
   assert.deepEqual(await codes(["llen ann:l"]), ["-NOAUTH"]);

@@ -23,6 +23,11 @@ const SCRIPTS = [
   "return #cmsgpack.pack(list(65536))",
   "return cmsgpack.pack()",
   "cmsgpack.pack = nil",
+  ...["bB", ">hH", "<i3I3", "!4 b x l", ">!bd", "fL", "iT", "sc1", "Bc0", "!3b", "?", "c9"].flatMap((format) => [
+    `return struct.size('${format}')`,
+    ...["2, '70'", "-1, 70000.5", "1"].map((values) => `local packed = struct.pack('${format}', ${values}) return { packed, cjson.encode({ struct.unpack('${format}', packed) }) }`),
+  ]),
+  ...[0, 2, 4].map((position) => `return { struct.unpack('h', 'abcd', ${position}) }`),
   "return cjson.encode({ 1, 'a/\\n', { b = cjson.null }, {}, 1 / 3 })",
   "return cjson.encode(cjson.decode('[1.5, {\"a\": [true, null]}]'))",
   "return cjson.encode(circle)",
@@ -37,7 +42,7 @@ const SCRIPTS = [
   "cjson.encode_invalid_numbers(true) local text = cjson.encode(math.huge) cjson.encode_invalid_numbers(false) return text",
 ];
 
-test("cjson and cmsgpack answer as in Redis", needs(program("redis-server")), async (t) => {
+test("cjson, cmsgpack and struct answer as in Redis", needs(program("redis-server")), async (t) => {
   const store = await nodes();
   t.after(() => store.stop());
   const servers = [await store.client(), await besideRedis(store)];

@@ -34,6 +34,7 @@ fn write() -> Write {
         by: crate::Writer::default(),
         is_at_home: false,
         confirms: None,
+        script: None,
     }
 }
 

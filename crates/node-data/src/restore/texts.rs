@@ -12,7 +12,7 @@ use atoll_store::texts::Reader;
 use super::restoring::{Past, Restore};
 use super::reverting::Change;
 use super::writing_back::{KeyWrite, WritingBack};
-use crate::yjs::{self, undo, updates};
+use crate::yjs::{self, updates};
 use crate::{DataError, Text};
 use atoll_node_region::backup::jobs::Failure;
 
@@ -29,6 +29,13 @@ struct Difference {
     is_edited: bool,
     /// Whether it has no content, as after a purge or a drop.
     is_erased: bool,
+}
+
+/// A text's content in the archive and now.
+struct Contents {
+    was: Bytes,
+    is: Bytes,
+    stored_bytes: u64,
 }
 
 impl Restore {
@@ -52,16 +59,24 @@ impl Restore {
                 let then = Reader::open(&**scratch.region().engine(), &name.0, &name.1)?;
                 difference(&then, now, &began)
             });
+            let compared = match read.await {
+                Ok((Some((difference, Some(contents))), _)) => {
+                    with_update(&text, difference, contents).await
+                }
+                other => other.map(|(found, _)| found.map(|(difference, _)| difference)),
+            };
             let Difference {
                 change,
                 actions,
                 seen,
                 is_edited,
                 is_erased,
-            } = match read.await {
-                Ok((None, _)) => return Ok(()),
-                Ok((Some(difference), _)) => difference,
-                Err(error @ (DataError::NotMerged | DataError::Write(_))) => {
+            } = match compared {
+                Ok(None) => return Ok(()),
+                Ok(Some(difference)) => difference,
+                Err(
+                    error @ (DataError::NotMerged | DataError::FunctionsBusy | DataError::Write(_)),
+                ) => {
                     writing.count(collection, &key, Err(error.to_string()));
                     return Ok(());
                 }
@@ -99,9 +114,9 @@ fn difference(
     then: &Reader<'_>,
     now: &Reader<'_>,
     began: &VersionVector,
-) -> Result<Option<Difference>, DataError> {
+) -> Result<Option<(Difference, Option<Contents>)>, DataError> {
     let merged = |reader: &Reader<'_>| updates::merge(&reader.updates(reader.text.parts())?);
-    let (mut actions, mut is_erased) = (Vec::new(), false);
+    let (mut actions, mut is_erased, mut contents) = (Vec::new(), false, None);
     let change = match (then.text.is_present(), now.text.is_present()) {
         (false, false) => return Ok(None),
         (false, true) => Change::Delete,
@@ -113,24 +128,40 @@ fn difference(
     } else {
         let (was, is) = (merged(then)?, merged(now)?);
         is_erased = is == updates::EMPTY;
-        let update: Option<Bytes> = match is_erased {
-            true => Some(was),
-            false => undo::back_to(&was, &is)?,
-        };
-        let bytes = update.as_ref().map_or(0, Bytes::len);
-        yjs::check_room(now.text.bytes(), bytes)?;
+        contents = Some(Contents {
+            was,
+            is,
+            stored_bytes: now.text.bytes(),
+        });
         actions.extend(
             now.text
                 .is_deleted()
                 .then(|| TextChange::Restore(()).action()),
         );
-        actions.extend(update.map(|update| TextChange::Update(update).action()));
     }
-    Ok((!actions.is_empty()).then(|| Difference {
+    let difference = Difference {
         change,
         actions,
         seen: view::fingerprint(&now.slots),
         is_edited: now.text.has_edits_outside(began),
         is_erased,
-    }))
+    };
+    Ok(Some((difference, contents)))
+}
+
+/// Adds the update that restores the content. `None` if there is nothing to write.
+async fn with_update(
+    text: &Text,
+    mut difference: Difference,
+    contents: Contents,
+) -> Result<Option<Difference>, DataError> {
+    let update = match difference.is_erased {
+        true => Some(contents.was),
+        false => text.data.revert_text(contents.was, contents.is).await?,
+    };
+    yjs::check_room(contents.stored_bytes, update.as_ref().map_or(0, Bytes::len))?;
+    difference
+        .actions
+        .extend(update.map(|update| TextChange::Update(update).action()));
+    Ok((!difference.actions.is_empty()).then_some(difference))
 }

@@ -10,6 +10,7 @@ use atoll_core::lenient;
 
 use super::lib0::{Reader, Write as _};
 use super::merged::Merged;
+use super::repair::{self, Roots};
 use super::run::{HOOK, Run, kind};
 use crate::DataError;
 
@@ -27,10 +28,13 @@ pub(crate) struct Readable {
 }
 
 impl Readable {
-    pub(crate) fn of(update: &[u8]) -> Result<Readable, DataError> {
+    pub(crate) fn of(update: &[u8], roots: Roots) -> Result<Readable, DataError> {
         let updates = [update];
-        let merged = Merged::of(&updates).map_err(|_| DataError::NotMerged)?;
-        let replacements = Vec::from_iter(merged.runs.iter().map(replacement));
+        let mut merged = Merged::of(&updates).map_err(|_| DataError::NotMerged)?;
+        let in_list = repair::structure(&mut merged, roots);
+        let runs = merged.runs.iter().zip(in_list);
+        let replacements =
+            Vec::from_iter(runs.map(|(run, is_in_list)| replacement(run, is_in_list)));
         let mut merged: Merged<'_> = merged;
         for (run, content) in merged.runs.iter_mut().zip(&replacements) {
             run.content = content.as_deref().unwrap_or(run.content);
@@ -67,7 +71,10 @@ pub(crate) fn is_hook(run: &Run<'_>) -> bool {
     run.kind == kind::TYPE && run.content.first() == Some(&HOOK)
 }
 
-fn replacement(run: &Run<'_>) -> Option<Vec<u8>> {
+fn replacement(run: &Run<'_>, is_in_list: bool) -> Option<Vec<u8>> {
+    if is_in_list && run.kind == kind::STRING {
+        return Some(repair::split_surrogate_pairs(run.content));
+    }
     if is_hook(run) {
         return Some(vec![MAP]);
     }
@@ -97,16 +104,17 @@ pub(crate) fn with_document<T: Send>(
     update: &[u8],
     look: impl FnOnce(&Doc) -> T + Send,
 ) -> Result<T, DataError> {
-    with_room_for(update, None, look)
+    with_room_for(update, Roots::Other, None, look)
 }
 
 /// The same for one that is to get a `later` update, too.
 pub(crate) fn with_room_for<T: Send>(
     update: &[u8],
+    roots: Roots,
     later: Option<&Readable>,
     look: impl FnOnce(&Doc) -> T + Send,
 ) -> Result<T, DataError> {
-    let update = Readable::of(update)?;
+    let update = Readable::of(update, roots)?;
     let types = update.types + later.map_or(0, |later| later.types);
     let load = || {
         // Cleaning up would delete formats, and no editor would be told.

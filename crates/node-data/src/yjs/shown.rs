@@ -10,11 +10,16 @@ use yrs::{
 use atoll_api::http::RootKind;
 
 use super::document;
+use super::repair::Roots;
 use crate::DataError;
 
 /// A root that was never written is empty, as in Yjs.
-pub fn root(update: &[u8], kind: RootKind, name: &str) -> Result<String, DataError> {
-    document::with_document(update, |doc: &Doc| match kind {
+pub(super) fn root(update: &[u8], kind: RootKind, name: &str) -> Result<String, DataError> {
+    let roots = match kind {
+        RootKind::Array | RootKind::Xml => Roots::Lists,
+        RootKind::Text | RootKind::Map => Roots::Other,
+    };
+    document::with_room_for(update, roots, None, |doc: &Doc| match kind {
         RootKind::Text => doc.get_or_insert_text(name).get_string(&doc.transact()),
         RootKind::Map => json(&doc.get_or_insert_map(name).to_json(&doc.transact())),
         RootKind::Array => json(&doc.get_or_insert_array(name).to_json(&doc.transact())),
@@ -35,7 +40,9 @@ fn json(value: &Any) -> String {
 
 /// As Yjs writes XML, but what people typed stays text.
 fn write_children(xml: &mut String, txn: &impl ReadTxn, parent: &impl XmlFragment) {
-    for child in parent.children(txn) {
+    // The iterator returns `None` for a child that is not XML, and then continues.
+    let mut children = parent.children(txn);
+    for child in (0..parent.len(txn)).filter_map(|_| children.next()) {
         match child {
             XmlOut::Fragment(fragment) => write_children(xml, txn, &fragment),
             XmlOut::Text(text) => write_text(xml, txn, &text),

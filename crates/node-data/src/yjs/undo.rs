@@ -12,6 +12,7 @@ use yrs::{
 };
 
 use super::document::{self, Readable};
+use super::repair::Roots;
 use super::updates;
 use crate::DataError;
 
@@ -22,8 +23,8 @@ pub(crate) fn back_to(then: &Bytes, now: &Bytes) -> Result<Option<Bytes>, DataEr
         return Ok(None);
     }
     let known = updates::state_vector(std::slice::from_ref(now))?;
-    let since = Readable::of(now)?;
-    let update = document::with_room_for(then, Some(&since), |doc: &Doc| {
+    let since = Readable::of(now, Roots::Other)?;
+    let update = document::with_room_for(then, Roots::Other, Some(&since), |doc: &Doc| {
         let mut manager = UndoManager::new();
         for (name, _) in wanted.0.iter().chain(&shown.0) {
             manager.expand_scope(doc, &doc.get_or_insert_array(name.as_str()));

@@ -17,6 +17,8 @@ use crate::{Data, DataError};
 pub(crate) const EMPTY: &[u8] = &[0, 0];
 /// Updates up to this size are checked and merged on the threads that serve requests.
 pub const SMALL_BYTES: usize = 16 << 10;
+const NEEDS_UPGRADE: Malformed =
+    Malformed("older nodes cannot read a value in the update; upgrade all regions");
 
 /// An update that all nodes and other editors can read.
 #[derive(Debug, Clone)]
@@ -27,13 +29,22 @@ pub struct Checked {
 }
 
 impl Checked {
-    pub async fn of(bytes: Bytes, data: &Data) -> Result<Checked, Malformed> {
+    /// The outer error means that the update could not be checked.
+    pub async fn of(bytes: Bytes, data: &Data) -> Result<Result<Checked, Malformed>, DataError> {
         let level = data.catalog().level;
-        if bytes.len() <= SMALL_BYTES {
-            return Checked::at_once(bytes, level);
+        let checked = if bytes.len() <= SMALL_BYTES {
+            Checked::at_once(bytes, level)
+        } else {
+            let checked = Box::pin(data.work().run(move || Checked::at_once(bytes, level))).await;
+            checked.unwrap_or(Err(Malformed("the update cannot be decoded")))
+        };
+        if level < Level::EXACT_TEXTS
+            && let Ok(update) = &checked
+            && !Box::pin(data.yrs_decodes(update.bytes.clone())).await?
+        {
+            return Ok(Err(NEEDS_UPGRADE));
         }
-        let checked = Box::pin(data.work().run(move || Checked::at_once(bytes, level))).await;
-        checked.unwrap_or(Err(Malformed("the update cannot be decoded")))
+        Ok(checked)
     }
 
     fn at_once(bytes: Bytes, level: Level) -> Result<Checked, Malformed> {
@@ -50,10 +61,8 @@ impl Checked {
                 "a format attribute or an embedded object is not valid JSON",
             ));
         }
-        if level < Level::EXACT_TEXTS && (has_hook || !document::reads(&bytes)) {
-            return Err(Malformed(
-                "older nodes cannot read a value in the update; upgrade all regions",
-            ));
+        if level < Level::EXACT_TEXTS && has_hook {
+            return Err(NEEDS_UPGRADE);
         }
         Ok(Checked {
             bytes,

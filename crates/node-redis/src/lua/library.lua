@@ -1,5 +1,6 @@
--- All that a script can name; then it is run. Returns its result, and whether it has chosen RESP3.
-local host, globals, script = ...
+-- Defines the globals of scripts, and returns the function that runs one script.
+-- Every table that a script can reach is either frozen, or discarded when the script ends.
+local host, globals, modules = ...
 local is_resp3 = false
 
 local redis = { REDIS_VERSION = host.version, REDIS_VERSION_NUM = 0x070200, LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3 }
@@ -75,31 +76,49 @@ local function with_text(is_done, ...)
 end
 
 local known = {
-  KEYS = host.keys, ARGV = host.values, _G = globals, _VERSION = "Lua 5.1",
+  _G = globals, _VERSION = "Lua 5.1",
   redis = table.freeze(redis), server = redis, bit = table.freeze(bit),
-  math = math, string = string, table = table,
+  cmsgpack = table.freeze(modules.cmsgpack()), struct = table.freeze(modules.struct()),
   assert = assert, error = error, getmetatable = getmetatable, ipairs = ipairs, next = next, pairs = pairs,
   pcall = function(...) return with_text(pcall(...)) end,
   rawequal = rawequal, rawget = rawget, rawset = rawset, select = select, setmetatable = setmetatable,
   tonumber = tonumber, tostring = tostring, type = type, unpack = unpack, xpcall = xpcall,
 }
-local WAYS_OUT = { struct = "; use string.pack" }
 
-local function load_module(name)
-  local module = type(name) == "string" and host.module(name)
-  if not module then return nil end
-  known[name] = table.freeze(module(host))
-  return known[name]
-end
+-- The mutable globals of the running script, most of which are created on first use.
+local own = {}
+local CONSTRUCTORS = {
+  cjson = function() return table.freeze(modules.cjson(host)) end,
+  math = function() return table.clone(math) end,
+  string = function() return table.clone(string) end,
+  table = function() return table.clone(table) end,
+}
 
 table.freeze(setmetatable(globals, table.freeze({
   __index = function(_, name)
-    return known[name] or load_module(name) or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'" .. (WAYS_OUT[name] or ""), 2)
+    local value = known[name] or own[name]
+    if value then return value end
+    local construct = CONSTRUCTORS[name] or error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
+    own[name] = construct()
+    return own[name]
   end,
 })))
 
-local is_done, result = pcall(script)
-if is_done then return result, is_resp3 end
-local text = string.gsub(tostring(text_of(result)), "attempt to modify a readonly", "Attempt to modify a readonly")
-if string.find(text, "not enough memory", 1, true) then error("it needs more than 32 MiB", 0) end
-return { err = (is_error(result) and "" or "ERR ") .. text .. " script: " .. host.digest }, is_resp3
+-- A function that a script adds to `string` is also a method.
+local added_methods = table.freeze({ __index = function(_, name) return own.string and own.string[name] end })
+getmetatable("").__index = table.freeze(setmetatable(table.clone(string), added_methods))
+table.freeze(getmetatable(""))
+
+-- Returns the script's result, and whether the script has chosen RESP3.
+return function(script, digest, keys, values, seed)
+  own, is_resp3 = { KEYS = keys, ARGV = values }, false
+  math.randomseed(seed)
+  local is_done, result = pcall(script)
+  if not is_done then
+    local text = string.gsub(tostring(text_of(result)), "attempt to modify a readonly", "Attempt to modify a readonly")
+    if string.find(text, "not enough memory", 1, true) then error("it needs more than 32 MiB", 0) end
+    result = { err = (is_error(result) and "" or "ERR ") .. text .. " script: " .. digest }
+  end
+  table.clear(own)
+  return result, is_resp3
+end

@@ -59,7 +59,9 @@ impl Inbound {
         let (proposals, followed) = by_sender(ready, followed, self.node.host.clock.timestamp());
         let group = self.node.raft.group.clone();
         let metrics = Arc::clone(&self.node.host.metrics);
+        let gate = self.node.host.replication_gate.pass();
         self.under_way = Some(Box::pin(async move {
+            gate.await;
             if let Some(node) = paced {
                 node.room_for_chunks().await;
             }

@@ -52,7 +52,7 @@ async fn edits_of_different_lines_both_stand() {
 const FAILURES: [(&str, &str); 6] = [
     ("for (;;) {}", "steps"),
     ("'x'.repeat(1e9)", "memory"),
-    ("[].reverse.call({length: 2e8})", "reverse"),
+    ("'a'.repeat(3e6).indexOf('a'.repeat(15e5) + 'b')", "2s"),
     ("(function again() { again() })()", "stack"),
     ("Math.random()", "Math.random"),
     ("Date.now()", "Date"),

@@ -198,7 +198,34 @@ impl Batch {
             .all(|call| matches!(call.command.name, "del" | "unlink"))
     }
 
-    fn decode(bytes: Bytes) -> Result<Batch, UnreadableBatch> {
+    /// The keys that the calls name, and the watched keys.
+    #[must_use]
+    pub fn declared_keys(&self) -> BTreeSet<SlotName> {
+        let names = self.calls.iter().flat_map(Call::keys);
+        let watched = self.watched.iter().map(|one| one.root.clone());
+        names
+            .flat_map(|name| self.scope.locate(name))
+            .chain(watched)
+            .collect()
+    }
+
+    /// An intent that is routed and authorized like a Redis write to this key, but carries no commands.
+    #[must_use]
+    pub fn routing_intent(root: &SlotName) -> Intent {
+        Intent::for_key(root, Action::Redis(EncodedBatch::placeholder()))
+    }
+
+    /// The input of [`Batch::decode`].
+    #[must_use]
+    pub fn to_bytes(&self) -> Bytes {
+        self.encode().message().unwrap_or_default()
+    }
+
+    /// Decodes a batch.
+    ///
+    /// # Errors
+    /// When the bytes are malformed, or contain a command of a newer version.
+    pub fn decode(bytes: Bytes) -> Result<Batch, UnreadableBatch> {
         let BatchPb {
             database,
             prefixes,

@@ -21,6 +21,7 @@ pub(super) const FIXED: &[Defect] = &[
     Defect::CompetingOrders,
     Defect::ExpiryBeforeMinimum,
     Defect::ShareAfterLeaderChange,
+    Defect::ScriptOnStaleCopy,
     Defect::ExpiryWithWrongClock,
     Defect::SlowLeader,
     Defect::DelayAsClockSkew,

@@ -1,0 +1,80 @@
+// Worker processes end with their node, and scripts take turns with other writes.
+import assert from "node:assert/strict";
+import { copyFileSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+
+import { needs } from "../../support/needs.mjs";
+import { cpuSeconds, until } from "../../support/store.mjs";
+import { nodes } from "./servers.mjs";
+
+const LINUX = needs("/proc/self/stat", { name: "/proc", advice: "run on Linux", optional: true });
+const LONG_SEARCH = "local part = string.rep('z', 3e6) return string.find(part .. part, part .. '!', 1, true)";
+
+/** @type {(pid: number) => number | undefined} The parent of a process that has not exited. */
+const parentOf = (pid) => {
+  try {
+    const [state, parent] = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ")[1].split(" ");
+    return state === "Z" ? undefined : Number(parent);
+  } catch {
+    return undefined;
+  }
+};
+
+/** @type {(node: { pid: number }) => number[]} */
+const workersOf = (node) => readdirSync("/proc").map(Number).filter((pid) => parentOf(pid) === node.pid);
+
+for (const signal of ["SIGTERM", "SIGKILL"]) {
+  test(`a busy worker ends when its node gets ${signal}`, LINUX, async (t) => {
+    const store = await nodes();
+    t.after(() => store.stop());
+    const node = store.processes.eu;
+    const running = (await store.client())("eval", LONG_SEARCH, 0);
+    const worker = await until("a worker is busy", () => workersOf(node).find((pid) => cpuSeconds([{ pid }]) > 0.2) ?? false);
+    node.kill(signal);
+    await until("both have exited", () => parentOf(worker) === undefined && parentOf(node.pid) === undefined);
+    assert.match(await running, /^-|closed/);
+  });
+}
+
+test("a node replaces a killed worker after its executable was overwritten", LINUX, async (t) => {
+  const store = await nodes();
+  t.after(() => store.stop());
+  const copy = join(store.directory, "atoll");
+  copyFileSync(`/proc/${store.processes.eu.pid}/exe`, copy);
+  await store.kill("eu");
+  store.start("eu", copy);
+  await store.ready();
+  rmSync(copy);
+  writeFileSync(copy, "not a program");
+
+  const redis = await store.client();
+  assert.match(await redis("eval", LONG_SEARCH, 0), /two seconds/);
+  assert.deepEqual(workersOf(store.processes.eu), []);
+  assert.equal(await redis("eval", "return 7", 0), 7);
+});
+
+test("scripts on a contended key all succeed, on every node", async (t) => {
+  const names = ["eu", "eu-1", "eu-2", "us"];
+  const store = await nodes(names);
+  t.after(() => store.stop());
+  const script = "local n = (redis.call('hget', KEYS[1], 'n') or 0) + 1 redis.call('hset', KEYS[1], 'n', n) return n";
+  const state = { isDone: false };
+  const writers = names.map(async (name) => {
+    const redis = await store.client(name);
+    for (let left = 100_000; left > 0 && !state.isDone; left--) await redis("hincrby hot other 1");
+  });
+  const clients = await Promise.all(Array.from({ length: 12 }, (_, n) => store.client(names[n % 3])));
+  const oversized = (await store.client())("eval", "redis.call('del', KEYS[1]) return string.rep('a', 1e8)", 1, "hot");
+  const counts = await Promise.all(clients.map((redis) => redis.pipeline(Array(10).fill(["eval", script, 1, "hot"]))));
+  state.isDone = true;
+  await Promise.all(writers);
+  assert.match(await oversized, /32 MiB/);
+  assert.deepEqual(counts.flat().sort((a, b) => a - b), Array.from({ length: 120 }, (_, n) => n + 1));
+
+  for (const redis of clients.slice(0, 3)) {
+    const replies = await redis.pipeline(["multi", "hset t n 4", ["eval", script, 1, "t"], "evalsha none 0", "hget t n", "exec"]);
+    assert.match(String(replies.at(-1)), /^[01],5,-NOSCRIPT.*,5$/);
+    assert.equal((await redis("eval", "return string.rep('a', 5e6)", 0)).length, 5e6);
+  }
+});
