@@ -35,6 +35,9 @@ for (const flags of ["-t set -c 50", "-t incr -c 50", "-t get -P 16", "-t set -c
   await compare(`${flags}, beside Redis`, ...[one.ports.eu, one.ports.redis].map((port) => () => perSecond(port, `-n ${requests} ${flags}`)));
 }
 
+const COUNTERS = ["eval return(redis.call('incr',KEYS[1])) 1 hot", "incr hot"];
+await compare("a script on one key, beside INCR", ...COUNTERS.map((command) => () => perSecond(one.ports.eu, `-n ${REQUESTS} -c 50 ${command}`)));
+
 const redis = await one.client();
 for (const size of [1000, 1_000_000]) {
   for (let from = 0; from < size; from += 1000) await redis("zadd", size, ...Array.from({ length: 1000 }, (_, n) => [((from + n) * 7919) % size, from + n]).flat());
