@@ -98,6 +98,12 @@ def remove_user(node: Node, number: int) -> None:
         node.call("DELETE", "/v1/access/users/removed")
 
 
+def declare_issuer(eu: Node, _us: Node) -> None:
+    keys = {"keys": [{"kty": "OKP", "crv": "Ed25519", "x": "B" * 42 + "A"}]}
+    issuer = {"url": "https://login.example", "audience": "web", "audiences": ["mobile"], "subjectPrefix": "sso-", "jwks": keys}
+    eu.call("PUT", "/v1/access/issuers/sso", issuer)
+
+
 INVOICE_FIELDS = [{"path": "/customer", "type": "String", "required": True, "then": "/day"}, {"path": "/tags", "each": True}]
 FEATURES = [
     Feature(1, COLLECTIONS),
@@ -136,6 +142,7 @@ FEATURES = [
         rejected=[({"collection": "invoices", "key": "no-customer", "put": {"day": 3}}, "InvalidValue")],
     ),
     Feature(9, connected=create_users, partitioned=remove_user),
+    Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
 ]
 
 

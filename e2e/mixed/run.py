@@ -16,6 +16,7 @@ import workloads
 from couch import passed_on
 from elections import change_leaders, replace_leader
 from features import require_authentication
+from identities import survive_upgrade
 from joins import join_both_ways
 from long_commands import rolled_back
 from nodes import COLLECTIONS, OWN_COPY, PATIENCE_SECONDS, Node, key_path, settle, until
@@ -188,6 +189,7 @@ def main() -> None:
         "couch-hub": lambda: passed_on(root, old, new),
         "clients": lambda: use_new_store(root, old, new, arguments.sdks),
         "joins": lambda: join_both_ways(root, old, arguments.level, new),
+        "identities": lambda: survive_upgrade(root, old, arguments.level, new),
         "rolling": lambda: rolling_upgrade(root, old, arguments.level, new),
     }
     parser = argparse.ArgumentParser(description=__doc__)

@@ -50,6 +50,7 @@ const EXAMPLES: &[&str] = &[
     "access close",
     "access open",
     "access can ann write pages ann/home",
+    "access explain token.jwt",
     "advise --collection pages",
     "backup create before-sale",
     "backup list",

@@ -84,6 +84,7 @@ async function userCard(userName, onChange) {
   return card(
     name(userName),
     user.versions ? element("p.failure", {}, "This user was edited concurrently in several regions. Until you save the user again, only the permissions that all versions grant apply.") : rights(user),
+    ...(user.warnings ?? []).map((warning) => element("p.failure", {}, `Warning: ${warning}.`)),
     user.managedBy && muted(`This user is managed by ${user.managedBy}. To change the user, edit the manifest.`),
     mayEdit && element("details", {}, element("summary", {}, "Edit permissions"), form("Save", save, labelled("StoreUser spec, as JSON", area))),
     element("h3", {}, "Tokens"),

@@ -48,7 +48,7 @@ interface Me { name?: string; by: string; users: string[]; permissions: Permissi
 interface Token { id: string; note?: string; expiresAt?: string; session?: boolean }
 interface User {
   name: string; permissions?: Permission[]; roles?: string[]; administration?: string; identities?: object[]; limits?: object; versions?: unknown[];
-  managedBy?: string; hasPassword: boolean; tokens: Token[];
+  managedBy?: string; hasPassword: boolean; warnings?: string[]; tokens: Token[];
 }
 interface Access {
   closed: boolean; withoutCredentials: { collection: string; verb: string; count: number }[];

@@ -233,3 +233,23 @@ fn hash(password: &str) -> Option<String> {
         Argon2::default().hash_password_with_salt(password.as_bytes(), &rand::random::<[u8; 16]>());
     hashed.ok().map(|hash: PasswordHash| hash.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_pause_after_wrong_passwords_does_not_block_other_users() {
+        let passwords = Passwords::new(Work::Threads);
+        let _pause = passwords.suspect_turn.acquire().await;
+        let known = hash("correct");
+        for (user, password) in [("kim", "mistyped"), ("lee", "correct")] {
+            let attempt = Attempt { from: None, user };
+            let outcome = passwords
+                .verify(attempt, [0; 16], password, known.clone())
+                .await;
+            assert_eq!(outcome, Ok(password == "correct"));
+            assert_eq!(passwords.turn.available_permits(), 1);
+        }
+    }
+}

@@ -15,8 +15,31 @@ use crate::locked;
 /// The one ephemeral channel of all messages. No text has this name.
 const CARRIER: Bytes = Bytes::from_static(b"\0redis");
 
+/// The first word of a relayed message holds the channel's length. The copy for one database has the database's number above this
+/// bit. Version 0.3.0 takes that for an invalid length, and drops the copy.
+const DATABASE_SHIFT: u32 = 32;
+/// Marks the copy for one database if the message was also relayed globally.
+const ALSO_GLOBAL: u64 = 1 << 31;
+
+/// The databases in which a client has permission for a channel. A message reaches the subscribers that share one with the publisher.
+#[derive(Clone, Copy)]
+pub(crate) struct Audience {
+    /// The first database, whichever one the client has selected.
+    pub(crate) is_global: bool,
+    /// The selected database, unless it is the first.
+    pub(crate) database: Option<usize>,
+}
+
+impl Audience {
+    pub(crate) fn meets(self, other: Audience) -> bool {
+        (self.is_global && other.is_global)
+            || (self.database.is_some() && self.database == other.database)
+    }
+}
+
 #[derive(Clone)]
 pub(crate) struct Message {
+    pub(crate) audience: Audience,
     pub(crate) channel: Bytes,
     pub(crate) payload: Bytes,
     /// By which it has come to a listener.
@@ -31,6 +54,7 @@ pub(crate) struct Topic {
 
 #[derive(Clone)]
 pub(crate) struct Listener {
+    pub(crate) audience: Audience,
     pub(crate) inbox: mpsc::Sender<Message>,
     /// Cancelled when it has missed a message.
     pub(crate) overrun: CancellationToken,
@@ -58,34 +82,50 @@ impl Channels {
         }
     }
 
-    pub(crate) fn names(&self, is_pattern: bool) -> Vec<Bytes> {
+    pub(crate) fn names(&self, is_pattern: bool, audience: Audience) -> Vec<Bytes> {
         locked(&self.0)
-            .keys()
-            .filter(|topic| topic.is_pattern == is_pattern)
-            .map(|topic| topic.name.clone())
+            .iter()
+            .filter(|(topic, listeners)| {
+                topic.is_pattern == is_pattern
+                    && listeners.values().any(|one| one.audience.meets(audience))
+            })
+            .map(|(topic, _)| topic.name.clone())
             .collect()
     }
 
     /// Those that name the channel itself.
-    pub(crate) fn subscribers(&self, channel: &Bytes) -> usize {
+    pub(crate) fn subscribers(&self, channel: &Bytes, audience: Audience) -> usize {
         locked(&self.0)
             .get(&Topic {
                 is_pattern: false,
                 name: channel.clone(),
             })
-            .map_or(0, HashMap::len)
+            .map_or(0, |listeners| {
+                listeners
+                    .values()
+                    .filter(|one| one.audience.meets(audience))
+                    .count()
+            })
     }
 
     /// Answers with how many get it on this node.
     pub(crate) fn publish(&self, data: &Data, message: &Message) -> usize {
-        let length = (message.channel.len() as u64).to_be_bytes();
-        data.announce(
-            CARRIER,
-            [&length[..], &message.channel, &message.payload]
-                .concat()
-                .into(),
-        );
-        self.deliver(message)
+        let Audience {
+            is_global,
+            database,
+        } = message.audience;
+        let flag = if is_global { ALSO_GLOBAL } else { 0 };
+        let of_database = database.map(|number| ((number as u64) << DATABASE_SHIFT) | flag);
+        for route in is_global.then_some(0).into_iter().chain(of_database) {
+            let header = (route | message.channel.len() as u64).to_be_bytes();
+            data.announce(
+                CARRIER,
+                [&header[..], &message.channel, &message.payload]
+                    .concat()
+                    .into(),
+            );
+        }
+        self.deliver(message, false)
     }
 
     /// Delivers what is published on other nodes.
@@ -93,23 +133,32 @@ impl Channels {
         loop {
             let mut carried = data.listen(CARRIER);
             while let Some(mut payload) = carried.next().await {
-                let length = payload
-                    .try_get_u64()
-                    .ok()
-                    .and_then(|length| usize::try_from(length).ok());
-                if let Some(length) = length.filter(|length| *length <= payload.len()) {
-                    self.deliver(&Message {
+                let Ok(header) = payload.try_get_u64() else {
+                    continue;
+                };
+                let length = usize::try_from(header % ALSO_GLOBAL).unwrap_or(usize::MAX);
+                let number = usize::try_from(header >> DATABASE_SHIFT).unwrap_or(usize::MAX);
+                if length <= payload.len() {
+                    let message = Message {
+                        audience: Audience {
+                            is_global: number == 0,
+                            database: (number > 0).then_some(number),
+                        },
                         channel: payload.split_to(length),
                         payload,
                         pattern: None,
-                    });
+                    };
+                    self.deliver(&message, header & ALSO_GLOBAL != 0);
                 }
             }
         }
     }
 
-    fn deliver(&self, message: &Message) -> usize {
-        self.for_listeners(&message.channel, |topic, listener| {
+    fn deliver(&self, message: &Message, skips_global: bool) -> usize {
+        self.for_listeners(message, |topic, listener| {
+            if skips_global && listener.audience.is_global {
+                return;
+            }
             let pattern = topic.is_pattern.then(|| topic.name.clone());
             if listener
                 .inbox
@@ -127,9 +176,10 @@ impl Channels {
     /// Answers with how many there are.
     pub(crate) fn for_listeners(
         &self,
-        channel: &Bytes,
+        message: &Message,
         visit: impl Fn(&Topic, &Listener),
     ) -> usize {
+        let channel = &message.channel;
         let (all, mut count) = (locked(&self.0), 0);
         let named = all.get_key_value(&Topic {
             is_pattern: false,
@@ -145,10 +195,13 @@ impl Channels {
             .into_iter()
             .chain(patterns.filter(|(topic, _)| glob::matches(&topic.name, channel)))
         {
-            listeners
+            for listener in listeners
                 .values()
-                .for_each(|listener| visit(topic, listener));
-            count += listeners.len();
+                .filter(|one| one.audience.meets(message.audience))
+            {
+                visit(topic, listener);
+                count += 1;
+            }
         }
         count
     }

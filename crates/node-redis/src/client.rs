@@ -26,7 +26,7 @@ pub(crate) struct Client {
     /// After `READONLY`: what this node has, without asking the leader.
     pub(crate) reads_any: bool,
     pub(crate) last_write: Option<Dot>,
-    database: usize,
+    pub(crate) database: usize,
     names: Names,
     arrival: Arrival,
     lacks_certificate: bool,
@@ -47,8 +47,13 @@ impl Client {
     }
 
     /// A client of another node, which has authenticated it.
-    pub(crate) fn remote(redis: Arc<Redis>, data: Data) -> Client {
+    pub(crate) fn remote(redis: Arc<Redis>, data: Data, scope: &Scope) -> Client {
+        let database = redis
+            .databases
+            .iter()
+            .position(|one| one.database == scope.database);
         Client {
+            database: database.unwrap_or(0),
             data,
             ..Client::arrived(redis, 0, Arrival::default(), false)
         }
@@ -110,7 +115,8 @@ impl Client {
         })
     }
 
-    pub(crate) fn admit(&self, command: &str) -> Answer<()> {
+    pub(crate) fn admit(&self, call: &Call) -> Answer<()> {
+        let command = call.command.name;
         if self.lacks_certificate {
             return Err(
                 "NOAUTH this store requires a client certificate; reconnect with one".into(),
@@ -126,9 +132,26 @@ impl Client {
             self.check_is_known()?;
             if !sets_context && let Ok(standing) = access.own_standing(self.data.actor()) {
                 access.admit(&standing).map_err(DataError::from)?;
+                if let Some(metered) = self.data.metered(&standing) {
+                    self.check_scoped_limits(&metered, call)?;
+                }
             }
         }
         Ok(())
+    }
+
+    /// Missing permissions are reported later, when the command runs.
+    fn check_scoped_limits(&self, metered: &Data, call: &Call) -> Result<(), DataError> {
+        let checked = match call.keys().next() {
+            Some(_) => metered.check_call(self.scope(), call),
+            None => {
+                metered.check_concerned(atoll_core::permission::Verb::Read, &self.scope().database)
+            }
+        };
+        match checked {
+            Err(error) if error.reason() == Reason::TooManyRequests => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// An error as the reply that says it.
@@ -163,7 +186,12 @@ impl Client {
             _ => return,
         };
         self.data.access().audit.refused(Deed {
-            who: self.user(),
+            who: self
+                .data
+                .access()
+                .own_standing(self.data.actor())
+                .ok()
+                .and_then(|own| own.principal()),
             from: self.arrival.from,
             method: "REDIS",
             path: command.to_owned(),

@@ -200,7 +200,7 @@ impl Connection {
 
     fn admit(&self, call: Call) -> Answer<Call> {
         let name = call.command.name;
-        self.client.admit(name)?;
+        self.client.admit(&call)?;
         if self.only_listens()
             && !name.ends_with("subscribe")
             && !matches!(name, "ping" | "quit" | "reset")

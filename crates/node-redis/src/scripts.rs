@@ -91,7 +91,7 @@ impl Client {
             false => None,
         };
         let finished = match remote {
-            Some(written) => forwarded::decode(written),
+            Some(written) => forwarded::decode(written, self),
             None => {
                 queue::run(Request {
                     client: self.clone(),

@@ -1,4 +1,4 @@
-//! `SUBSCRIBE`, `PUBLISH` and their kin. For rights, a channel is a key of the first database.
+//! `SUBSCRIBE`, `PUBLISH` and their kin. For rights, a channel is a key of the first or the selected database.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,10 +7,10 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
 use atoll_core::permission::Verb;
-use atoll_core::types::mixed::{Call, Protocol, Reply, glob, names};
+use atoll_core::types::mixed::{Call, Protocol, Reply, Scope, glob, names};
 
 use crate::Redis;
-use crate::channels::{Listener, Message, Topic};
+use crate::channels::{Audience, Listener, Message, Topic};
 use crate::client::Client;
 use crate::connection::Connection;
 use crate::refusals::{self, Answer, lower};
@@ -26,7 +26,8 @@ pub(crate) struct Subscriptions {
     redis: Arc<Redis>,
     id: usize,
     topics: BTreeSet<Topic>,
-    listener: Listener,
+    sender: mpsc::Sender<Message>,
+    overrun: CancellationToken,
     inbox: mpsc::Receiver<Message>,
     pub(crate) bytes: usize,
 }
@@ -34,15 +35,12 @@ pub(crate) struct Subscriptions {
 impl Subscriptions {
     fn new(client: &Client) -> Box<Subscriptions> {
         let (sender, inbox) = mpsc::channel(INBOX_MAX);
-        let listener = Listener {
-            inbox: sender,
-            overrun: CancellationToken::new(),
-        };
         Box::new(Subscriptions {
             redis: Arc::clone(&client.redis),
             id: client.id,
             topics: BTreeSet::new(),
-            listener,
+            sender,
+            overrun: CancellationToken::new(),
             inbox,
             bytes: 0,
         })
@@ -51,25 +49,25 @@ impl Subscriptions {
     /// `None` when one was missed.
     pub(crate) async fn next(own: &mut Option<Box<Subscriptions>>) -> Option<Message> {
         match own {
-            Some(own) => {
-                own.listener
-                    .overrun
-                    .run_until_cancelled(own.inbox.recv())
-                    .await?
-            }
+            Some(own) => own.overrun.run_until_cancelled(own.inbox.recv()).await?,
             None => std::future::pending().await,
         }
     }
 
-    /// Answers with how many it has then.
-    fn change(&mut self, topic: Topic, listens: bool) -> usize {
+    /// Subscribes, or unsubscribes if there is no audience. Returns the number of subscriptions.
+    fn change(&mut self, topic: Topic, audience: Option<Audience>) -> usize {
         let bytes = TOPIC_BYTES + topic.name.len();
-        if listens && self.topics.insert(topic.clone()) {
-            self.redis
-                .channels
-                .add(topic, self.id, self.listener.clone());
-            self.bytes += bytes;
-        } else if !listens && self.topics.remove(&topic) {
+        if let Some(audience) = audience {
+            if self.topics.insert(topic.clone()) {
+                self.bytes += bytes;
+            }
+            let listener = Listener {
+                audience,
+                inbox: self.sender.clone(),
+                overrun: self.overrun.clone(),
+            };
+            self.redis.channels.add(topic, self.id, listener);
+        } else if self.topics.remove(&topic) {
             self.redis.channels.remove(&topic, self.id);
             self.bytes -= bytes;
         }
@@ -103,12 +101,13 @@ impl Connection {
             !command.contains("un"),
             call.arguments.clone(),
         );
+        let mut audiences = Vec::new();
         for name in names.iter().filter(|_| listens) {
             check_length(name)?;
-            self.client.check_channels(
+            audiences.push(self.client.check_channels(
                 Verb::Read,
                 if is_pattern { glob::prefix(name) } else { name },
-            )?;
+            )?);
         }
         let own = self
             .subscriptions
@@ -125,10 +124,10 @@ impl Connection {
             |name: Reply, count: usize| Reply::Push(vec![command.into(), name, count.into()]);
         let mut replies =
             Vec::from_iter(names.is_empty().then(|| told(Reply::Nil, own.topics.len())));
-        replies.extend(names.into_iter().map(|name| {
+        replies.extend(names.into_iter().enumerate().map(|(index, name)| {
             told(
                 name.clone().into(),
-                own.change(Topic { is_pattern, name }, listens),
+                own.change(Topic { is_pattern, name }, audiences.get(index).copied()),
             )
         }));
         if !listens && let Ok(earlier) = own.inbox.try_recv() {
@@ -141,12 +140,19 @@ impl Connection {
     /// This message, and those that wait. A subscriber that has missed one, does not read, or has lost its right is cut off.
     pub(crate) fn deliver(&mut self, mut next: Option<Message>) -> Answer<()> {
         while let Some(Message {
+            audience,
             channel,
             payload,
             pattern,
         }) = next.filter(|_| !self.socket.is_full())
         {
-            self.client.check_channels(Verb::Read, &channel)?;
+            if !self
+                .client
+                .audience(Verb::Read, &channel, audience.database.unwrap_or(0))?
+                .meets(audience)
+            {
+                break;
+            }
             let kind = if pattern.is_some() {
                 "pmessage"
             } else {
@@ -174,23 +180,42 @@ impl Connection {
 
 impl Client {
     /// For all that begin so.
-    fn check_channels(&self, verb: Verb, prefix: &[u8]) -> Answer<()> {
-        Ok(self.data.check_right(
-            verb,
-            &self.redis.databases[0].database,
-            &names::text(prefix),
-        )?)
+    pub(crate) fn check_channels(&self, verb: Verb, prefix: &[u8]) -> Answer<Audience> {
+        self.audience(verb, prefix, self.database)
+    }
+
+    /// Fails if the client has the permission neither in the first database nor in the given one.
+    fn audience(&self, verb: Verb, prefix: &[u8], number: usize) -> Answer<Audience> {
+        let check = |scope: &Scope| {
+            self.data
+                .check_right(verb, &scope.database, &names::text(prefix))
+        };
+        let global = check(&self.redis.databases[0]);
+        let other = self
+            .redis
+            .databases
+            .get(number)
+            .filter(|_| number > 0 && self.data.access().is_closed());
+        let database = other.and_then(|scope| check(scope).ok()).map(|()| number);
+        match (global, database) {
+            (Err(error), None) => Err(error.into()),
+            (global, database) => Ok(Audience {
+                is_global: global.is_ok(),
+                database,
+            }),
+        }
     }
 
     /// That of a `PUBLISH`, if it may be sent.
     pub(crate) fn message(&self, call: &Call) -> Answer<Message> {
         let (channel, payload) = (call.arguments[0].clone(), call.arguments[1].clone());
         check_length(&channel)?;
-        self.check_channels(Verb::Write, &channel)?;
+        let audience = self.check_channels(Verb::Write, &channel)?;
         if payload.len() > PAYLOAD_BYTES_MAX {
             return Err("ERR the message is too large: the limit is 60 KiB; store the data under a key, and publish the key".into());
         }
         Ok(Message {
+            audience,
             channel,
             payload,
             pattern: None,
@@ -203,7 +228,7 @@ impl Client {
 
     /// `PUBSUB`.
     pub(crate) fn about_channels(&self, call: &Call) -> Answer<Reply> {
-        self.check_channels(Verb::Read, b"")?;
+        let audience = self.check_channels(Verb::Read, b"")?;
         call.arguments
             .iter()
             .try_for_each(|name| check_length(name))?;
@@ -211,16 +236,17 @@ impl Client {
         Ok(match (&*lower(&call.arguments[0]), &call.arguments[1..]) {
             ("channels", pattern @ ([] | [_])) => Reply::array(
                 channels
-                    .names(false)
+                    .names(false, audience)
                     .into_iter()
                     .filter(|name| pattern.iter().all(|it| glob::matches(it, name))),
             ),
-            ("numsub", names) => {
-                Reply::array(names.iter().flat_map(|name| {
-                    [Reply::from(name.clone()), channels.subscribers(name).into()]
-                }))
-            }
-            ("numpat", []) => channels.names(true).len().into(),
+            ("numsub", names) => Reply::array(names.iter().flat_map(|name| {
+                [
+                    Reply::from(name.clone()),
+                    channels.subscribers(name, audience).into(),
+                ]
+            })),
+            ("numpat", []) => channels.names(true, audience).len().into(),
             _ => return Err(refusals::subcommand(call, "CHANNELS, NUMSUB, NUMPAT")),
         })
     }

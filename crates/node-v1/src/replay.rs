@@ -47,6 +47,12 @@ pub(super) async fn replay(
         .extensions
         .get()
         .map(atoll_node_http::authorize::vouching_for);
+    // A large JWT and its proof together could exceed the header limit. With TLS, the leader needs only the proof.
+    let is_large =
+        |proof: &HeaderValue| proof.len() > atoll_node_http::bounds::HEADERS_BYTES_MAX / 4;
+    if http.node().host().tls.is_some() && caller.as_ref().is_some_and(is_large) {
+        headers.remove(http::header::AUTHORIZATION);
+    }
     headers.insert(FORWARDED, caller.unwrap_or(HeaderValue::from_static("1")));
     let route = parts
         .extensions

@@ -115,7 +115,8 @@ test("a closed store lets users reach their own keys, for as long as they are us
   const codes = async (lines) => (await redis.pipeline(lines)).map((reply) => String(reply).split(" ")[0]);
   assert.deepEqual(await codes(["get n", "info", "hello 3", "auth ann wrong", `auth ${token}`]), ["-NOAUTH", "-NOAUTH", "-NOAUTH", "-WRONGPASS", "+OK"]);
   assert.deepEqual(await codes(["rpush ann:l n", "set all:x 1", "exists all:x"]), ["1", "-NOPERM", "0"]);
-  const others = ["get n", "copy n ann:n", "keys *", "flushall", "sort ann:l by x get *", "psubscribe *", "publish all:x 1", "blpop jobs 1", "watch n"];
+  assert.deepEqual(await redis.pipeline(["scan 0 match ann:* count 100000", "keys ann:*"]), [["0", ["ann:l"]], ["ann:l"]]);
+  const others = ["get n", "copy n ann:n", "keys *", "scan 0 match ann:* match *", "scan 0 type match", "flushall", "sort ann:l by x get *", "psubscribe *", "publish all:x 1", "blpop jobs 1", "watch n"];
   for (const line of [...others, ["eval", "return redis.call('get', 'n')", 0]]) assert.deepEqual(await codes([line]), ["-NOPERM"], line);
   const root = await store.client();
   await root(`auth ${store.token}`);

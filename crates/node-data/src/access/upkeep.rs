@@ -157,7 +157,7 @@ impl Data {
         );
     }
 
-    /// Fetched keys take effect on this node at once. The leader also stores them, for restarts and for nodes without the provider.
+    /// Fetched keys take effect on this node at once. They are also stored, for restarts and for nodes that receive forwarded writes.
     async fn refresh_keys(&self, trusted: &Trusted) -> Result<(), String> {
         let keys = Box::pin(fetch_keys(&trusted.issuer)).await?;
         let (access, node, is_empty) = (self.access(), self.node(), keys.is_empty());
@@ -170,10 +170,7 @@ impl Data {
             .book()
             .put_keys(trusted, keys)
             .map_err(|error| error.to_string())?;
-        if !edits.is_empty()
-            && node.raft().group.has_taken_over()
-            && node.admission().may_originate().is_ok()
-        {
+        if !edits.is_empty() && node.admission().may_originate().is_ok() {
             let data = self.as_node();
             let writing = Box::pin(data.edit_users(Change::default(), |_| Ok(edits)));
             tokio::time::timeout(STORED_WITHIN, writing)

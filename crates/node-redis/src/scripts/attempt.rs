@@ -224,13 +224,14 @@ impl Attempt<'_> {
             .into()),
             "ping" | "echo" => Ok(about::answer(&self.client.redis, &call)?),
             "publish" => {
-                self.messages.push((position, self.client.message(&call)?));
-                Ok(self
+                let message = self.client.message(&call)?;
+                let count = self
                     .client
                     .redis
                     .channels
-                    .for_listeners(&call.arguments[0], |_, _| ())
-                    .into())
+                    .for_listeners(&message, |_, _| ());
+                self.messages.push((position, message));
+                Ok(count.into())
             }
             _ => self.trial.run(call),
         })

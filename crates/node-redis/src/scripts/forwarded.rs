@@ -9,6 +9,7 @@ use bytes::{Buf as _, Bytes};
 use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 
+use atoll_core::permission::Verb;
 use atoll_core::types::mixed::Batch;
 use atoll_node_data::scripts::{Output, ScriptRunner, Written};
 use atoll_node_data::{Data, DataError};
@@ -27,7 +28,7 @@ impl ScriptRunner for Redis {
         start_by: Instant,
     ) -> BoxFuture<'static, Result<Written, DataError>> {
         let request = Request {
-            client: Client::remote(self, data),
+            client: Client::remote(self, data, &batch.scope),
             batch,
             start_by: Some(start_by),
         };
@@ -60,22 +61,24 @@ fn encode(finished: Finished) -> Written {
     }
 }
 
-pub(super) fn decode(mut written: Written) -> Option<Finished> {
+pub(super) fn decode(mut written: Written, client: &Client) -> Option<Finished> {
     let mut parts = std::mem::take(&mut written.output)
         .into_replies()
         .into_iter();
     let count = usize::try_from(parts.next()?.try_get_u64().ok()?).ok()?;
     let replies = parts.by_ref().take(count).collect();
     let messages = std::iter::from_fn(|| parts.next().zip(parts.next()))
-        .map(|(channel, payload)| {
-            (
+        .filter_map(|(channel, payload)| {
+            let audience = client.check_channels(Verb::Write, &channel).ok()?;
+            Some((
                 0,
                 Message {
+                    audience,
                     channel,
                     payload,
                     pattern: None,
                 },
-            )
+            ))
         })
         .collect();
     Some(Finished {

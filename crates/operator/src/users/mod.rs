@@ -235,7 +235,8 @@ impl Tools {
                     seen.is_under_way |= outcome
                         .as_ref()
                         .is_err_and(|why| !status::stalls(why.reason));
-                    outcome
+                    let stored = access.regions[*primary].enforced.users.get(&user.name);
+                    outcome.map(|()| stored.map(|user| user.warnings.clone()).unwrap_or_default())
                 }
                 // What was Ready stays so: the store has it.
                 (Ok(_), Err(_)) if status::is_ready(object) => continue,

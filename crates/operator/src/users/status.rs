@@ -74,11 +74,12 @@ impl Tools {
         }
     }
 
+    /// A successful `outcome` holds the store's warnings about the user.
     pub(super) async fn write_user(
         &self,
         object: &StoreUser,
         store: Option<&Declared>,
-        outcome: Result<(), Explanation>,
+        outcome: Result<Vec<String>, Explanation>,
     ) {
         let (before, name) = (object.status.as_ref(), object.name_any());
         let has_secret = self
@@ -105,14 +106,17 @@ impl Tools {
         meta: &ObjectMeta,
         before: Option<&StoreUserStatus>,
         mut status: StoreUserStatus,
-        outcome: Result<(), Explanation>,
+        outcome: Result<Vec<String>, Explanation>,
     ) {
         let states = match &outcome {
-            Ok(()) => vec![ConditionState::new(
+            Ok(warnings) => vec![ConditionState::new(
                 ConditionKind::Ready,
                 Holds::True,
                 ConditionReason::AsDeclared,
-                "the user exists in every region",
+                warnings.iter().fold(
+                    "the user exists in every region".to_owned(),
+                    |message, warning| format!("{message}; warning: {warning}"),
+                ),
             )],
             Err(why) => {
                 let abnormal = if stalls(why.reason) {
