@@ -186,12 +186,7 @@ impl Client {
             _ => return,
         };
         self.data.access().audit.refused(Deed {
-            who: self
-                .data
-                .access()
-                .own_standing(self.data.actor())
-                .ok()
-                .and_then(|own| own.principal()),
+            who: self.user(),
             from: self.arrival.from,
             method: "REDIS",
             path: command.to_owned(),
@@ -205,8 +200,7 @@ impl Client {
             .access()
             .own_standing(self.data.actor())
             .ok()?
-            .name
-            .clone()
+            .principal()
     }
 
     pub(crate) async fn authenticate(&mut self, words: &[Bytes]) -> Answer<Reply> {
