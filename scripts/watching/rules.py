@@ -84,6 +84,10 @@ MANAGED = f'{O},atoll_namespace="team",{S}'
 REDIS_TRAFFIC = {f"atoll_redis_command_duration_seconds_count{{{R}}}": "0+600x40"}
 
 ALERTS = [
+    Alert("AtollLinkTooSlow", f"max by ({LINK}) (atoll_replication_link_slow) == 1", "5m", "warning",
+          "The link from {{ $labels.link_from }} to {{ $labels.link_to }} is too slow for the write rate",
+          {f"atoll_replication_link_slow{{{L}}}": "0x2 1x9"}, "10m",
+          {f"atoll_replication_link_slow{{{L}}}": "0x20"}, "20m"),
     Alert("AtollLagAboveObjective",
           f"atoll:link_lag_seconds > on ({STORE}) group_left max by ({STORE}) (atoll_objective_lag_seconds) "
           f"unless on ({LINK}) atoll_replication_link_up == 0 unless {STORE_IS_SPLIT}", "2m", "warning",

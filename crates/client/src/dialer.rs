@@ -20,12 +20,18 @@ use tower::Service;
 use crate::network::{Network, Stream};
 use crate::stranded::Pooled;
 use crate::tls::{Credentials, Expected, Material, Protocols, TlsStream};
+use crate::wide_area::{Liveness, Metered, WideAreaPath};
+
+/// A server sees no part of a TLS record until all of it has arrived. This size takes half a second at 32 kbit/s.
+const WIDE_AREA_RECORD_BYTES: usize = 2 << 10;
 
 /// How connections are made, and with which credentials.
 #[derive(Clone, Debug, Default)]
 pub struct Dialer {
     network: Network,
     tls: Option<(Credentials, Expected)>,
+    /// Only for connections to another region.
+    pub(crate) liveness: Option<Arc<Liveness>>,
 }
 
 /// A connection, and until when the other side's certificate is valid.
@@ -53,7 +59,11 @@ pub enum WrongScheme {
 
 impl From<Network> for Dialer {
     fn from(network: Network) -> Self {
-        Dialer { network, tls: None }
+        Dialer {
+            network,
+            tls: None,
+            liveness: None,
+        }
     }
 }
 
@@ -76,6 +86,35 @@ impl Dialer {
         Dialer {
             network,
             tls: Some((credentials, expected)),
+            liveness: None,
+        }
+    }
+
+    /// The same for connections to another region, whose bytes are counted and whose timeouts tolerate a slow link.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn over(mut self, path: Arc<dyn WideAreaPath>) -> Self {
+        self.liveness = Some(Liveness::new(path));
+        self
+    }
+
+    /// Connects, unless that makes no progress for `timeout`.
+    pub(crate) async fn dial_within(
+        &self,
+        address: &Uri,
+        protocols: Protocols,
+        timeout: Duration,
+    ) -> Option<io::Result<Dialed>> {
+        let expired = async {
+            tokio::time::sleep(timeout).await;
+            if let Some(liveness) = self.liveness.clone() {
+                liveness.expired(tokio::time::Instant::now(), timeout).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            dialed = self.dial(address, protocols) => Some(dialed),
+            () = expired => None,
         }
     }
 
@@ -105,7 +144,10 @@ impl Dialer {
         let port = address
             .port_u16()
             .unwrap_or(if scheme == Some("https") { 443 } else { 80 });
-        let stream = self.network.connect(&format!("{host}:{port}")).await?;
+        let mut stream = self.network.connect(&format!("{host}:{port}")).await?;
+        if let Some(liveness) = self.liveness.clone() {
+            stream = Stream::Other(Box::new(Metered { stream, liveness }));
+        }
         let Some((credentials, expected)) = &self.tls else {
             return Ok(Dialed {
                 stream,
@@ -118,9 +160,12 @@ impl Dialer {
             .to_owned();
         let named = ServerName::try_from(named)
             .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-        let config = credentials
+        let mut config = credentials
             .current()
             .client_config(expected.clone(), protocols);
+        if self.liveness.is_some() {
+            Arc::make_mut(&mut config).max_fragment_size = Some(WIDE_AREA_RECORD_BYTES);
+        }
         let stream = TlsConnector::from(config).connect(named, stream).await?;
         let shown = stream.get_ref().1.peer_certificates();
         let not_after = shown
@@ -157,10 +202,12 @@ impl Service<Uri> for Connector {
             connect_timeout,
         } = self.clone();
         Box::pin(async move {
-            let dialing = dialer.dial(&address, protocols);
-            match tokio::time::timeout(connect_timeout, dialing).await {
-                Ok(dialed) => dialed.map(|dialed| TokioIo::new(dialed.stream.into())),
-                Err(_) => Err(io::ErrorKind::TimedOut.into()),
+            match dialer
+                .dial_within(&address, protocols, connect_timeout)
+                .await
+            {
+                Some(dialed) => dialed.map(|dialed| TokioIo::new(dialed.stream.into())),
+                None => Err(io::ErrorKind::TimedOut.into()),
             }
         })
     }

@@ -8,7 +8,7 @@
 //! - `compat`: unknown fields and enum values from a newer server
 //! - [`Connection`]: one bare connection, for load generators
 //! - [`Session`]: all that a client has seen
-//! - [`NodeClient`]: calls from one node to another
+//! - [`NodeClient`]: calls from one node to another; `progress` and `wide_area`: their timeouts on slow links
 //! - [`Network`]: how connections are made
 //! - [`Dialer`]: plainly or by TLS; [`tls`]: certificates
 //! - [`listen`]: the other end, for nodes and the operator
@@ -40,6 +40,8 @@ mod node_client;
 mod options;
 #[cfg(feature = "otlp")]
 pub mod otlp;
+#[doc(hidden)]
+pub mod progress;
 mod redirect;
 mod request;
 mod resend;
@@ -51,6 +53,7 @@ pub mod tls;
 mod waiting;
 #[cfg(feature = "web")]
 mod web;
+mod wide_area;
 
 #[doc(inline)]
 pub use atoll_api::compat::UnknownValue;
@@ -64,11 +67,15 @@ pub use error::{ClientError, innermost};
 pub use listening::listen;
 pub use moving::{Moving, OnMove};
 pub use network::{Dial, Dialing, Duplex, Network, Stream};
+#[doc(hidden)]
+pub use node_client::Transfer;
 pub use node_client::{NodeAnswer, NodeClient};
 pub use options::{ReadOptions, WriteOptions};
 pub use session::Session;
 #[cfg(feature = "web")]
 pub use web::{Web, WebError};
+#[doc(hidden)]
+pub use wide_area::WideAreaPath;
 
 /// The earlier name of [`NodeClient`].
 pub type PeerClient = NodeClient;

@@ -1,25 +1,31 @@
-//! Calls between the nodes of one region: Raft's messages, and requests handed on to the leader.
+//! Calls to other nodes, over HTTP/2 connections that are kept and reopened as needed.
 //!
-//! One HTTP/2 connection a node, kept and made again as needed. What the bytes mean is the caller's business.
+//! A node of another region gets a second connection for large requests, so that probes and small writes never queue behind them.
 
+mod transfer;
+
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{TryStream, TryStreamExt};
 use http::header::{HeaderValue, USER_AGENT};
-use http::{HeaderMap, Method, Request, Response, StatusCode, Uri};
+use http::{HeaderMap, Method, Request, StatusCode, Uri};
 use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt, Full, StreamBody};
 use hyper::body::{Frame, Incoming};
-use hyper_util::client::legacy::{self, Client};
+use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 
+pub use self::transfer::Transfer;
 use crate::body;
 use crate::dialer::{Connector, Dialer};
-use crate::error::ClientError;
+use crate::error::{ClientError, too_slow};
+use crate::progress;
 use crate::resend::Resends;
 use crate::tls::{Material, Protocols};
+use crate::wide_area::{self, Liveness, PingTimer};
 
 /// Pings notice a node that is gone while calls are under way.
 const PING_INTERVAL: Duration = Duration::from_secs(2);
@@ -30,6 +36,8 @@ const ANSWER_WINDOW_BYTES: u32 = 512 << 10;
 const WINDOW_BYTES: u32 = 512 * ANSWER_WINDOW_BYTES;
 /// Most that is taken of an answer that is read whole: nodes say little to each other, but for the replies to Redis' writes.
 const ANSWER_BYTES_MAX: usize = atoll_core::types::mixed::Batch::REPLIES_BYTES_MAX + (1 << 20);
+/// Longer requests to another region use the second connection.
+const SMALL_REQUEST_BYTES: usize = 16 << 10;
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
 type Body = UnsyncBoxBody<Bytes, BoxError>;
@@ -38,14 +46,22 @@ type Body = UnsyncBoxBody<Bytes, BoxError>;
 #[derive(Clone, Debug)]
 pub struct NodeClient {
     connector: Connector,
+    window_bytes: u32,
     /// Connections are kept as long as the credentials that they were made with.
     pool: Arc<Mutex<Pool>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Pool {
     made_with: Option<Arc<Material>>,
-    http: Client<Connector, Body>,
+    /// By address, and by whether requests are large. Within a region, one channel serves all.
+    channels: BTreeMap<Option<(String, bool)>, Channel>,
+}
+
+#[derive(Clone, Debug)]
+struct Channel {
+    http: Arc<Client<Connector, Body>>,
+    liveness: Option<Arc<Liveness>>,
 }
 
 /// What another node answered: its body is still to come.
@@ -87,18 +103,26 @@ impl NodeClient {
             protocols: Protocols::Http2,
             connect_timeout,
         };
-        let pool = Pool {
-            made_with: connector.dialer.material(),
-            http: pool(&connector),
-        };
         NodeClient {
             connector,
-            pool: Arc::new(Mutex::new(pool)),
+            window_bytes: ANSWER_WINDOW_BYTES,
+            pool: Arc::default(),
+        }
+    }
+
+    /// A client with separate connections, on which this much of a response may be in flight or unread.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_window(self, window_bytes: u32) -> NodeClient {
+        NodeClient {
+            connector: self.connector,
+            window_bytes: window_bytes.min(WINDOW_BYTES),
+            pool: Arc::default(),
         }
     }
 
     /// The pool to call by. Once there are other credentials it is a new one; calls under way end on the old.
-    fn http(&self) -> Client<Connector, Body> {
+    fn channel(&self, address: &str, request_bytes: usize) -> Channel {
         let mut pool = self.pool.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.connector.dialer.material();
         let is_same = match (&pool.made_with, &now) {
@@ -109,13 +133,17 @@ impl NodeClient {
         if !is_same {
             *pool = Pool {
                 made_with: now,
-                http: self::pool(&self.connector),
+                channels: BTreeMap::new(),
             };
         }
-        pool.http.clone()
+        let is_wide_area = self.connector.dialer.liveness.is_some();
+        let key = is_wide_area.then(|| (address.to_owned(), request_bytes > SMALL_REQUEST_BYTES));
+        let open = || Channel::new(self.connector.clone(), self.window_bytes);
+        pool.channels.entry(key).or_insert_with(open).clone()
     }
 
     /// Posts `body` to `path` of the node at `address` (`http://host:port`, or `https`), and reads the whole answer.
+    /// `timeout` limits the time without progress.
     ///
     /// # Errors
     /// [`ClientError`]; a status other than 200 is [`ClientError::Refused`] or [`ClientError::Unexpected`].
@@ -127,26 +155,8 @@ impl NodeClient {
         body: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, ClientError> {
-        let whole = async {
-            let answer = self
-                .send(
-                    Method::POST,
-                    address,
-                    path,
-                    headers,
-                    Outgoing::Whole(body),
-                    timeout,
-                )
-                .await?;
-            answer.good().await
-        };
-        match tokio::time::timeout(timeout, whole).await {
-            Ok(answer) => answer,
-            Err(_) => Err(ClientError::Timeout {
-                server: address.to_owned(),
-                timeout,
-            }),
-        }
+        self.exchange(Method::POST, address, path, headers, body, timeout)
+            .await
     }
 
     /// Reads what `path` of the node at `address` answers.
@@ -159,13 +169,27 @@ impl NodeClient {
         path: &str,
         timeout: Duration,
     ) -> Result<Bytes, ClientError> {
-        let body = Outgoing::Whole(Bytes::new());
         let headers =
             HeaderMap::from_iter([(USER_AGENT, HeaderValue::from_static(crate::NODE_AGENT))]);
-        let answer = self
-            .send(Method::GET, address, path, headers, body, timeout)
-            .await?;
-        answer.good().await
+        self.exchange(Method::GET, address, path, headers, Bytes::new(), timeout)
+            .await
+    }
+
+    async fn exchange(
+        &self,
+        method: Method,
+        address: &str,
+        path: &str,
+        headers: HeaderMap,
+        body: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, ClientError> {
+        let whole = progress::timeout(timeout, async {
+            let mut transfer = self.transfer(method, address, path, headers, body).await?;
+            let body = transfer.read_to_end(ANSWER_BYTES_MAX).await?;
+            successful(transfer.status(), body, address)
+        });
+        whole.await.map_err(|_| too_slow(address, timeout))?
     }
 
     /// Posts a body that is made while it is sent; the answer comes within `timeout`.
@@ -250,17 +274,66 @@ impl NodeClient {
         body: Outgoing,
         timeout: Duration,
     ) -> Result<NodeAnswer, ClientError> {
+        let (uri, channel) = (self.uri(address, path)?, self.channel(address, 0));
+        let sent = tokio::time::timeout(timeout, channel.send(method, address, uri, headers, body));
+        sent.await.map_err(|_| too_slow(address, timeout))?
+    }
+
+    fn uri(&self, address: &str, path: &str) -> Result<Uri, ClientError> {
         let uri = place(address, path).ok_or_else(|| ClientError::InvalidServer {
             server: address.to_owned(),
         })?;
         let checked = self.connector.dialer.check(uri.scheme_str());
         checked.map_err(|wrong| ClientError::wrong_scheme(address, wrong))?;
-        let sending = self.send_again(method, uri, headers, body);
-        let Ok(sent) = tokio::time::timeout(timeout, sending).await else {
-            return Err(ClientError::Timeout {
-                server: address.to_owned(),
-                timeout,
-            });
+        Ok(uri)
+    }
+}
+
+impl Channel {
+    fn new(mut connector: Connector, window_bytes: u32) -> Channel {
+        let mut builder = Client::builder(TokioExecutor::new());
+        builder
+            .timer(TokioTimer::new())
+            .pool_timer(TokioTimer::new())
+            .http2_only(true)
+            .http2_initial_stream_window_size(window_bytes)
+            .http2_initial_connection_window_size(WINDOW_BYTES)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .http2_keep_alive_timeout(PING_TIMEOUT);
+        if let Some(liveness) = &mut connector.dialer.liveness {
+            // Bytes on another connection say nothing about this one.
+            *liveness = Liveness::new(Arc::clone(&liveness.path));
+            builder
+                .timer(PingTimer(Arc::clone(liveness)))
+                .http2_keep_alive_interval(wide_area::PING_INTERVAL);
+        }
+        Channel {
+            liveness: connector.dialer.liveness.clone(),
+            http: Arc::new(builder.build(connector)),
+        }
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        address: &str,
+        uri: Uri,
+        headers: HeaderMap,
+        mut body: Outgoing,
+    ) -> Result<NodeAnswer, ClientError> {
+        let mut resends = Resends::default();
+        let sent = loop {
+            let (now, later) = body.take();
+            let mut request = Request::new(now);
+            *request.method_mut() = method.clone();
+            *request.uri_mut() = uri.clone();
+            *request.headers_mut() = headers.clone();
+            let us = HeaderValue::from_static(crate::USER_AGENT);
+            request.headers_mut().entry(USER_AGENT).or_insert(us);
+            match (self.http.request(request).await, later) {
+                (Err(error), Some(later)) if resends.allow(&error) => body = later,
+                (sent, _) => break sent,
+            }
         };
         let response = sent.map_err(|error| ClientError::from_call(&error, address))?;
         let (head, body) = response.into_parts();
@@ -271,41 +344,6 @@ impl NodeClient {
             address: address.to_owned(),
         })
     }
-
-    async fn send_again(
-        &self,
-        method: Method,
-        uri: Uri,
-        headers: HeaderMap,
-        mut body: Outgoing,
-    ) -> Result<Response<Incoming>, legacy::Error> {
-        let (http, mut resends) = (self.http(), Resends::default());
-        loop {
-            let (now, later) = body.take();
-            let mut request = Request::new(now);
-            *request.method_mut() = method.clone();
-            *request.uri_mut() = uri.clone();
-            *request.headers_mut() = headers.clone();
-            let us = HeaderValue::from_static(crate::USER_AGENT);
-            request.headers_mut().entry(USER_AGENT).or_insert(us);
-            match (http.request(request).await, later) {
-                (Err(error), Some(later)) if resends.allow(&error) => body = later,
-                (sent, _) => return sent,
-            }
-        }
-    }
-}
-
-fn pool(connector: &Connector) -> Client<Connector, Body> {
-    Client::builder(TokioExecutor::new())
-        .timer(TokioTimer::new())
-        .pool_timer(TokioTimer::new())
-        .http2_only(true)
-        .http2_initial_stream_window_size(ANSWER_WINDOW_BYTES)
-        .http2_initial_connection_window_size(WINDOW_BYTES)
-        .http2_keep_alive_interval(PING_INTERVAL)
-        .http2_keep_alive_timeout(PING_TIMEOUT)
-        .build(connector.clone())
 }
 
 /// `path_and_query` of the node at `address`.
@@ -345,18 +383,22 @@ impl NodeAnswer {
             address,
         } = self;
         let body = body::whole(body, ANSWER_BYTES_MAX, &address).await?;
-        if status == StatusCode::OK {
-            return Ok(body);
-        }
-        Err(
-            match serde_json::from_slice::<atoll_api::http::Problem>(&body) {
-                Ok(problem) => ClientError::Refused(Box::new(problem)),
-                Err(_) => ClientError::Unexpected {
-                    server: address,
-                    status: status.as_u16(),
-                    detail: String::from_utf8_lossy(&body).chars().take(200).collect(),
-                },
-            },
-        )
+        successful(status, body, &address)
     }
+}
+
+fn successful(status: StatusCode, body: Bytes, address: &str) -> Result<Bytes, ClientError> {
+    if status == StatusCode::OK {
+        return Ok(body);
+    }
+    Err(
+        match serde_json::from_slice::<atoll_api::http::Problem>(&body) {
+            Ok(problem) => ClientError::Refused(Box::new(problem)),
+            Err(_) => ClientError::Unexpected {
+                server: address.to_owned(),
+                status: status.as_u16(),
+                detail: String::from_utf8_lossy(&body).chars().take(200).collect(),
+            },
+        },
+    )
 }

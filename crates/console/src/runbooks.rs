@@ -34,6 +34,7 @@ const PAGES: &[(&str, &str)] = pages![
     "LeaderMissing",
     "LinkDown",
     "LinkPaused",
+    "LinkTooSlow",
     "LogNearBound",
     "MajorityLost",
     "MergeFailing",

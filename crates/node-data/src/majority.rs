@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use atoll_api::http::{RequestTimeout, WriteConcern};
+use atoll_client::progress;
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::{CollectionName, RegionName};
 use atoll_node_region::majority::timed_out;
@@ -71,9 +72,10 @@ impl Data {
         };
         tokio::select! {
             biased;
-            decided = self.commit_there(leader, write) => decided,
+            decided = progress::timeout(write.within, self.commit_there(leader, write)) => {
+                decided.unwrap_or_else(|_| Err(WriteError::Undecided.into()))
+            }
             () = replaced, if write.can_be_repeated() => Err(DataError::Unanswered),
-            () = tokio::time::sleep(write.within) => Err(WriteError::Undecided.into()),
         }
     }
 

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio_util::sync::CancellationToken;
 
+use atoll_api::manifest::ByteSize;
 use atoll_client::Dialer;
 use atoll_core::RegionName;
 
@@ -16,6 +17,7 @@ use crate::surroundings::Surroundings;
 use crate::tasks::Tasks;
 use crate::telemetry::Metrics;
 use crate::tls::{self, NodeTls};
+use crate::traffic::{Flow, Purpose, Traffic};
 
 /// A node's configuration, environment and shutdown state.
 pub struct Host {
@@ -27,6 +29,7 @@ pub struct Host {
     pub metrics: Arc<Metrics>,
     pub memory: MemoryBudget,
     pub replication_gate: ReplicationGate,
+    pub traffic: Traffic,
     pub tasks: Tasks,
     /// Set as soon as this node is told to stop: clients are to go elsewhere, and those who come are answered.
     pub leaving: AtomicBool,
@@ -45,6 +48,7 @@ impl Host {
         metrics: Arc<Metrics>,
         memory: MemoryBudget,
     ) -> Arc<Self> {
+        let limit = config.objectives.bandwidth_limit.map(ByteSize::as_bytes);
         Arc::new(Host {
             config,
             surroundings,
@@ -53,6 +57,7 @@ impl Host {
             metrics,
             memory,
             replication_gate: ReplicationGate::default(),
+            traffic: Traffic::new(limit),
             tasks: Tasks::default(),
             leaving: AtomicBool::new(false),
             draining: AtomicBool::new(false),
@@ -65,10 +70,22 @@ impl Host {
         self.leaving.load(Ordering::Relaxed)
     }
 
-    /// How this node connects to those of a region.
+    /// How this node connects to those of a region for status and membership queries.
     pub fn dialer_to(&self, region: &RegionName) -> Dialer {
-        let region = region.clone().into();
-        tls::dialer(self.tls.as_ref(), &self.surroundings.network, &region)
+        self.dialer_for(region, Purpose::Status)
+    }
+
+    /// How this node connects to those of a region. Traffic with another region is counted under `purpose`.
+    pub fn dialer_for(&self, region: &RegionName, purpose: Purpose) -> Dialer {
+        let dialer = tls::dialer(
+            self.tls.as_ref(),
+            &self.surroundings.network,
+            &region.clone().into(),
+        );
+        if region.as_str() == self.config.region {
+            return dialer;
+        }
+        dialer.over(Arc::new(Flow(self.traffic.path(region), purpose)))
     }
 
     /// The other regions in the node's file.

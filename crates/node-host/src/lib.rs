@@ -5,6 +5,7 @@
 //! - [`config`]: what it is told; [`tls`]: certificates, who is taken, and who was not; [`telemetry`]: the instruments
 //! - [`disk_health`] detects a stalled disk; [`guarded_engine`] and [`spare_worker`] keep such a disk from freezing the node
 //! - [`memory`]: the budget that requests, reads, scripts, links and apply share
+//! - [`traffic`]: byte counts and the bandwidth limit between regions
 //! - [`subscribers`]: who listens to what; [`limits`]: what the storage can do at best; [`sizing`]: what it takes
 #![allow(
     missing_docs,
@@ -28,3 +29,4 @@ pub mod surroundings;
 pub mod tasks;
 pub mod telemetry;
 pub mod tls;
+pub mod traffic;

@@ -27,7 +27,10 @@ pub struct Activity {
     last_ms: AtomicU64,
     /// When the head at hand began to arrive.
     head_ms: AtomicU64,
+    /// When another node last said that it is still receiving a response.
+    reading_ms: AtomicU64,
     is_http2: AtomicBool,
+    received_bytes: AtomicU64,
     /// Since when there is something to take of each answer that its client has not taken.
     offered_ms: Mutex<Vec<u64>>,
 }
@@ -47,7 +50,9 @@ impl Activity {
             under_way: AtomicUsize::new(0),
             last_ms: AtomicU64::new(0),
             head_ms: AtomicU64::new(NO_HEAD),
+            reading_ms: AtomicU64::new(0),
             is_http2: AtomicBool::new(false),
+            received_bytes: AtomicU64::new(0),
             offered_ms: Mutex::default(),
         }
     }
@@ -72,7 +77,8 @@ impl Activity {
             Duration::from_millis(now.saturating_sub(since)) >= timeout
         };
         let oldest = self.offered().iter().min().copied();
-        if oldest.is_some_and(|since| exceeds(since, idle_timeout)) {
+        let reading = self.reading_ms.load(Ordering::Relaxed);
+        if oldest.is_some_and(|since| exceeds(since.max(reading), idle_timeout)) {
             return true;
         }
         if self.under_way.load(Ordering::Relaxed) > 0 {
@@ -82,6 +88,10 @@ impl Activity {
         let is_slow = head != NO_HEAD && !self.is_http2.load(Ordering::Relaxed);
         is_slow && exceeds(head, header_timeout)
             || exceeds(self.last_ms.load(Ordering::Relaxed), idle_timeout)
+    }
+
+    pub(crate) fn received_bytes(&self) -> u64 {
+        self.received_bytes.load(Ordering::Relaxed)
     }
 
     fn moved(&self) {
@@ -112,6 +122,12 @@ impl Activity {
 }
 
 impl UnderWay {
+    /// The client is still receiving an earlier response.
+    pub(crate) fn still_reading(&self) {
+        let now = self.activity.now_ms();
+        self.activity.reading_ms.store(now, Ordering::Relaxed);
+    }
+
     /// There is something for the client to take.
     pub(crate) fn offered(&mut self) {
         let now = self.activity.now_ms();
@@ -166,6 +182,10 @@ impl<S: AsyncRead + Unpin> AsyncRead for Watched<S> {
         let polled = Pin::new(&mut self.stream).poll_read(cx, buf);
         if buf.filled().len() > before {
             self.activity.received();
+            let bytes = (buf.filled().len() - before) as u64;
+            self.activity
+                .received_bytes
+                .fetch_add(bytes, Ordering::Relaxed);
         }
         polled
     }

@@ -57,7 +57,7 @@ pub async fn read(http: &Http, body: Body, bytes_max: usize) -> Result<Held, Ref
 pub async fn receive(http: &Http, body: Body, bytes_max: usize) -> Result<Held, Refused> {
     let timeout = http.bounds().body_timeout;
     let mut reading = Reading::new(http, body, bytes_max);
-    let read = tokio::time::timeout(timeout, reading.run()).await;
+    let read = atoll_client::progress::timeout(timeout, reading.run()).await;
     read.unwrap_or_else(|_| {
         Err(Refused::new(
             Reason::Timeout,

@@ -26,6 +26,7 @@ pub mod path;
 pub mod problem;
 mod protocol;
 mod quotes;
+mod receipts;
 pub mod sending;
 mod server;
 pub mod session;

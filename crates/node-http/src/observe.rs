@@ -17,13 +17,14 @@ use tracing::Instrument;
 use atoll_api::http::Reason;
 use atoll_api::openapi::Matter;
 use atoll_client::otlp::Within;
+use atoll_client::progress;
 
 use super::activity::UnderWay;
 use super::authorize::{self, Admitted, Visit, matter_of};
 use super::cors::Page;
 use super::problem::{Refused, write_problem};
 use super::server::Spare;
-use super::{Protocol, event_source, other_site, sending};
+use super::{Protocol, event_source, other_site, receipts, sending};
 use atoll_node_data::DataError;
 
 #[derive(Clone)]
@@ -76,7 +77,16 @@ where
             let refused = refused
                 .or_else(|| authorize::check_door(http, &request, matter_of::<P>(&request)).err());
             let refused = refused.map(IntoResponse::into_response);
-            let answer = among_nodes(self.answer(request, refused), under_way);
+            let said = request.headers().get(progress::HEADER);
+            let accepts_receipts = said.is_some_and(|said| said == progress::ACCEPTS_RECEIPTS);
+            if let Some(under_way) = &under_way
+                && said.is_some_and(|said| said == progress::STILL_READING)
+                && refused.is_none()
+                && matter_of::<P>(&request).is_some()
+            {
+                under_way.still_reading();
+            }
+            let answer = among_nodes(self.answer(request, refused), under_way, accepts_receipts);
             return Within::new(None, Box::pin(answer));
         }
         let method = method_name(request.method());
@@ -216,13 +226,22 @@ where
 
 /// No admission, no metrics of requests; a refusal still says why.
 async fn among_nodes(
-    answer: impl Future<Output = Result<Response, Infallible>>,
+    answer: impl Future<Output = Result<Response, Infallible>> + Send + 'static,
     under_way: Option<UnderWay>,
+    accepts_receipts: bool,
 ) -> Result<Response, Infallible> {
-    let mut response = answer.await?;
-    if let Some(refused) = response.extensions_mut().remove::<Refused>() {
-        write_problem(&mut response, refused, INTERNAL);
-    }
+    let handler = async move {
+        let Ok(mut response) = answer.await;
+        if let Some(refused) = response.extensions_mut().remove::<Refused>() {
+            write_problem(&mut response, refused, INTERNAL);
+        }
+        response
+    };
+    let response = if accepts_receipts {
+        receipts::respond(Box::pin(handler)).await
+    } else {
+        handler.await
+    };
     Ok(sending::send(response, under_way, ()))
 }
 

@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::Body;
 use axum::routing::future::RouteFuture;
 use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
@@ -106,7 +105,7 @@ struct Server {
     tasks: TaskTracker,
 }
 
-fn builder() -> Builder<TokioExecutor> {
+pub(super) fn builder() -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
     builder
         .http1()
@@ -316,7 +315,7 @@ impl hyper::service::Service<http::Request<Incoming>> for Requests {
         let under_way = self.activity.begin(request.version());
         // Nodes speak by streams that end when either side has enough.
         let mut request = if request.uri().path().starts_with(INTERNAL) {
-            request.map(Body::new)
+            request.map(|body| super::receipts::reporting(body, &self.activity))
         } else {
             unread::read_to_end(request, Some(&under_way), self.body_timeout)
         };

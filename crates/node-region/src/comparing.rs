@@ -30,6 +30,7 @@ use crate::state_rpc::comparing::{Answer, Question, Range};
 use crate::state_rpc::{NotGiven, Peer, Wants};
 use atoll_node_host::chores;
 use atoll_node_host::host::Host;
+use atoll_node_host::traffic::Purpose;
 
 /// Between two rounds, and after a question that nobody has answered.
 const REST: Duration = Duration::from_secs(10);
@@ -98,7 +99,11 @@ pub(crate) async fn walk(inner: Arc<Comparing>) {
             peer = other.map(|(region, addresses)| {
                 (
                     (region.clone(), addresses.clone()),
-                    Peer::at(inner.host.dialer_to(&region), region, addresses),
+                    Peer::at(
+                        inner.host.dialer_for(&region, Purpose::AntiEntropy),
+                        region,
+                        addresses,
+                    ),
                 )
             });
         }

@@ -33,6 +33,7 @@ impl LocalRegion {
         let objectives = &self.host.config.objectives;
         Gauges {
             links: links.map(|link| self.link_gauge(link, now)).collect(),
+            traffic: self.host.traffic.totals(&self.host.config.region),
             clock_offsets: offsets.map(|(r, ms)| (shown(r), seconds(-ms))).collect(),
             log: self.log_gauge(&storage, &proved.due),
             own_missing: self
@@ -128,6 +129,7 @@ impl LocalRegion {
         }
         let silent = |since| now.saturating_sub(since).as_secs_f64();
         LinkGauge {
+            is_slow: self.slow_links().iter().any(|link| link.from == from),
             from,
             to: self.host.config.region.clone(),
             origins,

@@ -163,7 +163,7 @@ impl LocalRegion {
         &self.comparing
     }
 
-    pub fn state_server(&self) -> &StateServer {
+    pub fn state_server(&self) -> &Arc<StateServer> {
         &self.state_server
     }
 

@@ -22,13 +22,15 @@ pub use self::joining::lacks_collections;
 use self::probe::{is_link_up, probe};
 use crate::node::LocalRegion;
 use crate::peers::board::Link;
-use crate::remote::fetch;
+use crate::remote::fetch_until;
 
 /// What was found counts for so long.
 const FRESH_FOR: Duration = Duration::from_secs(1);
 /// For how the nodes are; then for links and nodes, which their leader knows.
 const STATUS_WITHIN: Duration = Duration::from_millis(1_200);
 const REST_WITHIN: Duration = Duration::from_millis(700);
+/// An overview has a deadline of its own, so progress extends its requests only this far.
+const EXTENDED_UP_TO: Duration = Duration::from_millis(3_000);
 const RELAYED_WITHIN: Duration = Duration::from_millis(1_400);
 
 impl LocalRegion {
@@ -64,7 +66,8 @@ impl LocalRegion {
         let is_own = *region == self.raft.identity.region;
         let addresses = other_nodes(self, region);
         let client = self.client_to(region);
-        let ask = |within| statuses(&client, &addresses, within);
+        let until = Some(Instant::now() + EXTENDED_UP_TO);
+        let ask = |within| statuses(&client, &addresses, within, until);
         let (mut answers, is_unresponsive) =
             Box::pin(probe(ask, || is_link_up(self, region))).await;
         if is_own {
@@ -81,6 +84,7 @@ impl LocalRegion {
                     diagnosis::overlapping_subjects(one),
                     diagnosis::stalled_consensus(one),
                     diagnosis::slow_disk(one),
+                    diagnosis::slow_links(one),
                     diagnosis::unsellable_stock(one),
                     diagnosis::failing_chores(one),
                 ]
@@ -106,8 +110,8 @@ impl LocalRegion {
             return (asked.0, failing);
         }
         let (links, nodes) = future::join(
-            fetch::<LinkList>(&client, &server, "/v1/links", REST_WITHIN),
-            fetch::<NodeList>(&client, &server, "/v1/nodes", REST_WITHIN),
+            fetch_until::<LinkList>(&client, &server, "/v1/links", REST_WITHIN, until),
+            fetch_until::<NodeList>(&client, &server, "/v1/nodes", REST_WITHIN, until),
         )
         .await;
         asked.take(links, |region, list| region.links = list.links);
@@ -134,7 +138,13 @@ pub async fn node_statuses(
     region: &RegionName,
     within: Duration,
 ) -> Vec<StatusWithChores> {
-    let responses = statuses(&node.client_to(region), &other_nodes(node, region), within).await;
+    let responses = statuses(
+        &node.client_to(region),
+        &other_nodes(node, region),
+        within,
+        None,
+    )
+    .await;
     let own = (*region == node.raft.identity.region).then(|| node.status_with_chores());
     responses
         .into_iter()
@@ -181,6 +191,7 @@ pub(crate) async fn regions_statuses(inner: &LocalRegion) -> Vec<(RegionName, St
             &inner.client_to(region),
             &inner.members.addresses_of(region),
             STATUS_WITHIN,
+            None,
         )
         .await;
         let speaks = Asked::sorted(region, answers).0.status?;
@@ -321,9 +332,10 @@ async fn statuses(
     client: &NodeClient,
     addresses: &[String],
     within: Duration,
+    until: Option<Instant>,
 ) -> Vec<(String, Result<StatusWithChores, ClientError>)> {
     let answers = addresses.iter().map(async |address| {
-        let answer = fetch(client, address, "/v1/status", within).await;
+        let answer = fetch_until(client, address, "/v1/status", within, until).await;
         (address.clone(), answer)
     });
     future::join_all(answers).await

@@ -1,5 +1,6 @@
 //! What the replication links have learned about other regions. The links write it, and other components read it.
 
+mod backlog;
 pub mod board;
 pub mod declared;
 mod last_batch;

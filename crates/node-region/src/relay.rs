@@ -18,9 +18,10 @@ use bytes::Bytes;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use atoll_client::NodeClient;
+use atoll_client::{NodeClient, progress};
 use atoll_core::RegionName;
 use atoll_node_host::host::Host;
+use atoll_node_host::traffic::Purpose;
 
 use self::hop::Hop;
 pub use self::message::{CallPb, Payload};
@@ -89,7 +90,7 @@ impl Relay {
         self.route(target).await.is_some()
     }
 
-    /// Sends an encoded write once. Waits `route_within` for a route, and then `within` for the response.
+    /// Sends an encoded write once. Waits `route_within` for a route, and then `within` without progress.
     pub async fn write(
         &self,
         target: &RegionName,
@@ -106,7 +107,7 @@ impl Relay {
     /// The encoded version vector of all writes that `target` has acknowledged.
     pub async fn vector(&self, target: &RegionName, within: Duration) -> Option<Bytes> {
         let read = self.read(target, Payload::Vector, within);
-        timeout(within, read).await.ok()?
+        progress::timeout(within, read).await.ok()?
     }
 
     /// The encoded overview of a region that has not responded to a direct status request.
@@ -290,7 +291,10 @@ impl Relay {
         let mut remotes = self.remotes.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(remotes.entry(region.clone()).or_insert_with(|| {
             Arc::new(Remote {
-                client: NodeClient::new(self.host.dialer_to(region), CONNECT_TIMEOUT),
+                client: NodeClient::new(
+                    self.host.dialer_for(region, Purpose::Requests),
+                    CONNECT_TIMEOUT,
+                ),
                 preferred: AtomicUsize::new(0),
                 state: watch::Sender::default(),
             })

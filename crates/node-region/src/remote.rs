@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, future};
 use serde::de::DeserializeOwned;
+use tokio::time::{Instant, timeout};
 
 use atoll_api::compat::decode_leniently;
 use atoll_api::diagnosis::PATIENCE_SECONDS;
@@ -21,18 +22,29 @@ pub(crate) async fn fetch<T: DeserializeOwned>(
     path: &str,
     within: Duration,
 ) -> Result<T, ClientError> {
-    let answer = tokio::time::timeout(within, client.fetch(address, path, within)).await;
-    let body = answer.unwrap_or_else(|_| {
-        Err(ClientError::Timeout {
-            server: address.to_owned(),
-            timeout: within,
-        })
-    })?;
+    let body = client.fetch(address, path, within).await?;
     serde_json::from_slice(&body).map_err(|error| ClientError::Unexpected {
         server: address.to_owned(),
         status: 200,
         detail: error.to_string(),
     })
+}
+
+/// Like [`fetch`], except that progress does not extend the request beyond `until`.
+pub(crate) async fn fetch_until<T: DeserializeOwned>(
+    client: &NodeClient,
+    address: &str,
+    path: &str,
+    within: Duration,
+    until: Option<Instant>,
+) -> Result<T, ClientError> {
+    let left = until.map(|until| until.saturating_duration_since(Instant::now()));
+    let limit = left.unwrap_or(Duration::MAX).max(within);
+    let fetched = timeout(limit, fetch(client, address, path, within)).await;
+    fetched.map_err(|_| ClientError::Timeout {
+        server: address.to_owned(),
+        timeout: within,
+    })?
 }
 
 /// The first answer of a region's nodes to who the members are. All are asked at once: a region of which no node
@@ -56,9 +68,8 @@ pub(crate) async fn ask_any(
     };
     let asked: FuturesUnordered<_> = endpoints.iter().map(ask).collect();
     let mut answers = pin!(asked.filter_map(future::ready));
-    let deadline = tokio::time::Instant::now() + within;
     let mut leaderless = None;
-    while let Ok(Some(list)) = tokio::time::timeout_at(deadline, answers.next()).await {
+    while let Some(list) = answers.next().await {
         // A stalled or isolated node reports no leader, although the region's other nodes may have one.
         if is_leaderless(&list, PATIENCE_SECONDS).is_none() {
             return Some(list);

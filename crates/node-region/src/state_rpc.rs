@@ -1,30 +1,36 @@
 //! `POST /internal/v1/state`: what a region asks another one's leader, and the call.
 
+pub(crate) mod chunks;
 pub mod comparing;
 
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use http::{HeaderMap, Method, StatusCode};
+use bytes::Bytes;
+use http::{HeaderMap, Method};
 use prost::Message;
 
 use atoll_api::http::Problem;
-use atoll_client::{Dialer, NodeClient};
+use atoll_client::{Dialer, NodeClient, Transfer, progress};
 use atoll_core::RegionName;
 use atoll_core::wire::pb;
 use atoll_store::copy::{self, Question};
 
+use self::chunks::Chunks;
 use crate::member_view::MemberView;
 use crate::member_view::visitors::TurnedAway;
 use crate::peers::board::LinkBoard;
 use crate::raft_node::RaftNode;
 use atoll_node_host::host::Host;
+use atoll_node_host::memory::Pool;
+use atoll_node_host::traffic::Purpose;
 use atoll_node_raft::network::MESSAGE_BYTES_MAX;
 
 pub const PATH: &str = "/internal/v1/state";
 const CONNECTS_WITHIN: Duration = Duration::from_secs(3);
-/// A source that has died is noticed sooner, by the connection's pings.
+/// Without progress. A source that has died is noticed sooner, by the connection's pings.
 const ANSWER_WITHIN: Duration = Duration::from_secs(120);
+/// Bounds of the flow-control window of a state copy. 50 MiB/s at 150 ms takes 7.5 MiB in flight.
+const WINDOW_BYTES: (u32, u32) = (4 << 20, 64 << 20);
 
 #[derive(Clone, PartialEq, Message)]
 pub struct Request {
@@ -39,6 +45,16 @@ pub struct Request {
     /// As in [`crate::member_view::visitors::Visitor`].
     #[prost(bool, tag = "15")]
     pub(crate) is_paused: bool,
+    /// With [`Wants::Chunk`], requests a stream of [`chunks`]. Version 0.3.0 ignores this field.
+    #[prost(message, optional, tag = "16")]
+    pub(crate) pipeline: Option<Pipeline>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(crate) struct Pipeline {
+    /// The questions after the first.
+    #[prost(message, repeated, tag = "1")]
+    pub(crate) more: Vec<Question>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -95,6 +111,8 @@ pub(crate) struct Peer {
     pub(crate) region: RegionName,
     client: NodeClient,
     addresses: Vec<String>,
+    /// Whether any node has responded to the last request, if only with a rejection.
+    pub(crate) has_responded: bool,
 }
 
 impl Peer {
@@ -103,10 +121,26 @@ impl Peer {
         Peer::at(host.dialer_to(&region), region, addresses)
     }
 
+    /// The source of a state copy. A region receives no entries while it copies, so the window uses the memory for those.
+    pub(crate) fn source(host: &Host, members: &MemberView, region: RegionName) -> Peer {
+        let addresses = members.addresses_of(&region);
+        let mut peer = Peer::at(
+            host.dialer_for(&region, Purpose::StateCopy),
+            region,
+            addresses,
+        );
+        let bytes = u32::try_from(host.memory.capacity(Pool::Replication) / 2).unwrap_or(u32::MAX);
+        peer.client = peer
+            .client
+            .with_window(bytes.clamp(WINDOW_BYTES.0, WINDOW_BYTES.1));
+        peer
+    }
+
     pub(crate) fn at(dialer: Dialer, region: RegionName, addresses: Vec<String>) -> Peer {
         Peer {
             client: NodeClient::new(dialer, CONNECTS_WITHIN),
             addresses,
+            has_responded: false,
             region,
         }
     }
@@ -118,37 +152,67 @@ impl Peer {
         board: &LinkBoard,
         wants: Wants,
     ) -> Result<M, String> {
-        self.send(&Request {
+        let request = self.request(raft, board, wants);
+        self.send(&request).await
+    }
+
+    /// Requests the chunks for consecutive questions.
+    pub(crate) async fn chunks(
+        &mut self,
+        raft: &RaftNode,
+        board: &LinkBoard,
+        first: Question,
+        more: Vec<Question>,
+    ) -> Result<Chunks, String> {
+        let request = Request {
+            pipeline: Some(Pipeline { more }),
+            ..self.request(raft, board, Wants::Chunk(first))
+        };
+        self.open(&request).await.map(Chunks::new)
+    }
+
+    fn request(&self, raft: &RaftNode, board: &LinkBoard, wants: Wants) -> Request {
+        Request {
             store: raft.identity.store.0,
             region: raft.identity.region.to_string(),
             replica: raft.replica().0,
             wants: Some(wants),
             is_paused: board.is_paused(&self.region),
-        })
-        .await
+            pipeline: None,
+        }
     }
 
     pub(crate) async fn send<M: Message + Default>(
         &mut self,
         request: &Request,
     ) -> Result<M, String> {
+        let mut transfer = self.open(request).await?;
+        let read = progress::timeout(ANSWER_WITHIN, transfer.read_to_end(MESSAGE_BYTES_MAX)).await;
+        let sealed = read
+            .map_err(|e| e.to_string())?
+            .map_err(|e| e.to_string())?;
+        copy::unseal(&sealed).ok_or_else(|| {
+            format!(
+                "{} sent a response that does not match its digest",
+                self.region
+            )
+        })
+    }
+
+    async fn open(&mut self, request: &Request) -> Result<Transfer, String> {
         let request = copy::seal(request);
         let mut problems = Vec::new();
+        self.has_responded = false;
         for turn in 0..=self.addresses.len() {
             let Some(address) = self.addresses.get(turn).cloned() else {
                 break;
             };
-            let called = tokio::time::timeout(
-                ANSWER_WITHIN,
-                Box::pin(self.call(&address, request.clone())),
-            )
-            .await;
-            match called.unwrap_or_else(|_| Err("timed out waiting for a response".into())) {
-                Ok(sealed) => {
+            let called =
+                progress::timeout(ANSWER_WITHIN, self.call(&address, request.clone())).await;
+            match called.unwrap_or_else(|stalled| Err(stalled.to_string())) {
+                Ok(transfer) => {
                     self.addresses.swap(0, turn);
-                    return copy::unseal(&sealed).ok_or_else(|| {
-                        format!("{address} sent a response that does not match its digest")
-                    });
+                    return Ok(transfer);
                 }
                 Err(problem) => problems.push(format!("{address}: {problem}")),
             }
@@ -156,28 +220,21 @@ impl Peer {
         Err(problems.join("; "))
     }
 
-    async fn call(&mut self, address: &str, request: Bytes) -> Result<Bytes, String> {
-        let sent = self.client.hand_on(
-            Method::POST,
-            address,
-            PATH,
-            HeaderMap::new(),
-            request,
-            ANSWER_WITHIN,
-        );
-        let mut answer = sent.await.map_err(|e| e.to_string())?;
-        let mut body = BytesMut::new();
-        while let Some(part) = answer.next().await {
-            body.extend_from_slice(&part.map_err(|e| e.to_string())?);
-            if body.len() > MESSAGE_BYTES_MAX {
-                return Err("the response is too long".into());
-            }
+    async fn call(&mut self, address: &str, request: Bytes) -> Result<Transfer, String> {
+        let sent = self
+            .client
+            .transfer(Method::POST, address, PATH, HeaderMap::new(), request);
+        let mut transfer = sent.await.map_err(|e| e.to_string())?;
+        self.has_responded = true;
+        if transfer.status().is_success() {
+            return Ok(transfer);
         }
-        if answer.status == StatusCode::OK {
-            return Ok(body.freeze());
-        }
+        let body = transfer
+            .read_to_end(MESSAGE_BYTES_MAX)
+            .await
+            .map_err(|e| e.to_string())?;
         let problem: Problem =
-            serde_json::from_slice(&body).map_err(|_| answer.status.to_string())?;
+            serde_json::from_slice(&body).map_err(|_| transfer.status().to_string())?;
         let leader = problem
             .leader
             .filter(|leader| !self.addresses.contains(leader));

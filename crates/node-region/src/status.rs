@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use atoll_api::http::{
     ClockState, ClockStatus, CollectionStatus, Convergence, DrainProgress, PeerStatus, Progress,
-    Readiness, Status, StatusWithChores,
+    Readiness, SlowLink, Status, StatusWithChores,
 };
-use atoll_api::manifest::{ConflictsSpec, DeclaredCollection};
+use atoll_api::manifest::{ByteSize, ConflictsSpec, DeclaredCollection};
 use atoll_core::collection::Regions;
 use atoll_core::view::Verdict;
 use atoll_core::{CollectionSpec, MemberState, Policy, Timestamp, UpdateDelete, VersionVector};
@@ -42,6 +42,7 @@ impl LocalRegion {
         }
         let latency = self.raft.group.disk().sustained_high_latency();
         status.slow_sync_seconds = latency.as_ref().map(Duration::as_secs_f64);
+        status.slow_links = self.slow_links();
         status.restore = self
             .raft
             .group
@@ -49,6 +50,23 @@ impl LocalRegion {
             .restore()
             .filter(|_| !self.raft.is_restoring());
         status
+    }
+
+    /// A region that copies the state is sent no entries, so its links lag for another reason.
+    pub(crate) fn slow_links(&self) -> Vec<SlowLink> {
+        if self.raft.published.incarnation().is_copying {
+            return Vec::new();
+        }
+        let mut links = self.board.slow_links();
+        for link in &mut links {
+            link.bandwidth_limit = self
+                .host
+                .config
+                .objectives
+                .bandwidth_limit
+                .map(ByteSize::as_bytes);
+        }
+        links
     }
 
     /// Whether requests are welcome.

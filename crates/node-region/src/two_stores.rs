@@ -9,6 +9,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use prost::Message;
 
+use atoll_client::progress;
 use atoll_core::member::Member;
 use atoll_core::wire::pb;
 use atoll_core::{Level, RegionName, ReplicaId, Timestamp, VersionVector};
@@ -164,7 +165,7 @@ impl OtherStores {
 
     async fn ask_for_its_side(&self, member: &Member) -> Option<(RegionName, Ending)> {
         let mut peer = Peer::new(&self.host, &self.members, member.region.clone());
-        let asked = tokio::time::timeout(
+        let asked = progress::timeout(
             ANSWER_WITHIN,
             peer.ask::<SidePb>(&self.raft, &self.board, Wants::Side(())),
         );

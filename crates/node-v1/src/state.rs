@@ -1,7 +1,6 @@
 //! `POST /internal/v1/state`, by which regions copy each other's state; no part of what is promised to people.
 
 use axum::extract::Request;
-use axum::response::Response;
 
 use atoll_api::http::{REQUEST_BYTES_MAX, Reason};
 
@@ -17,7 +16,7 @@ pub(super) async fn give(http: V1, request: Request) -> Answer {
     let request = body::receive(&http, request.into_body(), REQUEST_BYTES_MAX).await?;
     let node = http.node();
     let given = node.state_server().give(&request, shown).await;
-    let answer = given.map_err(|why| {
+    given.map_err(|why| {
         let reason = match why {
             NotGiven::Unreadable => Reason::InvalidValue,
             NotGiven::Foreign => Reason::Forbidden,
@@ -28,8 +27,7 @@ pub(super) async fn give(http: V1, request: Request) -> Answer {
         };
         Refused::new(reason, why.to_string())
             .leader(node.raft().group.leader().map(|(_, leader)| leader.address))
-    })?;
-    Ok(Response::new(answer.into()))
+    })
 }
 
 pub(super) fn reason_of(why: TurnedAway) -> Reason {

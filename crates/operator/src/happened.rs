@@ -22,7 +22,7 @@ const FOUND_AFTER: SignedDuration = SignedDuration::from_secs(30);
 const START_GRACE: SignedDuration = SignedDuration::from_mins(3);
 
 /// Findings that a starting region causes.
-const START_SYMPTOMS: [Kind; 13] = [
+const START_SYMPTOMS: [Kind; 14] = [
     Kind::JoinWaits,
     Kind::VolumePending,
     Kind::LeaderMissing,
@@ -34,6 +34,7 @@ const START_SYMPTOMS: [Kind; 13] = [
     Kind::NodeDown,
     Kind::CollectionsDiffer,
     Kind::LinkDown,
+    Kind::LinkTooSlow,
     Kind::LagAboveObjective,
     Kind::BackupBehind,
 ];

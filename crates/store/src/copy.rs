@@ -4,6 +4,7 @@
 //! that differ. So the copy equals the checkpoint to the byte, and what an earlier source has sent is not sent again.
 
 mod message;
+mod pipeline;
 
 use bytes::Bytes;
 use twox_hash::XxHash3_128;
@@ -13,6 +14,7 @@ use atoll_core::{Level, RegionName};
 pub(crate) use self::message::Range;
 use self::message::RangeDigest;
 pub use self::message::{Chunk, Question, seal, unseal};
+pub use self::pipeline::Questions;
 use crate::engine::{Family, Read};
 use crate::error::StoreError;
 use crate::part::{END, Part, Size};
@@ -144,7 +146,7 @@ pub fn head(read: &dyn Read, checkpoint: u64, source: &RegionName) -> Result<Hea
 pub fn ask(read: &dyn Read, at: Position) -> Result<Question, StoreError> {
     let section = at.in_section()?;
     let part = match section.keys {
-        Keys::Shared => Part::read(read, section.family, &at.from, section.to, CHUNK)?,
+        Keys::Shared => Part::read_uncached(read, section.family, &at.from, section.to, CHUNK)?,
         Keys::Due | Keys::Arrivals => Part::default(),
     };
     let (mut ranges, mut rest) = (Vec::new(), &part.pairs[..]);
@@ -181,7 +183,7 @@ pub fn answer(
         bytes: CHUNK.bytes.min(bytes_max),
         ..CHUNK
     };
-    let part = Part::read(
+    let part = Part::read_uncached(
         checkpoint,
         section.family,
         section.from.max(&at.from[..]),

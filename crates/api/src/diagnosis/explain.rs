@@ -102,7 +102,7 @@ impl Found {
             RolledBack | ClockSkew | FileDamaged | DiskFilling => {
                 other.kind == WritesStopped && is_near()
             }
-            EntryQuarantined | LinkDown | LinkPaused => {
+            EntryQuarantined | LinkDown | LinkPaused | Kind::LinkTooSlow => {
                 let is_of_the_link = self.subject == other.subject;
                 matches!(other.kind, LinkDown | LagAboveObjective) && is_of_the_link
             }

@@ -88,6 +88,8 @@ kinds! {
     LinkDown,
     /// A person paused a link.
     LinkPaused,
+    /// A link is up, but has too little bandwidth for the write rate.
+    LinkTooSlow,
     /// A link lags more than the store is to.
     LagAboveObjective,
     /// The archive has no writer, cannot be written, has not caught up, or has lost objects.

@@ -14,6 +14,7 @@ mod nodes;
 mod regions;
 mod roles;
 mod slow_disks;
+mod slow_links;
 mod stock;
 #[cfg(test)]
 mod tests;
@@ -27,6 +28,7 @@ pub use self::consensus::stalled_consensus;
 pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
 pub use self::slow_disks::slow_disk;
+pub use self::slow_links::slow_links;
 pub use self::stock::unsellable_stock;
 pub use self::unknown::{findings_or_unknown, is_unidentified, unexplained, unreported};
 pub use self::views::{has_new_node, is_cut_off_from_more, may_be_of_a_start, together};
@@ -99,6 +101,7 @@ pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     found.extend(links::look(&world));
     found.extend(consensus::look(&world, &overview.findings));
     found.extend(slow_disks::look(overview));
+    found.extend(slow_links::look(overview));
     found.extend(collections::look(&world));
     found.extend(stock::look(&world, &overview.findings));
     found.extend(unknown::look(overview, &world));

@@ -181,6 +181,30 @@ fn stock_is_reported_once_and_only_for_visible_collections() {
 }
 
 #[test]
+fn a_slow_link_explains_its_lag_and_has_an_estimate() {
+    let mut overview = store();
+    let own = overview.regions[0].status.clone().unwrap();
+    link_of(&mut overview, &format!("us:{}", own.region)).late_seconds = Some(9.0);
+    let mut node = StatusWithChores::new(own, Vec::new());
+    node.slow_links = vec![crate::http::SlowLink {
+        from: "us".into(),
+        bytes_per_second: 8000,
+        backlog_entries: 900,
+        catch_up_seconds: Some(300),
+        bandwidth_limit: None,
+    }];
+    overview.findings = slow_links(&node);
+    overview.findings = diagnose(&overview);
+    assert_eq!(diagnose(&overview), overview.findings);
+    let [finding] = &overview.findings[..] else {
+        panic!("{:?}", overview.findings)
+    };
+    assert_eq!(finding.name, "LinkTooSlow");
+    assert_eq!(finding.explains[0].name, "LagAboveObjective");
+    assert!(finding.evidence[1].ends_with("in about 5 minutes"));
+}
+
+#[test]
 fn a_slow_disk_is_reported_with_its_latency() {
     let mut overview = store();
     let own = overview.regions[0].status.clone().unwrap();

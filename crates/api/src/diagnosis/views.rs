@@ -69,6 +69,7 @@ pub fn may_be_of_a_start(finding: &Finding) -> bool {
         LinkDown,
         LagAboveObjective,
         CollectionsDiffer,
+        Kind::LinkTooSlow,
         Kind::HealthUnknown,
         Kind::HomeAway,
         Kind::StockStranded,

@@ -30,6 +30,9 @@ pub struct StatusWithChores {
         skip_serializing_if = "Option::is_none"
     )]
     pub slow_sync_seconds: Option<f64>,
+    /// On a leader, the incoming links that lag for lack of bandwidth.
+    #[serde(rename = "slowLinks", default, skip_serializing_if = "Vec::is_empty")]
+    pub slow_links: Vec<super::SlowLink>,
     /// Absent unless a collection has a minimum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub escrow: Option<super::EscrowStatus>,
@@ -64,6 +67,7 @@ impl StatusWithChores {
             majority: None,
             restore: None,
             slow_sync_seconds: None,
+            slow_links: Vec::new(),
             escrow: None,
         }
     }

@@ -31,6 +31,7 @@ mod recovery;
 mod rules;
 mod settings;
 mod settling;
+mod slow_link;
 mod status;
 mod text;
 mod wellbeing;
@@ -76,6 +77,7 @@ pub use rules::{
 };
 pub use settings::{RegionSettings, RetentionStatus};
 pub use settling::{Place, Question, SettleRequest, Settled, Skipped};
+pub use slow_link::SlowLink;
 pub use status::{
     ClockState, ClockStatus, CollectionStatus, Connectivity, ConnectivityState, Convergence,
     Health, PeerStatus, Progress, Readiness, Status, TlsStatus,

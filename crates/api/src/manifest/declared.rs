@@ -120,6 +120,8 @@ pub struct Objectives {
     pub max_clock_skew: TimeSpan,
     /// Bytes a second that a region gives to those that copy its state.
     pub catch_up_rate: ByteSize,
+    /// Bytes per second of bulk data that a region may send to each other region.
+    pub bandwidth_limit: Option<ByteSize>,
 }
 
 /// How much log is kept.
@@ -184,6 +186,7 @@ impl Objectives {
         max_lag: TimeSpan::from_secs(2),
         max_clock_skew: TimeSpan::from_millis(500),
         catch_up_rate: ByteSize::from_bytes(50 << 20),
+        bandwidth_limit: None,
     };
 }
 

@@ -369,6 +369,9 @@ pub struct ObjectivesSpec {
     /// Bytes per second that a region may send to peers that are copying its state. Default: 50Mi.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catch_up_rate: Option<ByteSize>,
+    /// Bytes per second that a region may send to each other region for replication, state copies and anti-entropy. Default: no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bandwidth_limit: Option<ByteSize>,
 }
 
 /// How much is kept for regions that are silent, and of past conflicts.

@@ -175,6 +175,13 @@ fn check_limits(document: &StoreDocument, report: &mut Report) {
     ];
     let sizes = [
         (
+            "spec.objectives.bandwidthLimit",
+            objectives
+                .as_ref()
+                .and_then(|o| o.bandwidth_limit)
+                .map(ByteSize::as_bytes),
+        ),
+        (
             "spec.objectives.catchUpRate",
             objectives
                 .as_ref()
@@ -282,6 +289,7 @@ fn declare_objectives(spec: Option<&ObjectivesSpec>) -> Objectives {
         catch_up_rate: spec
             .and_then(|s| s.catch_up_rate)
             .unwrap_or(Objectives::DEFAULT.catch_up_rate),
+        bandwidth_limit: spec.and_then(|s| s.bandwidth_limit),
     }
 }
 

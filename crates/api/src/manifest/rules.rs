@@ -245,6 +245,12 @@ pub(crate) const RULES: &[Rule] = &[
     },
     Rule {
         kind: "GeoStore",
+        path: "spec.objectives",
+        rule: "!has(self.bandwidthLimit) || !self.bandwidthLimit.matches('^0+([.]0+)?[A-Za-z]*$')",
+        message: "bandwidthLimit must be greater than zero: use a value such as 10Mi, or omit the field",
+    },
+    Rule {
+        kind: "GeoStore",
         path: "spec.retention",
         rule: "!has(self.changes) || !self.changes.matches('^(0+(d|h|m|s|ms))+$')",
         message: "changes must be greater than zero: use a value such as 1h, or omit the field",

@@ -317,6 +317,17 @@ fn status() -> Shape {
             ),
             ("slowSyncSeconds", number()),
             (
+                "slowLinks",
+                list(&object(
+                    vec![
+                        ("from", text()),
+                        ("bytesPerSecond", integer()),
+                        ("backlogEntries", integer()),
+                    ],
+                    vec![("catchUpSeconds", integer()), ("bandwidthLimit", integer())],
+                )),
+            ),
+            (
                 "escrow",
                 object(
                     vec![(

@@ -315,6 +315,13 @@ fn store_cases() -> Vec<Case> {
             ),
         ),
         case(
+            "bandwidthLimit must be greater than zero",
+            with(
+                store(),
+                &[("/spec/objectives", json!({ "bandwidthLimit": "0" }))],
+            ),
+        ),
+        case(
             "changes must be greater than zero",
             with(store(), &[("/spec/retention", json!({ "changes": "0s" }))]),
         ),

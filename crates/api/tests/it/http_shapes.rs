@@ -628,6 +628,9 @@ fn every_shape_is_on_the_wire_as_promised() {
         &json!({"archive": "s3://b/shop", "pointInTime": TIME, "completedAt": TIME}),
     ));
     whole.slow_sync_seconds = Some(1.5);
+    whole.slow_links = vec![read(&json!({
+        "from": "us", "bytesPerSecond": 8000, "backlogEntries": 9, "catchUpSeconds": 40, "bandwidthLimit": 8192,
+    }))];
     whole.escrow = Some(read(&json!({
         "verifiedSequence": 7,
         "stock": [{"collection": "tickets", "negative": 0, "stranded": 2, "unreachable": ["ap"]}],

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::{Mutex, mpsc};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 
+use atoll_client::progress::timeout;
 use atoll_core::intent::Intent;
 use atoll_core::rights::{PoolStep, Share, Supply};
 use atoll_core::state::SlotName;

@@ -10,6 +10,7 @@ use futures_util::future::{join, try_join_all};
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
+use atoll_client::progress;
 use atoll_core::intent::{Action, Refusal, Rejection};
 use atoll_core::rights::Share;
 use atoll_core::state::SlotName;
@@ -181,7 +182,7 @@ impl Item {
             .saturating_duration_since(Instant::now())
             .max(ATTEMPT_TIMEOUT);
         let request = Box::pin(escrow.request_share(&region, &self.root, &share, within));
-        let response = timeout(ATTEMPT_TIMEOUT * (1 << attempt), request).await;
+        let response = progress::timeout(ATTEMPT_TIMEOUT * (1 << attempt), request).await;
         let (outcome, has_given) = match response.ok().flatten() {
             Some(written) if written.entry.is_some() => ("given", true),
             Some(_) => ("none", false),

@@ -17,6 +17,8 @@ const FRESH: Duration = Duration::from_secs(1);
 pub struct Gauges {
     /// The links that end here.
     pub links: Vec<LinkGauge>,
+    /// Bytes between regions.
+    pub traffic: Vec<crate::traffic::Total>,
     /// Peer → how far this clock is ahead of its, in seconds.
     pub clock_offsets: Vec<(String, f64)>,
     /// The log kept.
@@ -135,6 +137,8 @@ pub struct LinkGauge {
     pub silent_seconds: f64,
     /// It carries entries: not when it is connecting, paused or stopped.
     pub is_up: bool,
+    /// The link lags for lack of bandwidth.
+    pub is_slow: bool,
 }
 
 /// How far a link is behind with the entries of one origin.
@@ -586,7 +590,7 @@ fn ends(link: &LinkGauge) -> [KeyValue; 2] {
     ]
 }
 
-fn each_link(gauges: &Gauges, mut tell: impl FnMut(&LinkGauge, &[KeyValue])) {
+pub(super) fn each_link(gauges: &Gauges, mut tell: impl FnMut(&LinkGauge, &[KeyValue])) {
     for link in &gauges.links {
         tell(link, &ends(link));
     }

@@ -16,6 +16,7 @@ mod readers;
 #[cfg(test)]
 mod tests;
 mod traces;
+mod traffic;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -153,6 +154,7 @@ impl Metrics {
         gauges::register(&meter, &sampled);
         machine::register(&meter, &sampled);
         machine::register_counts(&meter, counts.clone());
+        traffic::register(&meter, &sampled);
         process::register(&meter);
         let active_requests = Arc::new(AtomicI64::new(0));
         instruments::observe_active(&meter, &active_requests);

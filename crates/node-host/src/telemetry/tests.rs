@@ -83,6 +83,13 @@ fn gauges() -> Gauges {
             stands_in: true,
             silent_seconds: 2.5,
             is_up: true,
+            is_slow: true,
+        }],
+        traffic: vec![crate::traffic::Total {
+            from: "us".into(),
+            to: "eu".into(),
+            purpose: "replication",
+            bytes: 900,
         }],
         clock_offsets: vec![("us".into(), -0.25)],
         log: LogGauge {

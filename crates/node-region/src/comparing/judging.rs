@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 
+use atoll_client::progress;
 use atoll_core::{RegionName, ReplicaId, Slot, VersionVector};
 use atoll_replication::comparing::{self, Vote};
 use atoll_store::compare::{self, Excerpt, Records, Repair};
@@ -20,6 +21,7 @@ use super::Comparing;
 use crate::state_rpc::comparing::{Answer, Question, Range};
 use crate::state_rpc::{Peer, Wants};
 use atoll_node_host::chores;
+use atoll_node_host::traffic::Purpose;
 
 /// What stays open is judged again so often.
 const AGAIN_EVERY: Duration = Duration::from_secs(5);
@@ -158,14 +160,18 @@ impl Comparing {
         let peers: Vec<_> = regions
             .flat_map(|region| {
                 addresses(region).into_iter().map(|address| {
-                    Peer::at(self.host.dialer_to(region), region.clone(), vec![address])
+                    Peer::at(
+                        self.host.dialer_for(region, Purpose::AntiEntropy),
+                        region.clone(),
+                        vec![address],
+                    )
                 })
             })
             .collect();
         let asked = peers.into_iter().map(|mut peer| {
             let question = Wants::Compare(question.clone());
             async move {
-                tokio::time::timeout(
+                progress::timeout(
                     ANSWER_WITHIN,
                     peer.ask::<Answer>(&self.raft, &self.board, question),
                 )
@@ -254,7 +260,7 @@ impl Comparing {
 
     /// One that does not hear it comes to these slots by itself.
     async fn tell(&self, mut leader: Peer, range: Range) {
-        let _ = tokio::time::timeout(
+        let _ = progress::timeout(
             ANSWER_WITHIN,
             leader.ask::<()>(&self.raft, &self.board, Wants::Look(range)),
         )

@@ -414,6 +414,7 @@ impl Inbound {
             if let Some(rtt) = open.clock.rtt_last() {
                 self.pulls.direct.record_round_trip(from, rtt);
                 self.node.host.metrics.rtt(&self.node.board.name(from), rtt);
+                self.node.host.traffic.path(from).record_rtt(rtt);
             }
         }
     }

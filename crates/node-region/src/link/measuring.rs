@@ -13,6 +13,7 @@ use super::inbound::Inbound;
 use crate::peers::Proved;
 use crate::peers::board::{Gauge, Phase};
 use atoll_node_host::telemetry::OriginLag;
+use atoll_node_host::traffic::Purpose;
 
 /// Clock probes, gauges, gossip, and whether links are to come or go.
 pub(super) const TICK: Duration = Duration::from_millis(250);
@@ -159,6 +160,12 @@ impl Inbound {
             origins: origins.collect(),
             queue_entries: queued as u64,
             queue_bytes: queued_bytes as u64,
+            received_bytes: self
+                .node
+                .host
+                .traffic
+                .path(from)
+                .received_bytes(Purpose::Replication),
             rtt_seconds: rtt.map(|rtt| rtt.as_secs_f64()),
         };
         // The kernel accepts connections for a frozen source, too.

@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use atoll_api::http::{Connectivity, LinkRole, LinkState, LinkStatus, fault};
+use atoll_api::http::{Connectivity, LinkRole, LinkState, LinkStatus, SlowLink, fault};
 use atoll_core::RegionName;
 use atoll_replication::healing::{Pull, Role};
 
+use super::backlog::Backlog;
 use atoll_node_host::telemetry::OriginLag;
 
 /// The replication link from the target, which this node dials just as it dials requests.
@@ -60,6 +61,8 @@ pub(crate) struct Gauge {
     pub(crate) queue_entries: u64,
     pub(crate) queue_bytes: u64,
     pub(crate) rtt_seconds: Option<f64>,
+    /// All replication bytes that this node has received from the source.
+    pub(crate) received_bytes: u64,
 }
 
 /// A link, for those who watch.
@@ -82,10 +85,16 @@ struct Card {
     measured_at: Duration,
     /// Since when it lags more than the store is to.
     late_since: Option<Duration>,
+    backlog: Backlog,
     wanted: watch::Sender<bool>,
 }
 
 impl Card {
+    fn is_up(&self) -> bool {
+        matches!(self.phase, Phase::CatchingUp | Phase::Streaming)
+            && self.pull.silent_since.is_none()
+    }
+
     /// As measured; else for how long nothing has come.
     fn lag_seconds(&self, now: Duration) -> f64 {
         let unmeasured = now.saturating_sub(self.measured_at);
@@ -144,6 +153,7 @@ impl LinkBoard {
                 gauge: Gauge::default(),
                 measured_at: now,
                 late_since: None,
+                backlog: Backlog::default(),
                 wanted: watch::channel(is_wanted).0,
             });
         card.pull = pull.clone();
@@ -208,12 +218,7 @@ impl LinkBoard {
 
     pub(crate) fn link_from(&self, from: &RegionName) -> Link {
         self.inner().cards.get(from).map_or(Link::Absent, |card| {
-            let is_open = matches!(card.phase, Phase::CatchingUp | Phase::Streaming);
-            if is_open && card.pull.silent_since.is_none() {
-                Link::Up
-            } else {
-                Link::Down
-            }
+            if card.is_up() { Link::Up } else { Link::Down }
         })
     }
 
@@ -231,12 +236,24 @@ impl LinkBoard {
             card.gauge = gauge;
             let is_late = card.lag_seconds(now) > self.max_lag.as_secs_f64();
             card.late_since = is_late.then(|| card.late_since.unwrap_or(now));
+            let is_up = card.is_up();
+            card.backlog.record(&card.gauge, is_late && is_up, now);
         });
     }
 
     /// The region that it comes from has written nothing yet.
     pub(crate) fn lacks_nothing(&self, from: &RegionName, now: Duration) {
         self.with(from, |card| card.measured_at = now);
+    }
+
+    /// The links that lag for lack of bandwidth.
+    pub(crate) fn slow_links(&self) -> Vec<SlowLink> {
+        let inner = self.inner();
+        let cards = inner.cards.iter();
+        cards
+            .filter(|(from, card)| card.is_up() && !inner.paused.contains(*from))
+            .filter_map(|(from, card)| card.backlog.slow_link(from.as_str()))
+            .collect()
     }
 
     pub(crate) fn gauges(&self, now: Duration) -> Vec<Measured> {

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 
-use atoll_client::{Dialer, NodeClient};
+use atoll_client::{Dialer, NodeClient, progress};
 use atoll_core::RegionName;
 use atoll_store::damage::{self, SetAside, Spare};
 
@@ -115,12 +115,12 @@ async fn find_spare(
         replica: 0,
         wants: Some(Wants::Report(())),
         is_paused: false,
+        pipeline: None,
     };
     for peer in &config.peers {
         let region = peer.region.parse().ok()?;
         let mut peer = Peer::at(dialer_to(&region), region, peer.addresses());
-        if let Ok(Ok(ReportPb { .. })) =
-            tokio::time::timeout(ANSWER_WITHIN, peer.send(&request)).await
+        if let Ok(Ok(ReportPb { .. })) = progress::timeout(ANSWER_WITHIN, peer.send(&request)).await
         {
             return Some(Spare::Regions);
         }

@@ -1,10 +1,14 @@
 //! Gives this region's state to one that joins: from a checkpoint, at `objectives.catchUpRate`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use axum::body::Body;
+use axum::response::Response;
 use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, stream};
 
 use atoll_core::{Level, MemberState, RegionName, ReplicaId};
 use atoll_node_host::host::Host;
@@ -18,11 +22,14 @@ use crate::peers::Peers;
 use crate::peers::declared::Declared;
 use crate::raft_node::RaftNode;
 use crate::rollback::RollbackCheck;
-use crate::state_rpc::{NotGiven, ReportPb, Request, Wants};
+use crate::state_rpc::{NotGiven, Pipeline, ReportPb, Request, Wants, chunks};
 use crate::two_stores::OtherStores;
 
 /// A checkpoint is kept for so long after the last question.
 const KEPT_FOR: Duration = Duration::from_secs(300);
+
+/// Chunks of a stream double in size from here, so that a slow and unstable link still completes some.
+const FIRST_CHUNK_BYTES: usize = 64 << 10;
 
 /// For members to be heard, and to take what a region had when it was asked.
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(10);
@@ -45,6 +52,63 @@ struct Kept {
     id: u64,
     read: Arc<dyn Read>,
     asked_at: Duration,
+    /// Shared with open streams, which may take longer than [`KEPT_FOR`] to drain.
+    lease: Arc<()>,
+}
+
+/// The rest of a stream of chunks. It does not hold the checkpoint, so a full disk can release that.
+struct Streaming {
+    server: Arc<StateServer>,
+    visitor: Visitor,
+    questions: VecDeque<Question>,
+    chunk_bytes: usize,
+    _lease: Option<Arc<()>>,
+}
+
+impl Streaming {
+    async fn next(&mut self) -> Result<Option<Bytes>, NotGiven> {
+        let (Some(question), Some(target)) = (self.questions.pop_front(), self.visitor.replica)
+        else {
+            return Ok(None);
+        };
+        let server = &self.server;
+        if server.host.closing.is_cancelled() {
+            return Err(NotGiven::NotNow("this node is shutting down"));
+        }
+        server
+            .members
+            .check_visitor(&self.visitor, OpenTo::AllRegions)?;
+        let (sealed, rest) = server
+            .give_chunk(target, question, self.chunk_bytes)
+            .await?;
+        if let Some(rest) = rest {
+            self.questions.push_front(rest);
+        }
+        self.chunk_bytes = self.chunk_bytes.saturating_mul(2);
+        let framed = server
+            .host
+            .surroundings
+            .work
+            .run(move || chunks::frame(&sealed))
+            .await;
+        framed
+            .flatten()
+            .map(Some)
+            .map_err(|error| NotGiven::Storage(error.to_string()))
+    }
+
+    /// A failure after the first chunk only ends the stream. The target's next request gets the error.
+    async fn respond(mut self) -> Result<Response, NotGiven> {
+        let first = self.next().await?;
+        let (server, region) = (Arc::clone(&self.server), self.visitor.region.clone());
+        let rest = stream::unfold(self, |mut streaming| async move {
+            let frame = streaming.next().await.ok()??;
+            Some((frame, streaming))
+        });
+        let mut response = server.limited(&region, stream::iter(first).chain(rest));
+        *response.status_mut() = chunks::STREAM;
+        Ok(response)
+    }
 }
 
 impl StateServer {
@@ -80,16 +144,17 @@ impl StateServer {
 
     /// Answers a request. `shown` is the region of its certificate.
     pub async fn give(
-        &self,
+        self: &Arc<Self>,
         request: &Bytes,
         shown: Option<RegionName>,
-    ) -> Result<Bytes, NotGiven> {
+    ) -> Result<Response, NotGiven> {
         let Request {
             store,
             region,
             replica,
             wants,
             is_paused,
+            pipeline,
         } = copy::unseal(request).ok_or(NotGiven::Unreadable)?;
         let (region, target): (RegionName, _) = (
             region.parse().map_err(|_| NotGiven::Unreadable)?,
@@ -112,8 +177,28 @@ impl StateServer {
             }
         };
         self.members.check_visitor(&visitor, open_to)?;
-        match wants {
-            Wants::Chunk(question) => self.give_chunk(target, question).await,
+        let sealed = match wants {
+            Wants::Chunk(question) => {
+                if let Some(Pipeline { more }) = pipeline {
+                    let lease = self.kept().get(&target).map(|kept| Arc::clone(&kept.lease));
+                    let streaming = Streaming {
+                        server: Arc::clone(self),
+                        visitor,
+                        questions: std::iter::once(question).chain(more).collect(),
+                        chunk_bytes: FIRST_CHUNK_BYTES,
+                        _lease: lease,
+                    };
+                    return Box::pin(streaming.respond()).await;
+                }
+                // Version 0.3.0 has a fixed deadline for a chunk.
+                let bytes_max = self
+                    .host
+                    .traffic
+                    .path(&region)
+                    .piece_bytes()
+                    .saturating_mul(16);
+                Ok(self.give_chunk(target, question, bytes_max).await?.0)
+            }
             Wants::Compare(question) => self.comparing.answer(question).await,
             Wants::Look(range) if self.raft.group.leads() => {
                 self.raft.published.suspects.add(range);
@@ -136,7 +221,24 @@ impl StateServer {
                     gone: (&self.raft.published.retained().gone).into(),
                 }))
             }
+        }?;
+        if self.host.config.objectives.bandwidth_limit.is_none()
+            || region == self.raft.identity.region
+        {
+            return Ok(Response::new(Body::from(sealed)));
         }
+        Ok(self.limited(&region, stream::iter([sealed])))
+    }
+
+    /// A response that keeps to the bandwidth limit.
+    fn limited(
+        &self,
+        to: &RegionName,
+        parts: impl Stream<Item = Bytes> + Send + 'static,
+    ) -> Response {
+        let path = self.host.traffic.path(to);
+        let pieces = parts.flat_map(move |part| Arc::clone(&path).pace(part));
+        Response::new(Body::from_stream(pieces.map(Ok::<_, Infallible>)))
     }
 
     /// Gives up the checkpoints that nobody needs, and all of them when the disk is full: they keep deleted files.
@@ -147,6 +249,9 @@ impl StateServer {
             self.raft.full_disk().is_none(),
         );
         self.kept().retain(|target, kept| {
+            if Arc::strong_count(&kept.lease) > 1 {
+                kept.asked_at = now;
+            }
             has_room
                 && now < kept.asked_at + KEPT_FOR
                 && catalog.regions.state(*target) == Some(MemberState::Joining)
@@ -245,12 +350,19 @@ impl StateServer {
                 id,
                 read,
                 asked_at: self.host.clock.elapsed(),
+                lease: Arc::default(),
             },
         );
         Ok(copy::seal(&head))
     }
 
-    async fn give_chunk(&self, target: ReplicaId, question: Question) -> Result<Bytes, NotGiven> {
+    /// Returns a sealed chunk, and the part of the question that remains.
+    async fn give_chunk(
+        &self,
+        target: ReplicaId,
+        question: Question,
+        bytes_max: usize,
+    ) -> Result<(Bytes, Option<Question>), NotGiven> {
         let checkpoint = match self.kept().get_mut(&target) {
             Some(kept) if kept.id == question.at.checkpoint => {
                 kept.asked_at = self.host.clock.elapsed();
@@ -265,17 +377,16 @@ impl StateServer {
             self.host.clock.elapsed(),
             self.raft.retention().catch_up_rate.as_bytes(),
         );
-        let bytes_max = usize::try_from(rate / 4).unwrap_or(usize::MAX);
+        let bytes_max = usize::try_from(rate / 4)
+            .unwrap_or(usize::MAX)
+            .min(bytes_max);
         let read = self.raft.read_aside(move |_| {
-            Ok(copy::seal(&copy::answer(
-                &*checkpoint,
-                question,
-                bytes_max,
-            )?))
+            let chunk = copy::answer(&*checkpoint, question.clone(), bytes_max)?;
+            Ok((copy::seal(&chunk), question.after(&chunk)))
         });
-        let chunk = read.await.map_err(NotGiven::Storage)?;
+        let (chunk, rest) = read.await.map_err(NotGiven::Storage)?;
         *next_at = began + Duration::from_micros(chunk.len() as u64 * 1_000_000 / rate.max(1));
-        Ok(chunk)
+        Ok((chunk, rest))
     }
 }
 
@@ -306,6 +417,7 @@ mod tests {
                 replica: replica.0,
                 wants: Some(Wants::Look(Default::default())),
                 is_paused: false,
+                pipeline: None,
             });
             let response = Box::pin(server.give(&request, None)).await;
             assert_eq!(response.is_ok(), is_served, "{response:?}");

@@ -1,17 +1,28 @@
 //! Copies another region's state through this region's Raft log, so that every node gets it and any leader can go on.
+//!
+//! The source streams chunks ahead while earlier ones are committed. After any failure, the copy resumes at the last committed chunk.
 
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::future::{OptionFuture, join};
+use futures_util::stream::FuturesOrdered;
+
 use atoll_core::{Level, RegionName};
 use atoll_store::Upkeep;
-use atoll_store::copy::{self, Head};
+use atoll_store::copy::{Chunk, Head, Position, Questions};
 
 use super::Recovery;
+use crate::state_rpc::chunks::Chunks;
 use crate::state_rpc::{Peer, Wants};
 
 /// How often a source is asked for one chunk before another one is tried, which compares all keys again.
 const ATTEMPTS: u32 = 3;
 const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(500);
+/// Of the questions in one request.
+const REQUEST_BYTES_MAX: usize = 2 << 20;
+/// One chunk is appended and replicated while the previous one is applied.
+const COMMITS_AT_ONCE: usize = 2;
 
 impl Recovery {
     /// Goes on with the copy for as long as its source gives, and then finds another one.
@@ -23,15 +34,18 @@ impl Recovery {
             .head
             .as_ref()
             .and_then(|head| head.source.parse().ok());
-        if let Some(source) = &source
-            && self
-                .take_chunks(Peer::new(&self.host, &self.members, source.clone()))
-                .await?
-        {
-            return Ok(());
+        // An unreachable source probably still has its checkpoint, which a request for a head would replace.
+        let mut unreachable = None;
+        if let Some(source) = &source {
+            let mut peer = Peer::source(&self.host, &self.members, source.clone());
+            if Box::pin(self.take_chunks(&mut peer)).await? {
+                return Ok(());
+            }
+            unreachable = (!peer.has_responded).then_some(source);
         }
         // In turn, beginning behind the one that has failed.
         let (mut regions, heard) = (self.regions_to_doubt_with(), self.heard_regions());
+        regions.retain(|region| Some(region) != unreachable);
         regions.sort_by_key(|region| {
             (
                 !heard.contains(region),
@@ -46,10 +60,7 @@ impl Recovery {
                 .await
             {
                 Ok(head) => {
-                    self.raft
-                        .check_nodes_know(Level::known(head.level).ok_or(
-                            "the store's feature level is too new; upgrade this region",
-                        )?)?;
+                    self.raft.check_nodes_know(level_of(&head)?)?;
                     tracing::info!(source = head.source, "copying the state of another region");
                     return self.raft.step(Upkeep::Copy(Box::new(head))).await.map(drop);
                 }
@@ -60,31 +71,103 @@ impl Recovery {
     }
 
     /// Answers whether the copy is whole; `false` when the source has failed.
-    async fn take_chunks(&self, mut source: Peer) -> Result<bool, String> {
-        let mut failures = 0;
-        while let Some(at) = self.raft.published.recovery().copying.clone() {
-            let question = self
-                .raft
-                .read_aside(move |engine| copy::ask(engine, at))
-                .await?;
-            match source
-                .ask(&self.raft, &self.board, Wants::Chunk(question))
-                .await
-            {
-                Ok(chunk) => {
-                    failures = 0;
-                    self.raft.step(Upkeep::Take(chunk)).await?;
+    async fn take_chunks(&self, source: &mut Peer) -> Result<bool, String> {
+        let (mut failures, mut budget_bytes) = (0, Questions::BYTES_MIN);
+        let mut prepared: Option<Questions> = None;
+        loop {
+            let recovery = self.raft.published.recovery();
+            let (Some(at), Some(head)) = (&recovery.copying, &recovery.head) else {
+                return Ok(true);
+            };
+            let level = level_of(head)?;
+            let Questions { first, more, next } = match prepared.take() {
+                Some(questions) if questions.first.at == *at => questions,
+                Some(_) | None => self.questions(at.clone(), level, budget_bytes).await?,
+            };
+            let problem = match source.chunks(&self.raft, &self.board, first, more).await {
+                Ok(chunks) if chunks.is_stream() => {
+                    budget_bytes =
+                        (2 * budget_bytes).clamp(Questions::BYTES_MIN, REQUEST_BYTES_MAX);
+                    let preparing =
+                        OptionFuture::from(next.map(|at| self.questions(at, level, budget_bytes)));
+                    let (ended, questions) =
+                        join(self.commit_all(chunks, &source.region), preparing).await;
+                    prepared = questions.transpose()?;
+                    ended?
                 }
-                Err(why) => {
-                    failures += 1;
-                    if failures == ATTEMPTS {
-                        tracing::warn!(source = %source.region, why, "continuing the state copy from another source");
-                        return Ok(false);
-                    }
-                    tokio::time::sleep(ASKED_AGAIN_AFTER).await;
+                Ok(chunks) => {
+                    budget_bytes = 0;
+                    self.commit_all(chunks, &source.region).await?
                 }
+                Err(why) => Some(why),
+            };
+            if problem.is_some() {
+                budget_bytes = 0;
+            }
+            if self.has_passed(at) {
+                failures = 0;
+                continue;
+            }
+            failures += 1;
+            if failures == ATTEMPTS {
+                tracing::warn!(source = %source.region, why = problem, "continuing the state copy from another source");
+                return Ok(false);
+            }
+            tokio::time::sleep(ASKED_AGAIN_AFTER).await;
+        }
+    }
+
+    async fn questions(
+        &self,
+        at: Position,
+        level: Level,
+        budget_bytes: usize,
+    ) -> Result<Questions, String> {
+        self.raft
+            .read_aside(move |engine| Questions::read(engine, at, level, budget_bytes))
+            .await
+    }
+
+    /// Returns the source's failure, if any. An error is this region's own.
+    async fn commit_all(
+        &self,
+        mut chunks: Chunks,
+        source: &RegionName,
+    ) -> Result<Option<String>, String> {
+        let (mut commits, mut is_open, mut problem) = (FuturesOrdered::new(), true, None);
+        // The source learns of a pause only from a new request.
+        let was_paused = self.board.is_paused(source);
+        loop {
+            let has_room = commits.len() < COMMITS_AT_ONCE;
+            tokio::select! {
+                biased;
+                Some(committed) = commits.next() => {
+                    let at: Result<Position, String> = committed;
+                    // Apply ignores a chunk that is out of order, and thus all later ones.
+                    is_open &= self.has_passed(&at?) && self.board.is_paused(source) == was_paused;
+                }
+                chunk = chunks.next(), if is_open && has_room => match chunk {
+                    Ok(Some(chunk)) => commits.push_back(self.commit(chunk)),
+                    Ok(None) => is_open = false,
+                    Err(error) => (is_open, problem) = (false, Some(error.to_string())),
+                },
+                else => return Ok(problem),
             }
         }
-        Ok(true)
     }
+
+    async fn commit(&self, chunk: Chunk) -> Result<Position, String> {
+        let at = chunk.position().clone();
+        self.raft.step(Upkeep::Take(chunk)).await?;
+        Ok(at)
+    }
+
+    fn has_passed(&self, at: &Position) -> bool {
+        let recovery = self.raft.published.recovery();
+        recovery.copying.as_ref().is_none_or(|now| now.is_after(at))
+    }
+}
+
+fn level_of(head: &Head) -> Result<Level, &'static str> {
+    Level::known(head.level).ok_or("the store's feature level is too new; upgrade this region")
 }
