@@ -1,33 +1,45 @@
 //! The keys that clients wrote after a time. The store cannot tell: it sweeps deletes, and its sums have no times.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use atoll_api::manifest::Moment;
 use atoll_core::{CollectionName, Key, rights, wire};
+use atoll_store::engine::{Batch, Engine, Family};
+use atoll_store::records::slot_key;
 
 use crate::archive::{Archive, vector};
 use crate::cut::{Rest, unreadable};
-use crate::error::ArchiveError;
+use crate::error::{ArchiveError, aside};
 use crate::layout;
 
-/// Keys by collection.
-#[derive(Debug, Default)]
+/// A scratch engine has no Raft log, and apply never touches this family.
+const FAMILY: Family = Family::Raft;
+
+/// A set of keys. It is on disk, because it can be as large as the store.
+#[derive(Default)]
 pub struct KeysWritten {
-    keys: BTreeMap<CollectionName, BTreeSet<Key>>,
+    scratch: Option<Arc<dyn Engine>>,
     /// They are all that were written up to this time; `None` where the archive lacks some of the entries.
     pub until: Option<Moment>,
 }
 
 impl KeysWritten {
     /// Whether a key is among them.
-    #[must_use]
-    pub fn contains(&self, collection: &CollectionName, key: &Key) -> bool {
-        (self.keys.get(collection)).is_some_and(|keys| keys.contains(key))
+    ///
+    /// # Errors
+    /// When the scratch engine cannot be read.
+    pub fn contains(&self, collection: &CollectionName, key: &Key) -> Result<bool, ArchiveError> {
+        let Some(scratch) = &self.scratch else {
+            return Ok(false);
+        };
+        Ok(scratch
+            .get(FAMILY, &slot_key::key_prefix(collection, key))?
+            .is_some())
     }
 }
 
 impl Archive {
-    /// Reads the segments back to a time.
+    /// Reads the segments back to a time, and records their keys in `scratch`, which must not be a node's engine.
     ///
     /// # Errors
     /// [`ArchiveError`].
@@ -35,10 +47,11 @@ impl Archive {
         &self,
         after: Moment,
         collections: &[CollectionName],
+        scratch: &Arc<dyn Engine>,
     ) -> Result<KeysWritten, ArchiveError> {
         let (latest, after_ms) = (self.latest().await?, after.as_millis());
         let mut written = KeysWritten {
-            keys: BTreeMap::new(),
+            scratch: Some(Arc::clone(scratch)),
             until: Some(Moment::from_millis(latest.until_ms)),
         };
         let mut following: Option<Rest> = None;
@@ -54,6 +67,7 @@ impl Archive {
                 break;
             }
             let mut rest = Rest { number, segment };
+            let mut batch = Batch::new();
             while let Some(entry) = rest.next_entry()? {
                 if entry.times.written.millis() <= after_ms {
                     continue;
@@ -68,11 +82,17 @@ impl Archive {
                         && !is_escrow_transfer
                         && collections.contains(&operation.collection)
                     {
-                        let keys = written.keys.entry(operation.collection).or_default();
-                        keys.insert(operation.key);
+                        let key = slot_key::key_prefix(&operation.collection, &operation.key);
+                        batch.put(FAMILY, &key, &[]);
                     }
                 }
             }
+            let scratch = Arc::clone(scratch);
+            aside(move || {
+                scratch.writable()?;
+                Ok(scratch.commit(&batch)?)
+            })
+            .await?;
             following = Some(rest);
         }
         Ok(written)

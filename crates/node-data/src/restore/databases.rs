@@ -56,10 +56,10 @@ impl Restore {
         while let Some(page) = self.read_page(past, collection, &prefix, from).await? {
             // Its own first write would make the database look newer.
             let known = current.take().filter(|(name, _)| *name == page.name);
-            let is_newer = known.map_or_else(
-                || page.is_newer || past.later.contains(collection, page.name.key()),
-                |(_, is_newer)| is_newer,
-            );
+            let is_newer = match known {
+                Some((_, is_newer)) => is_newer,
+                None => page.is_newer || past.later.contains(collection, page.name.key())?,
+            };
             (from, current) = (page.next.clone(), Some((page.name.clone(), is_newer)));
             Box::pin(self.write_page(past, collection, Page { is_newer, ..page }, writing)).await?;
             self.job.note(&writing.restored[collection]);
@@ -94,7 +94,7 @@ impl Restore {
         let mut due = Vec::new();
         for mut one in page.documents {
             let is_newer = one.is_newer
-                || past.later.contains(collection, &one.key)
+                || past.later.contains(collection, &one.key)?
                 || (page.is_newer && !one.has_revisions);
             one.change = (one.change).map(|change| self.allowed(past, change, is_newer));
             match one.change {

@@ -37,11 +37,11 @@ pub(super) struct Restore {
 /// The moment, and what is known of the time since.
 pub(super) struct Past {
     point_in_time: Moment,
+    /// The keys that were written after `keepAfter`. Dropped before `scratch`, whose engine it shares.
+    pub(super) later: KeysWritten,
     pub(super) scratch: Arc<Scratch>,
     /// The regions of which it may lack writes. A key that it lacks may have been there then.
     lacks: String,
-    /// The keys that were written after `keepAfter`.
-    pub(super) later: KeysWritten,
 }
 
 /// Each key's slots then and now, and where the next page starts.
@@ -220,8 +220,11 @@ impl Restore {
             );
             return Err(Failure::new(Reason::BackupUnusable, detail));
         }
-        let later = self.written_later(archive).await?;
-        let scratch = Scratch::build(self.data.node(), &mut replay, &self.collections).await?;
+        let scratch = Scratch::empty(self.data.node()).await?;
+        let later = self.written_later(archive, &scratch).await?;
+        let scratch = scratch
+            .fill(self.data.node(), &mut replay, &self.collections)
+            .await?;
         self.check_types(replay.collections())?;
         Ok(Past {
             scratch: Arc::new(scratch),
@@ -232,22 +235,27 @@ impl Restore {
     }
 
     /// The store knows of deletes for `retention.changes`. Its archive has to know of those before.
-    async fn written_later(&self, source: &Archive) -> Result<KeysWritten, Failure> {
+    async fn written_later(
+        &self,
+        source: &Archive,
+        scratch: &Scratch,
+    ) -> Result<KeysWritten, Failure> {
         let (inner, Some(after)) = (self.data.node(), self.request.keep_after) else {
             return Ok(KeysWritten::default());
         };
         let changes_ms = inner.raft().retention().changes.as_millis();
         let known_from = Moment::from_millis(inner.time().expiry_time().saturating_sub(changes_ms));
         let is_known = after >= known_from;
+        let engine = scratch.region().engine();
         let later = match (&self.request.archive, inner.backups().backup_settings()) {
-            (None, _) => match source.written_after(after, &self.collections).await {
+            (None, _) => match source.written_after(after, &self.collections, engine).await {
                 // A damaged end must not keep an older moment from being restored.
                 Err(ArchiveError::Object { .. }) if is_known => KeysWritten::default(),
                 later => later?,
             },
             (Some(_), Some(own)) if !is_known => {
                 let own = inner.backups().open_archive(&own.to).await?;
-                own.written_after(after, &self.collections).await?
+                own.written_after(after, &self.collections, engine).await?
             }
             (Some(_), _) => KeysWritten::default(),
         };
@@ -347,7 +355,7 @@ impl Restore {
         let mut writes = Vec::new();
         for (key, (mut old, mut live)) in keys {
             let seen = view::fingerprint(&live);
-            let is_newer = (self.newer.is_in(&live) || past.later.contains(collection, &key))
+            let is_newer = (self.newer.is_in(&live) || past.later.contains(collection, &key)?)
                 && !self.newer.is_unedited_text(now.spec.data_type, &live);
             if now.spec.data_type == DataType::Text {
                 Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;

@@ -38,12 +38,7 @@ pub fn clear(data: &Path) {
 }
 
 impl Scratch {
-    /// Reads all of a moment. So nothing is restored from an archive that fails half-way.
-    pub(super) async fn build(
-        inner: &LocalRegion,
-        replay: &mut Replay,
-        collections: &[CollectionName],
-    ) -> Result<Scratch, Failure> {
+    pub(super) async fn empty(inner: &LocalRegion) -> Result<Scratch, Failure> {
         let (work, path) = (
             inner.host().surroundings.work,
             inner.config().data.join(FOLDER),
@@ -52,10 +47,19 @@ impl Scratch {
             replica: ReplicaId(0),
             ..inner.raft().identity.clone()
         };
-        let mut scratch = work
-            .run(move || Scratch::open(Folder(path), &identity))
+        work.run(move || Scratch::open(Folder(path), &identity))
             .await
-            .map_err(failed)??;
+            .map_err(failed)?
+    }
+
+    /// Reads all of a moment. So nothing is restored from an archive that fails half-way.
+    pub(super) async fn fill(
+        self,
+        inner: &LocalRegion,
+        replay: &mut Replay,
+        collections: &[CollectionName],
+    ) -> Result<Scratch, Failure> {
+        let (mut scratch, work) = (self, inner.host().surroundings.work);
         let mut next = Some(Step::Begin(()));
         while let Some(mut step) = next {
             if let Step::Chunk(chunk) = &mut step {
