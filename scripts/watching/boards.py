@@ -113,6 +113,11 @@ REPLICATION = Board("atoll-replication", "Atoll: Replication", "Replication lag 
         Panel("Visibility latency", "99th percentile of the time from commit in the origin region to visibility in another region.", "timeseries", "s", [(quantile(0.99, "atoll_replication_visibility_seconds", R, "atoll_region, origin"), "{{origin}} in {{atoll_region}}")], 8),
         Panel("Raft commit latency", "99th percentile of the time until a command is durable on a quorum and applied.", "timeseries", "s", [(quantile(0.99, "atoll_raft_commit_seconds", R, "atoll_region"), "{{atoll_region}}")], 8, (), ["Atoll: Node"]),
     ]),
+    Row("Traffic", [
+        Panel("Traffic by link", "Bytes per second between regions, without TCP and IP headers.", "timeseries", "Bps", [(f"sum by (link_from, link_to) (rate(atoll_traffic_bytes_total{{{TO}}}[{WINDOW}]))", "{{link_from}} → {{link_to}}")], 8),
+        Panel("Traffic by purpose", "Bytes per second that the selected regions receive from other regions.", "timeseries", "Bps", [(f"sum by (purpose) (rate(atoll_traffic_bytes_total{{{TO}}}[{WINDOW}]))", "{{purpose}}")], 8),
+        Panel("Slow links", "1 while a link is up, but lags for lack of bandwidth.", "timeseries", "short", [(f"max by (link_from, link_to) (atoll_replication_link_slow{{{TO}}})", "{{link_from}} → {{link_to}}")], 8),
+    ]),
     Row("Throughput", [
         Panel("Entries", "Entries received per second, by result.", "timeseries", "wps", [(f"sum by (link_from, link_to, result) (rate(atoll_replication_entries_total{{{TO}}}[{WINDOW}]))", "{{link_from}} → {{link_to}} {{result}}")], 8),
         Panel("Duplication factor", "Entries received per new entry. At most 1.1 in steady state.", "timeseries", "short", [(f'sum by (link_to) (rate(atoll_replication_entries_total{{{TO},result=~"applied|duplicate"}}[{WINDOW}])) / sum by (link_to) (rate(atoll_replication_entries_total{{{TO},result="applied"}}[{WINDOW}]))', "{{link_to}}")], 8, ((1.1, ODD), (2, BAD))),

@@ -30,6 +30,13 @@ groups:
         expr: '4 * (atoll:regions:expected unless on (namespace, atoll_store, atoll_region) atoll_raft_nodes) or 3 + (max by (namespace, atoll_store, atoll_region) (atoll_raft_leads) == 0) or 2 + (max by (namespace, atoll_store, atoll_region) (atoll_replication_link_up) == 0 and on (namespace, atoll_store) count by (namespace, atoll_store) (atoll_raft_leads == 1) > 1) or 1 - min by (namespace, atoll_store, atoll_region) (atoll_topology_connected) or 0 * max by (namespace, atoll_store, atoll_region) (atoll_raft_leads)'
   - name: atoll.alerts
     rules:
+      - alert: AtollLinkTooSlow
+        expr: 'max by (namespace, atoll_store, link_from, link_to) (atoll_replication_link_slow) == 1'
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The link from {{ $labels.link_from }} to {{ $labels.link_to }} is too slow for the write rate'
+          runbook: 'atoll doctor explain AtollLinkTooSlow'
       - alert: AtollLagAboveObjective
         expr: 'atoll:link_lag_seconds > on (namespace, atoll_store) group_left max by (namespace, atoll_store) (atoll_objective_lag_seconds) unless on (namespace, atoll_store, link_from, link_to) atoll_replication_link_up == 0 unless on (namespace, atoll_store) atoll:region:state >= 1'
         for: 2m

@@ -14,10 +14,12 @@ function stateOf({ state, lagSeconds, silentSeconds }) {
   return { tone: state === "Standby" ? "unknown" : state === "Paused" ? "warn" : "bad", text: state === "BackingOff" ? "Down" : state };
 }
 
-/** A region tells of the links into it. @param {Region[]} regions */
-export function matrix(regions) {
+/** A region tells of the links into it. @param {Region[]} regions @param {Finding[]} findings */
+export function matrix(regions, findings) {
   const cell = (/** @type {string} */ from, /** @type {Region} */ to) => {
     const link = to.links?.find((one) => one.from === from);
+    const isSlow = findings.some(({ name, subject }) => name === "LinkTooSlow" && subject === `${from}:${to.region}`);
+    if (link && isSlow) return badge("warn", `Too slow, ${span(link.lagSeconds ?? 0)} behind`);
     if (link) return badge(stateOf(link).tone, stateOf(link).text);
     return from === to.region || (to.status && !to.error) ? "–" : badge("unknown", "Unknown");
   };

@@ -31,7 +31,7 @@ function content(show) {
   const names = regions.map(({ region }) => region);
   const cuts = host.isDev && element("div.row", { role: "group", "aria-label": "Simulate a network partition" }, names.map((name) => cutting(name, overview.regions, show)));
   const tables = [
-    card("Links", muted("Replication lag from the source region (row) to the receiving region (column)."), matrix(regions)),
+    card("Links", muted("Replication lag from the source region (row) to the receiving region (column)."), matrix(regions, overview.findings)),
     card("Regions", table("Regions", ["Region", "State", "Nodes", "Lag", "Conflicts", "Disk", "Version"], regions.map(row))),
   ];
   const mapped = () => element("div.atlas", {}, card("Map", map(regions, stateOf), cuts), element("div.stack", {}, tables));

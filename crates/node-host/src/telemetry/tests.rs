@@ -8,7 +8,7 @@ use atoll_store::engine::Figures;
 use super::*;
 
 /// Of one node, at ten regions and twenty collections.
-const SERIES_MAX: usize = 5000;
+const SERIES_MAX: usize = 5500;
 
 fn whose() -> Whose {
     Whose {

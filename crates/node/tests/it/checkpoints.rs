@@ -21,9 +21,18 @@ const REGIONS: [&str; 2] = ["eu", "us"];
 
 /// Starts one of the regions with an empty disk.
 async fn start(place: usize, at: [SocketAddr; 2], data: &Path) -> (Running, Arc<MemoryEngine>) {
+    start_with("{}", place, at, data).await
+}
+
+async fn start_with(
+    objectives: &str,
+    place: usize,
+    at: [SocketAddr; 2],
+    data: &Path,
+) -> (Running, Arc<MemoryEngine>) {
     let text = format!(
         "store: {{name: shop, id: 00000000000000aa}}\nregion: {}\nlisten: {}\ndata: {}\n\
-         peers: [{{region: {}, endpoint: \"http://{}\"}}]\n\
+         objectives: {objectives}\npeers: [{{region: {}, endpoint: \"http://{}\"}}]\n\
          topology: {{type: AllToAll, regions: [eu, us]}}\ncollections: [{{name: pages, type: Register}}]\n",
         REGIONS[place],
         at[place],
@@ -90,6 +99,54 @@ async fn a_checkpoint_is_given_up_when_the_disk_is_full_and_the_copy_goes_on_lat
         us.node().vector().covers_all(&written)
     })
     .await;
+    eu.stop().await;
+    us.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_under_a_bandwidth_limit_is_complete_compressed_and_counted() {
+    let ports = [Port::take(), Port::take()];
+    let at = ports.each_ref().map(|port| port.address);
+    let data = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let (eu, _) = start_with("{bandwidthLimit: 16Ki}", 0, at, data[0].path()).await;
+    let (us, _) = start(1, at, data[1].path()).await;
+    until("the level rises", async || {
+        eu.node().catalog().level == Level::NEWEST
+    })
+    .await;
+    give_at(eu.node(), 50 << 20);
+    let (client, value) = (Client::new(), "x".repeat(100_000));
+    let key = |place: usize, n: u8| format!("http://{}/v1/collections/pages/keys/{n}", at[place]);
+    for n in 0..30 {
+        let response = client.put(key(0, n)).json(&value).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::OK);
+    }
+    let written = eu.node().vector();
+    until("the log is truncated", async || {
+        Probe(eu.node()).has_truncated(&written)
+    })
+    .await;
+
+    us.stop().await;
+    let (us, _) = start(1, at, data[2].path()).await;
+    until("the copy is complete", async || {
+        let response = client.get(key(1, 0)).send().await.unwrap();
+        response.status() == StatusCode::OK && us.node().vector().covers_all(&written)
+    })
+    .await;
+    for n in 0..30 {
+        let response = client.get(key(1, n)).send().await.unwrap();
+        assert!(response.json::<String>().await.unwrap() == value, "{n}");
+    }
+    let metrics = client.get(format!("http://{}/metrics", at[1])).send().await;
+    let metrics = metrics.unwrap().text().await.unwrap();
+    let series = r#"atoll_traffic_bytes_total{link_from="eu",link_to="us",purpose="state_copy""#;
+    let line = metrics
+        .lines()
+        .find(|line| line.starts_with(series))
+        .unwrap();
+    let bytes: u64 = line.rsplit_once(' ').unwrap().1.parse().unwrap();
+    assert!(bytes < 300_000, "{line}");
     eu.stop().await;
     us.stop().await;
 }

@@ -91,7 +91,7 @@ fn returning_is_replication(history: &History) -> Result<(), TestCaseError> {
     regions.anew(1);
     regions.anew(2);
     regions.copy(0, 1, 100, length % 12);
-    regions.copy(0, 1, 300, ALL);
+    regions.copy_pipelined(0, 1, 300);
     regions.copy(1, 2, ALL, ALL);
     regions.return_entries(2);
     prop_assert_eq!(regions.applied(2), regions.applied(0), "it is not its turn");

@@ -174,6 +174,26 @@ impl Regions {
         sent
     }
 
+    /// Copies all of a new checkpoint, with every question asked before the first chunk is applied.
+    pub(crate) fn copy_pipelined(&mut self, from: usize, to: usize, chunk_bytes: usize) {
+        self.copy(from, to, chunk_bytes, 0);
+        let Some(at) = self.seats[to].region().recovery().copying.clone() else {
+            return;
+        };
+        let checkpoint = self.seats[from].engine().checkpoint().unwrap();
+        let level = self.seats[from].region().catalog().level;
+        let all = copy::Questions::read(&**self.seats[to].engine(), at, level, usize::MAX).unwrap();
+        for question in std::iter::once(all.first).chain(all.more) {
+            let mut rest = Some(question);
+            while let Some(question) = rest {
+                let chunk = copy::answer(&*checkpoint, question.clone(), chunk_bytes).unwrap();
+                rest = question.after(&chunk);
+                self.upkeep(to, &Upkeep::Take(chunk));
+            }
+        }
+        assert_eq!(self.seats[to].region().recovery().copying, None);
+    }
+
     pub(crate) fn return_entries(&mut self, place: usize) {
         let retired = self.seats[place].region().catalog().regions.retired();
         self.upkeep(
