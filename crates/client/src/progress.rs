@@ -63,7 +63,7 @@ pub struct Timeout<F> {
 }
 
 /// The error of [`timeout`].
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Default, PartialEq, Eq, thiserror::Error)]
 #[error("timed out waiting for a response")]
 #[non_exhaustive]
 pub struct Stalled;

@@ -33,6 +33,8 @@ const PLAIN_CHUNK_BYTES: usize = 8 << 10;
 const COMPRESS_EVERY: Duration = Duration::from_millis(3);
 /// Smaller batches compress badly.
 const BATCH_BYTES_MIN: usize = 16 << 10;
+/// Under a bandwidth limit, a batch has about this many fragments.
+const LIMITED_BATCH_FRAGMENTS: usize = 8;
 
 /// Turns frames into chunks for the connection.
 #[derive(Default)]
@@ -47,6 +49,9 @@ pub struct Sender {
     queue: VecDeque<Bytes>,
     window: Window,
     compresses_from: Duration,
+    /// Set only under a bandwidth limit.
+    fragment_bytes_max: Option<usize>,
+    sent_batch_bytes: usize,
 }
 
 /// Turns chunks of any size into messages and signals.
@@ -109,13 +114,28 @@ impl Sender {
     /// The size for the next batch, so that it arrives within a few round trips. Zero while a batch is queued.
     #[must_use]
     pub fn batch_bytes(&self) -> usize {
-        if !self.queue.is_empty() {
+        let allowed = self
+            .fragment_bytes_max
+            .unwrap_or(usize::MAX)
+            .saturating_mul(LIMITED_BATCH_FRAGMENTS);
+        if !self.queue.is_empty() || allowed == 0 {
             0
         } else if self.compressor.is_some() {
-            self.window.bytes().max(BATCH_BYTES_MIN)
+            self.window.bytes().min(allowed).max(BATCH_BYTES_MIN)
         } else {
-            usize::MAX
+            allowed.max(BATCH_BYTES_MIN)
         }
+    }
+
+    /// Limits the size of fragments. Zero holds batches back. Before the switch, a queued batch is still sent, because control frames
+    /// cannot overtake it.
+    pub fn limit_fragments(&mut self, bytes_max: usize) {
+        self.fragment_bytes_max = Some(bytes_max);
+    }
+
+    /// The bytes of batches that were released since the last call.
+    pub fn take_sent_batch_bytes(&mut self) -> usize {
+        std::mem::take(&mut self.sent_batch_bytes)
     }
 
     /// Queues any frame but a batch.
@@ -137,6 +157,9 @@ impl Sender {
             && self.queue.is_empty()
             && self.window.is_open();
         self.compresses_from = now + COMPRESS_EVERY;
+        if is_inline || self.compressor.is_none() {
+            self.sent_batch_bytes += frame.len();
+        }
         if !is_inline {
             return self.queue.push_back(frame);
         }
@@ -153,9 +176,12 @@ impl Sender {
             return self.dequeue(PLAIN_CHUNK_BYTES);
         }
         self.encode_control();
-        if self.window.is_open()
-            && let Some(fragment) = self.dequeue(self.window.fragment_bytes())
+        let allowed = self.fragment_bytes_max.unwrap_or(usize::MAX);
+        if allowed > 0
+            && self.window.is_open()
+            && let Some(fragment) = self.dequeue(self.window.fragment_bytes().min(allowed))
         {
+            self.sent_batch_bytes += fragment.len();
             self.encoded
                 .reserve(fragment.len() + 2 * RECORD_HEADER_BYTES);
             put_record(&mut self.encoded, FRAGMENT, &fragment);

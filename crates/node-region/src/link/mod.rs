@@ -17,3 +17,4 @@ mod measuring;
 mod proposing;
 mod pulls;
 pub mod serve;
+mod throttle;

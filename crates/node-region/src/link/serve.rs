@@ -22,6 +22,7 @@ use atoll_replication::source::{Source, SourceLimits};
 use atoll_store::{Arrival, StoreError};
 
 use super::handover::Position;
+use super::throttle::Throttle;
 use crate::member_view::visitors::{OpenTo, Visitor};
 use crate::node::LocalRegion;
 use atoll_node_host::telemetry::EntryResult;
@@ -103,6 +104,7 @@ async fn converse(
     tracing::info!(target_region = %source.target_region(), "outgoing link opened");
 
     let mut shipped = Shipped::to(node, source.target_region());
+    let mut throttle = Throttle::new(node.host.traffic.path(source.target_region()));
     let mut last_batch_at = node.host.clock.elapsed();
     let mut clock = TargetClock::new(node.host.clock.elapsed());
     let mut arrivals = node.raft.published.arrivals();
@@ -132,6 +134,7 @@ async fn converse(
                 Err(TrySendError::Closed(())) => return Ok(()),
             };
             let now = node.host.clock.now();
+            throttle.regulate(&mut sender);
             while sender.accepts_control() {
                 let began = node.host.metrics.traces().begin();
                 source.limit_batches(sender.batch_bytes());
@@ -161,7 +164,10 @@ async fn converse(
         let wake = if is_blocked {
             BLOCKED_CHECK_EVERY
         } else {
-            source.wakeup().saturating_sub(node.host.clock.elapsed())
+            source
+                .wakeup()
+                .saturating_sub(node.host.clock.elapsed())
+                .min(throttle.wakeup())
         };
         tokio::select! {
             chunk = upstream.next() => {
