@@ -4,7 +4,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
 .PHONY: verify fix crds bench image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies residency telemetry-test
-.PHONY: test-tools stress coverage docs nightly nightly-clients nightly-sim nightly-e2e
+.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
 # if those are the versions of Cargo.lock. That needs linker flags, so such builds have their own directory. The libraries are
@@ -255,8 +255,15 @@ telemetry-test: build ## test every dashboard panel, alert and trace with Promet
 	@e2e/cluster/build.sh etcd kube-apiserver kubectl
 	@python3 e2e/telemetry/run.py "$(CARGO_TARGET_DIR)/debug/atoll" --tools "$$(scripts/telemetry.sh)" $(TELEMETRY_ARGS)
 
+memory-test: build ## send the most expensive request of every route to nodes with memory limits; CGROUP=directory MEMORY_ARGS="…"
+	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/debug/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
+
+memory-bench: setup ## run memory-test on a release build, to measure peak memory and latency under load
+	$(CARGO_RELEASE)
+	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/release/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
+
 # One target at a time, because each needs the whole machine. A failure does not stop the others.
-NIGHTLY := mixed residency torture telemetry-test nightly-clients nightly-sim e2e-chart nightly-e2e
+NIGHTLY := mixed residency memory-test torture telemetry-test nightly-clients nightly-sim e2e-chart nightly-e2e
 nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
 	@failed=; \
 	for target in $(NIGHTLY); do $(MAKE) --no-print-directory $$target MINUTES=$(or $(MINUTES),15) || failed="$$failed $$target"; done; \

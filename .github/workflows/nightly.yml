@@ -28,6 +28,17 @@ jobs:
         with:
           name: ${{ matrix.target }}
 
+  # Creating control groups needs root.
+  memory:
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: ./.github/actions/tools
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" make memory-test CGROUP=/sys/fs/cgroup
+      - if: always()
+        run: sudo chown -R "$USER" ~/.cache ~/.cargo
+
   e2e:
     uses: ./.github/workflows/e2e.yml
 

@@ -1,0 +1,102 @@
+"""Requests of each protocol. Sending one returns whether it was served, or rejected with a retryable error."""
+
+import contextlib
+import http.client
+import json
+import socket
+import time
+from collections.abc import Callable, Container
+
+from nodes import Node
+
+Request = Callable[[Node], bool]
+TIMEOUT_SECONDS = 900
+BYTES = "application/octet-stream"
+
+
+def compact(value: object) -> bytes:
+    return json.dumps(value, separators=(",", ":")).encode()
+
+
+def web(method: str, path: str, body: object = None, media: str = "application/json", also: Container[int] = ()) -> Request:
+    """`also` has the statuses of 400 and above that count as served."""
+    data = body if body is None or isinstance(body, bytes) else compact(body)
+
+    def send(node: Node) -> bool:
+        connection = http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)
+        try:
+            connection.request(method, path, data, {"content-type": media})
+            response = connection.getresponse()
+            start = response.read(300)
+            while response.read(1 << 20):
+                pass
+        except (ConnectionError, http.client.IncompleteRead):
+            return False
+        finally:
+            connection.close()
+        if response.status < 400 or response.status in also:
+            return True
+        assert response.status in (429, 503), f"{method} {path[:80]}: {response.status} {start!r}"
+        return False
+
+    return send
+
+
+def finished_job(method: str, path: str, body: object) -> Request:
+    """Repeats the request until its job has ended."""
+    def send(node: Node) -> bool:
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", node.port, timeout=TIMEOUT_SECONDS)) as connection:
+            for _ in range(TIMEOUT_SECONDS):
+                connection.request(method, path, compact(body), {"content-type": "application/json"})
+                job = json.load(connection.getresponse())
+                if job.get("state") != "Running":
+                    break
+                time.sleep(1)
+        assert job.get("state") == "Complete", job
+        return True
+
+    return send
+
+
+def redis(*commands: list[object]) -> Request:
+    def encode(command: list[object]) -> bytes:
+        words = [word if isinstance(word, bytes) else str(word).encode() for word in command]
+        return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+
+    data = b"".join(map(encode, commands))
+
+    def send(node: Node) -> bool:
+        try:
+            with socket.create_connection(("127.0.0.1", node.redis_port), TIMEOUT_SECONDS) as stream, stream.makefile("rb") as replies:
+                stream.sendall(data)
+                missing = len(commands)
+                while missing:
+                    line = replies.readline()
+                    if not line or line.startswith((b"-TRYAGAIN", b"-BUSY", b"-LOADING")):
+                        return False
+                    assert line[:1] != b"-", f"{commands[0][0]}: {line!r}"
+                    missing += max(int(line[1:]), 0) - 1 if line[:1] == b"*" else -1
+                    if line[:1] == b"$" and int(line[1:]) >= 0:
+                        replies.read(int(line[1:]) + 2)
+        except ConnectionError:
+            return False
+        return True
+
+    return send
+
+
+def websocket(path: str, message: bytes, reply_bytes: int) -> Request:
+    """Sends one short message, and reads `reply_bytes`."""
+    def send(node: Node) -> bool:
+        try:
+            with socket.create_connection(("127.0.0.1", node.port), TIMEOUT_SECONDS) as stream, stream.makefile("rb") as replies:
+                stream.sendall(f"GET {path} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n"
+                               f"sec-websocket-version: 13\r\nsec-websocket-key: {'A' * 22}==\r\n\r\n".encode())
+                if b" 101 " not in replies.readline():
+                    return False
+                stream.sendall(bytes([0x82, 0x80 | len(message), 0, 0, 0, 0]) + message)
+                return len(replies.read(reply_bytes)) == reply_bytes
+        except ConnectionError:
+            return False
+
+    return send

@@ -1,0 +1,156 @@
+"""The most expensive requests within docs/limits.md, for each route and Redis command family.
+
+A workload's name starts with the route or family that it covers. Later workloads read what earlier ones wrote.
+Every size is divided by `shrink`.
+"""
+
+import json
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+from protocols import BYTES, Request, compact, finished_job, redis, web, websocket
+
+Workloads = Iterator[tuple[str, Request]]
+Routes = dict[str, tuple[str, str]]
+CRATES = Path(__file__).parents[2] / "crates"
+MIB = 1 << 20
+
+# The cost of these routes does not depend on stored values. They get the longest body and name no existing object,
+# so that the store keeps its members and stays open.
+CONTROL = [
+    "status", "overview", "listLinks", "pauseLink", "resumeLink", "listNodes", "addNode", "removeNode", "listRegions", "drainRegion",
+    "cancelDrain", "removeRegion", "getTopology", "planTopology", "putTopology", "putCollections", "getSettings", "putSettings",
+    "patchSettings", "listBackups", "listRestores", "listDifferences", "getAccess", "putAccess", "listUsers", "getUser", "putUser",
+    "removeUser", "createToken", "revokeToken", "putPassword", "me", "signIn", "signOut", "listIssuers", "getIssuer", "putIssuer",
+    "removeIssuer", "openapi", "health", "ready", "metrics",
+]
+
+
+def routes_of(openapi: bytes) -> Routes:
+    paths = json.loads(openapi)["paths"]
+    return {operation["operationId"]: (method.upper(), path)
+            for path, methods in paths.items() for method, operation in methods.items() if "operationId" in operation}
+
+
+def required(routes: Routes) -> set[str]:
+    """Everything that needs a workload."""
+    families = re.findall(r"(\w+)::\w+,?\s*\)", (CRATES / "core/src/types/mixed/commands/table.rs").read_text())
+    couch = re.findall(r'"/couch/\{collection\}/(?:\{database\}/)?([^"]+)"', (CRATES / "node-couch/src/route.rs").read_text())
+    assert families and couch, "cannot find the command table or the CouchDB routes"
+    return {*routes, *(f"redis:{name}" for name in families if name.islower()), *(f"couch:{name}" for name in couch)}
+
+
+def everything(routes: Routes, shrink: int, archive: str) -> Workloads:
+    yield from keys(shrink)
+    yield from commands(shrink)
+    yield from databases(shrink)
+    yield from texts(shrink)
+    yield "changes", web("GET", "/v1/changes?values=true&collection=register")
+    yield "changes of large entries", web("GET", "/v1/changes?limit=10000&collection=document")
+    yield "compare", web(*routes["compare"], {}, also=[409])
+    job = {"name": "all", "archive": archive}
+    yield "createBackup", finished_job(*routes["createBackup"], job)
+    yield "verifyBackups", finished_job(*routes["verifyBackups"], job)
+    yield "deleteKeys", web("DELETE", "/v1/collections/document/keys?prefix=wide&limit=10000")
+    yield "restore", finished_job(*routes["restore"], {**job, "backup": "all", "collections": ["document"]})
+    yield "dropCollection", web("DELETE", routes["dropCollection"][1].replace("{collection}", "set") + "?keepDeclared=true")
+    body = compact([0] * (8 * MIB // shrink - 1))
+    for name in CONTROL:
+        method, path = routes[name]
+        yield name, web(method, re.sub(r"\{\w+\}", "absent", path), None if method in ("GET", "DELETE") else body, also=range(400, 500))
+
+
+def keys(shrink: int) -> Workloads:
+    many, documents = 10_000 // shrink, "/v1/collections/document/keys"
+    long_key, wide = "k" * 1000, {f"{n:090}": n for n in range(many)}
+    yield "putKey", web("PUT", f"{documents}/{long_key}", wide)
+    yield "patchKey", web("PATCH", f"{documents}/{long_key}", {"array": [[0]] * (MIB // 4 // shrink - 4)})
+    yield "createKey", web("POST", documents, wide)
+    yield "getKey", web("GET", f"{documents}/{long_key}?siblings=true")
+    yield "deleteKey", web("DELETE", f"{documents}/{long_key}", also=[404])
+    yield "operateOnKey", web("POST", f"/v1/collections/set/keys/{long_key}/ops", {"add": list(wide)})
+    fields = {f"f{n}": n for n in range(140)}
+    names = [{"collection": "document", "key": f"wide{n}"} for n in range(many)]
+    yield "batch of wide documents", web("POST", "/v1/batch", {"operations": [{**name, "put": fields} for name in names]})
+    sets = [{"collection": "set", "key": f"{long_key}{n}", "ops": {"add": list(range(many))}} for n in range(50)]
+    yield "batch of long keys", web("POST", "/v1/batch", {"operations": sets})
+    yield "readKeys", web("POST", "/v1/read", {"keys": names})
+    yield "listKeys", web("GET", f"{documents}?values=true&limit=10000")
+
+
+def conflicting_write(region: str, shrink: int) -> Request:
+    value = region[0] * (MIB // shrink - 2)
+    return web("POST", "/v1/batch", {"operations": [{"collection": "register", "key": str(n), "put": value} for n in range(15)]})
+
+
+def conflicts(conflict_id: str) -> Workloads:
+    yield "listConflicts", web("GET", "/v1/conflicts?limit=10000")
+    yield "getConflict", web("GET", f"/v1/conflicts/{conflict_id}")
+    yield "getQuestion", web("GET", f"/v1/conflicts/{conflict_id}/question")
+    yield "getAdvice", web("GET", "/v1/advice")
+    yield "previewPolicy", web("POST", "/v1/collections/register/preview", {"conflicts": {"policy": "LastWriterWins"}})
+    yield "settleConflicts", web("POST", "/v1/conflicts/settle", {"collection": "register", "take": "eu"}, also=[409, 412])
+
+
+def commands(shrink: int) -> Workloads:
+    value, members = b"v" * (8 * MIB // shrink), range(249_000 // shrink // 2 * 2)
+    yield "redis:strings SET", redis(["SET", "string", value])
+    yield "redis:strings GET", redis(["GET", "string"])
+    yield "redis:bits", redis(["SETBIT", "bits", 8 * len(value) - 1, 1], ["BITOP", "NOT", "bits", "bits"])
+    yield "redis:common_part", redis(["MSET", "a", "a" * (2000 // shrink), "b", "ab" * (1000 // shrink)], ["LCS", "a", "b", "IDX"])
+    yield "redis:hashes", redis(["HSET", "hash", *members], ["HGETALL", "hash"])
+    yield "redis:sets", redis(["SADD", "set", *members], ["SMEMBERS", "set"])
+    yield "redis:sorted_sets", redis(["ZADD", "scores", *members])
+    yield "redis:ranges", redis(["ZRANGE", "scores", 0, -1, "WITHSCORES"])
+    yield "redis:combining", redis(["SUNION", "set", "set"], ["ZUNIONSTORE", "union", 1, "scores"])
+    yield "redis:sampling", redis(["SRANDMEMBER", "set", -len(members)])
+    yield "redis:scanning", redis(["SSCAN", "set", 0, "COUNT", len(members)], ["KEYS", "*"])
+    yield "redis:sorting", redis(["SORT", "set", "DESC"])
+    yield "redis:popping", redis(["ZMPOP", 1, "scores", "MIN", "COUNT", len(members)])
+    push = redis(["RPUSH", "list", *[b"x" * (100_000 // shrink)] * 158])
+    yield "redis:lists", push
+    # All clients share these pushes, so the list grows only once.
+    pushes = iter(range(50))
+    yield "redis:lists up to 790 MB", lambda node: all(push(node) for _ in pushes)
+    yield "listKeys with a large key", web("GET", "/v1/collections/mixed/keys")
+    yield "getKey beyond the node's memory", web("GET", "/v1/collections/mixed/keys/list", also=[413])
+    yield "redis:keys", redis(["COPY", "hash", "copy", "REPLACE"], ["DEL", "list"])
+    yield "redis:expiring", redis(["PEXPIRE", "set", 1])
+    yield "redis:transactions", redis(["MULTI"], *(["SET", n, b"x" * 1400] for n in range(10_000 // shrink)), ["EXEC"])
+    yield "redis:scripts", redis(["EVAL", "return redis.call('GET', KEYS[1])", 1, "string"])
+    yield "redis:channels", redis(["PUBLISH", "channel", b"x" * (60 << 10)])
+
+
+def databases(shrink: int) -> Workloads:
+    base, ids = "/couch/revisions/db", [f"d{n}" for n in range(20_000 // shrink)]
+    large = {"kind": 1, "array": [[0]] * (1_999_000 // shrink)}
+    yield "couch:{database}", web("PUT", base, also=[412])
+    yield "couch:_bulk_docs", web("POST", f"{base}/_bulk_docs", {"docs": [{"_id": name, "text": "x" * 3300} for name in ids]})
+    yield "couch:{id} PUT", web("PUT", f"{base}/large", large, also=[409])
+    yield "couch:{id} GET", web("GET", f"{base}/large")
+    yield "couch:_local", web("PUT", f"{base}/_local/large", large, also=[409])
+    yield "couch:{id}/{attachment} PUT", web("PUT", f"{base}/file/data", bytes(256 * MIB // shrink), BYTES, also=[409])
+    yield "couch:{id}/{attachment} GET", web("GET", f"{base}/file/data")
+    yield "couch:_all_docs", web("GET", f"{base}/_all_docs?include_docs=true")
+    yield "couch:_bulk_get", web("POST", f"{base}/_bulk_get", {"docs": [{"id": name} for name in ids]})
+    yield "couch:_revs_diff", web("POST", f"{base}/_revs_diff", {name: ["1-" + "a" * 32] for name in ids})
+    yield "couch:_find", web("POST", f"{base}/_find", {"selector": {"kind": 1}})
+    yield "couch:_find beyond the node's memory", web("POST", f"{base}/_find", {"selector": {"array": {"$size": 1}}}, also=[413])
+    yield "couch:_changes", web("POST", f"{base}/_changes?filter=_selector&include_docs=true", {"selector": {"kind": 1}})
+    yield "couch:_design", web("PUT", f"{base}/_design/d", {"views": {"v": {"map": "function (d) { emit(d._id, d.text) }"}}}, also=[409])
+    yield "couch:_design view", web("GET", f"{base}/_design/d/_view/v?include_docs=true")
+    yield "couch:_db_updates", web("GET", "/couch/revisions/_db_updates")
+
+
+def texts(shrink: int) -> Workloads:
+    length = 15 * MIB // shrink
+    # One Yjs client inserts one string into the root "t".
+    update = b"\x01\x01\x01\x00\x04\x01\x01t" + varint(length) + b"x" * length + b"\x00"
+    yield "operateOnKey of a text", web("POST", "/v1/collections/text/keys/t/ops", update, BYTES, also=[413])
+    yield "getKey of a text", web("GET", "/v1/collections/text/keys/t?text=t")
+    yield "live", websocket("/live/text/t", b"\x00\x00\x01\x00", length)
+
+
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
