@@ -200,6 +200,10 @@ NODES = Board("atoll-node", "Atoll: Node", "Requests, Raft, storage and resource
         Panel("Raft commit latency", "Median and 99th percentile.", "timeseries", "s", [(quantile(0.5, "atoll_raft_commit_seconds", N, "instance"), "{{instance}} median"), (quantile(0.99, "atoll_raft_commit_seconds", N, "instance"), "{{instance}} p99")], 8),
         Panel("Elections", "New Raft terms in the last five minutes, and commands that are not yet applied.", "timeseries", "short", [(f"max by (instance) (delta(atoll_raft_term{{{N}}}[5m]))", "{{instance}} terms"), (f"max by (instance) (atoll_raft_unapplied{{{N}}})", "{{instance}} unapplied")], 8),
     ]),
+    Row("Memory budget", [
+        Panel("Reserved memory", "Share of each pool that is reserved. One very large request can exceed its pool.", "timeseries", "percentunit", [(f"sum by (instance, pool) (atoll_memory_reserved_bytes{{{N}}}) / sum by (instance, pool) (atoll_memory_budget_bytes{{{N}}})", "{{instance}} {{pool}}")], 12),
+        Panel("Memory rejections", "Requests per second that are rejected for lack of memory.", "timeseries", "short", [(f"sum by (instance, pool) (rate(atoll_memory_rejections_total{{{N}}}[{WINDOW}]))", "{{instance}} {{pool}}")], 12),
+    ]),
     Row("RocksDB and disk", [
         Panel("RocksDB memory", "Memory used by write buffers, the block cache and table indexes.", "timeseries", "bytes", [(f"sum by (instance, kind) (atoll_rocksdb_memory_bytes{{{N}}})", "{{instance}} {{kind}}")], 8),
         Panel("Data size", "Data size by column family.", "timeseries", "bytes", [(f"sum by (instance, family) (atoll_rocksdb_data_bytes{{{N}}})", "{{instance}} {{family}}")], 8),

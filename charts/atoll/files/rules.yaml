@@ -156,6 +156,13 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within a day at the current rate'
           runbook: 'atoll doctor explain AtollDiskFullSoon'
+      - alert: AtollMemoryPressure
+        expr: 'sum by (namespace, atoll_store, atoll_region, instance) (rate(atoll_memory_rejections_total[5m])) > 0'
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} in region {{ $labels.atoll_region }} keeps rejecting requests for lack of memory'
+          runbook: 'atoll doctor explain AtollMemoryPressure'
       - alert: AtollDiskSlow
         expr: 'max by (namespace, atoll_store, atoll_region, instance) (atoll_disk_slow) == 1'
         for: 2m

@@ -63,6 +63,14 @@ pub struct Reservation {
     permit: Option<OwnedSemaphorePermit>,
 }
 
+/// The state of one pool, for metrics.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct PoolUsage {
+    pub capacity_bytes: u64,
+    pub reserved_bytes: u64,
+    pub rejections: u64,
+}
+
 /// Why a request got no memory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MemoryError {
@@ -105,6 +113,15 @@ impl MemoryBudget {
     /// How many requests were rejected for lack of memory in this pool.
     pub fn rejections(&self, pool: Pool) -> u64 {
         self.state(pool).rejections.load(Ordering::Relaxed)
+    }
+
+    pub fn usage(&self) -> Vec<(Pool, PoolUsage)> {
+        let usage = |pool| PoolUsage {
+            capacity_bytes: self.capacity(pool) as u64,
+            reserved_bytes: self.reserved_bytes(pool) as u64,
+            rejections: self.rejections(pool),
+        };
+        Pool::ALL.map(|pool| (pool, usage(pool))).into()
     }
 
     /// A reservation of nothing, to be [resized](Reservation::try_resize).

@@ -28,7 +28,7 @@ pub struct Held {
 impl Held {
     /// Returns the memory to the budget, before the body is passed to a handler that reserves it again.
     pub fn release(&mut self) {
-        self.share = None;
+        drop(self.share.take());
     }
 }
 

@@ -25,6 +25,7 @@ pub mod changing;
 pub mod chunks;
 pub mod clocks;
 mod codec;
+pub mod crash_marker;
 mod disks;
 mod frames;
 pub mod group;

@@ -20,6 +20,7 @@ use atoll_store::region::Resolution;
 use atoll_store::{Arrival, Catalog, Group, Outcome, Region};
 
 use crate::chunks::{self, BufferedChunks};
+use crate::crash_marker::CrashMarker;
 use crate::rates::ConflictRates;
 use crate::suspects::{Range, Suspects};
 use crate::user_changes::UserChanges;
@@ -93,6 +94,8 @@ impl Progress {
 
 /// The shared, read-mostly side of a region's state.
 pub struct Published {
+    /// Set before Raft starts, if the node has a data directory.
+    pub crash_marker: SetOnce<CrashMarker>,
     progress: watch::Sender<Progress>,
     arrivals: watch::Sender<u64>,
     /// Why the state cannot be changed any more.
@@ -131,6 +134,7 @@ impl Published {
             arrivals: watch::channel(progress.arrival).0,
             progress: watch::channel(progress).0,
             failure: SetOnce::new(),
+            crash_marker: SetOnce::new(),
             changes: AtomicU64::new(0),
             catalog: RwLock::new(Arc::clone(region.catalog())),
             tail: Mutex::default(),

@@ -102,11 +102,18 @@ impl StateMachine {
         self.published.begin_change();
         self.region
             .set_alone(self.place.membership.membership().nodes().count() < 2);
-        let applied = self.apply_commands(&commands, bytes, raft);
+        let index = |one: Option<&EntryResponder<TypeConfig>>| {
+            one.map_or(0, |(entry, _)| entry.log_id.index)
+        };
+        let indexes = [index(group.first()), index(group.last())];
+        let applied = self.apply_commands(&commands, bytes, raft, indexes);
         if matches!(applied, Err(StoreError::Record(BadRecord::Checksum))) {
             self.region.engine().note_damage();
         }
         let applied = applied.map_err(|e| codec::invalid(&e))?;
+        if let Some(marker) = self.published.crash_marker.get() {
+            marker.passed(indexes[1]);
+        }
         let outcomes = self.published.publish(&self.region, applied);
         let ended = UnixNanos::now();
         let mut outcomes = outcomes.into_iter();
@@ -132,6 +139,7 @@ impl StateMachine {
         commands: &[Arc<Command>],
         bytes: usize,
         raft: Bytes,
+        [first, last]: [u64; 2],
     ) -> Result<Group, StoreError> {
         self.long_bytes = LONG_BYTES.min(self.long_bytes + self.long_bytes / 64 + 64);
         if bytes < self.long_bytes && !commands.iter().any(|command| command.stands_alone()) {
@@ -143,7 +151,12 @@ impl StateMachine {
                 None => self.long_bytes = bytes / 2,
             }
         }
-        self.work.run_here(|| self.region.apply(commands, raft))
+        let apply = || self.region.apply(commands, raft);
+        self.work
+            .run_here(|| match self.published.crash_marker.get() {
+                Some(marker) => marker.during(first, last, apply),
+                None => apply(),
+            })
     }
 }
 

@@ -98,6 +98,7 @@ impl LocalRegion {
             open_conflicts: self.open_conflicts(),
             machine: MachineGauge {
                 raft: self.raft.group.gauge(),
+                memory: self.host.memory.usage(),
                 is_disk_slow: self.raft.group.disk().sustained_high_latency().is_some(),
                 is_disk_stalled: self.raft.group.disk_stalled().is_some(),
                 disk: disk.map(|disk| DiskGauge {

@@ -284,7 +284,11 @@ impl Asked {
                     if let ClientError::Untrusted { fault, .. } = &error {
                         asked.0.fault = Some(fault.kind.name().to_owned());
                     }
-                    silence.get_or_insert(error.to_string());
+                    let error = error.to_string();
+                    if error.contains(diagnosis::CRASH_LOOP) {
+                        asked.0.error = Some(error.clone());
+                    }
+                    silence.get_or_insert(error);
                 }
             }
         }
@@ -294,12 +298,13 @@ impl Asked {
         };
         let speaker = statuses.iter().position(leads).unwrap_or(0);
         if statuses.is_empty() {
+            let silence = asked.0.error.take().or(silence);
             asked.0.error =
                 Some(silence.unwrap_or_else(|| format!("no endpoint of {region} is known")));
             return asked;
         }
         let (server, status) = statuses.remove(speaker);
-        if status.leader.is_none() {
+        if status.leader.is_none() && asked.0.error.is_none() {
             asked.0.error = Some(format!("region {region} currently has no leader"));
         }
         asked.0.server = server;

@@ -4,6 +4,7 @@
 //! - `serving`: the protocols; `handle`: the running node; `probe`: its inside, for integration tests
 
 mod console;
+mod crash_loop;
 mod formation;
 mod handle;
 #[doc(hidden)]

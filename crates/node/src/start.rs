@@ -286,6 +286,10 @@ impl Node {
         let identity = region.identity().clone();
         let engine = Arc::clone(region.engine());
         let published = Arc::new(Published::new(&region, Arc::clone(&metrics)));
+        if surroundings.engine.is_none() {
+            let marker = Box::pin(crate::crash_loop::check(&config, &met_at)).await;
+            let _ = published.crash_marker.set(marker);
+        }
         published.set_salvaging(set_aside.iter().any(|aside| aside.spare == Spare::Regions));
         let region_nodes = NodeClient::new(to_region.clone(), NODE_CONNECTS_WITHIN);
         // Of its own connections: what clients ask, and do not read, holds up none of Raft's messages.

@@ -105,6 +105,7 @@ pub(crate) async fn ask(
         }
     }
     let overview = overview(declared, observed, clients, timeout * 2).await;
+    let overview = crate::crash_loops::add_to(overview, observed);
     observed.has_new_node = overview.as_ref().is_some_and(diagnosis::has_new_node);
     observed.unreported = overview
         .as_ref()

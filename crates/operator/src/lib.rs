@@ -25,6 +25,7 @@ pub mod build;
 mod cache;
 mod certificates;
 mod controller;
+mod crash_loops;
 mod declaring;
 mod error;
 mod events;

@@ -67,7 +67,19 @@ impl Found {
                 let is_away = [RegionSilent, RegionsCutOff, LeaderMissing, MajorityLost];
                 is_away.contains(&other.kind) && regions.iter().any(is_waited_for)
             }
-            UnknownCa | WrongEndpoint | MajorityLost | LeaderMissing | RegionSilent
+            Kind::CrashLoop if matches!(other.kind, CannotLeave | JoinWaits) => {
+                let regions = self.subject.regions();
+                other
+                    .waits_for
+                    .iter()
+                    .any(|name| regions.contains(&name.as_str()))
+            }
+            Kind::CrashLoop
+            | UnknownCa
+            | WrongEndpoint
+            | MajorityLost
+            | LeaderMissing
+            | RegionSilent
             | VolumePending => {
                 let follows = [
                     LeaderMissing,

@@ -28,6 +28,8 @@ macro_rules! kinds {
 kinds! {
     /// Two sides of a cut have removed each other.
     TwoStores,
+    /// A node dies again after each start, usually for lack of memory.
+    CrashLoop,
     /// A region that leaves waits for one that does not answer.
     CannotLeave,
     /// A region that joins waits for one that does not answer.

@@ -6,6 +6,7 @@
 
 mod collections;
 mod consensus;
+mod crash_loops;
 mod explain;
 mod kind;
 mod links;
@@ -25,6 +26,7 @@ mod world;
 use crate::http::{Finding, Overview, StatusWithChores};
 
 pub use self::consensus::stalled_consensus;
+pub use self::crash_loops::CRASH_LOOP;
 pub use self::kind::Kind;
 pub use self::regions::has_lost_its_majority;
 pub use self::slow_disks::slow_disk;
@@ -96,6 +98,7 @@ impl Found {
 pub fn diagnose(overview: &Overview) -> Vec<Finding> {
     let world = World::new(overview);
     let mut found = members::look(&world);
+    found.extend(crash_loops::look(overview));
     found.extend(regions::look(&world));
     found.extend(nodes::look(&world));
     found.extend(links::look(&world));

@@ -11,6 +11,7 @@ use super::{Found, Kind, Subject, explain};
 /// Findings that account for a missing or incomplete response from the region that they are about.
 const CAUSES: &[Kind] = &[
     Kind::TwoStores,
+    Kind::CrashLoop,
     Kind::UnknownCa,
     Kind::WrongEndpoint,
     Kind::MajorityLost,

@@ -39,7 +39,10 @@ fn information(region: &RegionOverview) -> u8 {
     match &region.status {
         Some(_) if region.error.is_none() => 3,
         Some(_) => 2,
-        None => u8::from(region.fault.is_some()),
+        None => {
+            let error = region.error.as_deref().unwrap_or_default();
+            u8::from(region.fault.is_some() || error.contains(super::CRASH_LOOP))
+        }
     }
 }
 

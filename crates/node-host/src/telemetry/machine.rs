@@ -7,6 +7,7 @@ use atoll_client::otlp::Counts;
 use atoll_store::engine::{Family, Figures};
 
 use super::gauges::{Gauges, Register, Sampled};
+use crate::memory::{Pool, PoolUsage};
 
 /// How a node is.
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -21,6 +22,8 @@ pub struct MachineGauge {
     pub is_disk_slow: bool,
     /// What the storage tells of itself.
     pub storage: Figures,
+    /// The pools of the memory budget.
+    pub memory: Vec<(Pool, PoolUsage)>,
 }
 
 /// A node's part in its region's Raft group.
@@ -112,6 +115,40 @@ pub(super) fn register(meter: &Meter, sampled: &Sampled) {
         |gauges, tell| tell(gauges.machine.is_disk_slow.into(), &[]),
     );
     register_storage(&gauges);
+    register_memory(&gauges);
+}
+
+fn register_memory(gauges: &Register<'_>) {
+    gauges.counts(
+        "atoll.memory.budget",
+        "By",
+        "Size of each pool of the node's memory budget.",
+        |gauges, tell| each_pool(gauges, |usage, pool| tell(usage.capacity_bytes, pool)),
+    );
+    gauges.counts(
+        "atoll.memory.reserved",
+        "By",
+        "Memory reserved in each pool.",
+        |gauges, tell| each_pool(gauges, |usage, pool| tell(usage.reserved_bytes, pool)),
+    );
+    let sampled = gauges.sampled.clone();
+    gauges
+        .meter
+        .u64_observable_counter("atoll.memory.rejections")
+        .with_unit("{request}")
+        .with_description("Requests rejected for lack of memory.")
+        .with_callback(move |observer| {
+            each_pool(&sampled.values(), |usage, pool| {
+                observer.observe(usage.rejections, pool);
+            });
+        })
+        .build();
+}
+
+fn each_pool(gauges: &Gauges, mut tell: impl FnMut(&PoolUsage, &[KeyValue])) {
+    for (pool, usage) in &gauges.machine.memory {
+        tell(usage, &[KeyValue::new("pool", pool.name())]);
+    }
 }
 
 fn register_storage(gauges: &Register<'_>) {

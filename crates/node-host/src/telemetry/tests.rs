@@ -35,6 +35,7 @@ fn machine() -> MachineGauge {
         }),
         is_disk_stalled: true,
         is_disk_slow: false,
+        memory: crate::memory::MemoryBudget::default().usage()[..1].to_vec(),
         storage: Figures {
             buffered_bytes: 1,
             cache_bytes: 2,

@@ -6,6 +6,7 @@ use tokio::sync::mpsc;
 
 use atoll_api::http::fault;
 use atoll_core::{RegionName, ReplicaId, VersionVector};
+use atoll_node_host::memory::Pool;
 use atoll_replication::Now;
 use atoll_replication::clock::PeerClock;
 use atoll_replication::delivery::LinkId;
@@ -17,9 +18,23 @@ use super::inbound::{Inbound, Link, Open};
 use crate::peers::board::{Phase, Trouble};
 
 /// Bytes of entries under way on one link: its HTTP/2 window. More would only wait in memory here.
-const CREDIT_BYTES: u64 = 8 << 20;
+const CREDIT_BYTES_MAX: u64 = 8 << 20;
 
 impl Inbound {
+    /// The links share half of the replication pool. Entries that wait for their dependencies have the other half.
+    fn credit_bytes(&self) -> u64 {
+        let host = &self.node.host;
+        let others = self
+            .node
+            .catalog()
+            .regions
+            .present()
+            .count()
+            .saturating_sub(1);
+        let links = others.max(host.config.peers.len()).max(1);
+        CREDIT_BYTES_MAX.min((host.memory.capacity(Pool::Replication) / 2 / links) as u64)
+    }
+
     pub(super) fn greet(&mut self, from: &RegionName, link: LinkId, upstream: mpsc::Sender<Bytes>) {
         let Some(pull) = self.pulls.get(from) else {
             return;
@@ -40,7 +55,7 @@ impl Inbound {
             replica: self.incarnation.replica,
             vector: self.inbox.vector().clone(),
             carries: pull.carries,
-            credit_bytes: CREDIT_BYTES,
+            credit_bytes: self.credit_bytes(),
             pruned: pruned.clone(),
             stamps: self.node.rollback.stamps_for(&VersionVector::new()),
             multiplexes: true,

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use tokio::sync::{mpsc, watch};
 
 use atoll_core::{Level, RegionName, ReplicaId, VersionVector};
+use atoll_node_host::memory::Pool;
 use atoll_replication::Now;
 use atoll_replication::clock::PeerClock;
 use atoll_replication::delivery::{InboxLimits, LinkId};
@@ -533,9 +534,14 @@ fn inbox(node: &LocalRegion) -> Inbox {
         AskAfter::Some(after) => Some(after),
         AskAfter::Never => None,
     };
+    let (most, pool_bytes) = (
+        InboxLimits::default(),
+        node.host.memory.capacity(Pool::Replication),
+    );
     let limits = InboxLimits {
         ask_after,
-        ..InboxLimits::default()
+        waiting_bytes: most.waiting_bytes.min(pool_bytes / 2),
+        ..most
     };
     Inbox::new((*node.vector()).clone(), limits)
 }

@@ -11,6 +11,7 @@ use atoll_replication::delivery::Ready;
 use atoll_store::{Command, Outcome};
 
 use super::inbound::Inbound;
+use atoll_node_host::memory::Pool;
 use atoll_node_host::telemetry::{Application, Arrived, EntryResult};
 use atoll_node_raft::Proposal;
 use atoll_node_raft::chunks;
@@ -55,6 +56,8 @@ impl Inbound {
         let may_have_chunks = ready
             .iter()
             .any(|entry| chunks::is_long(entry.frame.size()));
+        let bytes: usize = ready.iter().map(|entry| entry.frame.size()).sum();
+        let memory = self.node.host.memory.clone();
         let paced = may_have_chunks.then(|| Arc::clone(&self.node));
         let (proposals, followed) = by_sender(ready, followed, self.node.host.clock.timestamp());
         let group = self.node.raft.group.clone();
@@ -65,6 +68,7 @@ impl Inbound {
             if let Some(node) = paced {
                 node.room_for_chunks().await;
             }
+            let _memory = memory.reserve(Pool::Replication, bytes).await;
             let answers = group.propose_many(proposals).await;
             for answer in answers.map_err(NotApplied::Failed)? {
                 match answer.ok_or(NotApplied::NotLeading)? {

@@ -44,11 +44,24 @@ impl Entrances<'_> {
 
     /// Answers on connections that end when the future is dropped: the node proper takes over.
     async fn answer(&self, among_nodes: Router) {
+        self.answer_with(among_nodes, without_region()).await;
+    }
+
+    /// Rejects all requests but probes with `detail`, for as long as the future lives.
+    pub(crate) async fn report(&self, detail: String) {
+        let reject = move |uri: Uri| {
+            std::future::ready(Refused::new(Reason::NoLeader, detail.clone()).whole(uri.path()))
+        };
+        let router = without_region().fallback(reject);
+        self.answer_with(router.clone(), router).await;
+    }
+
+    async fn answer_with(&self, among_nodes: Router, for_clients: Router) {
         let (listener, door) = self.nodes;
         let nodes = answer(listener, door, among_nodes);
         match self.clients {
             Some((listener, door)) => {
-                tokio::join!(nodes, answer(listener, door, without_region()));
+                tokio::join!(nodes, answer(listener, door, for_clients));
             }
             None => nodes.await,
         }
