@@ -180,7 +180,7 @@ impl MemoryBudget {
     /// Whether a request that exceeds its pool would, together with those of other pools, leave too little for apply.
     fn is_overdrawn(&self, pool: Pool, bytes: usize, unrecorded_bytes: usize) -> bool {
         bytes > self.capacity(pool) && {
-            let pools = [Pool::Clients, Pool::Requests, Pool::Reads];
+            let pools = [Pool::Clients, Pool::Requests, Pool::Scripts, Pool::Reads];
             let reserved: usize = pools.map(|pool| self.reserved_bytes(pool)).iter().sum();
             let most = self.0.plan.request_bytes_max();
             reserved + unrecorded_bytes > most.saturating_add(most / 3)

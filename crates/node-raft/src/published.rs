@@ -25,6 +25,7 @@ use crate::rates::ConflictRates;
 use crate::suspects::{Range, Suspects};
 use crate::user_changes::UserChanges;
 use crate::waiters::Waiters;
+use atoll_node_host::memory::{MemoryBudget, Pool};
 use atoll_node_host::subscribers::Subscribers;
 use atoll_node_host::telemetry::Metrics;
 
@@ -104,6 +105,7 @@ pub struct Published {
     changes: AtomicU64,
     catalog: RwLock<Arc<Catalog>>,
     tail: Mutex<Tail>,
+    tail_bytes_max: usize,
     replacing: AtomicBool,
     replacements: AtomicU64,
     salvaging: AtomicBool,
@@ -138,6 +140,7 @@ impl Published {
             changes: AtomicU64::new(0),
             catalog: RwLock::new(Arc::clone(region.catalog())),
             tail: Mutex::default(),
+            tail_bytes_max: TAIL_BYTES,
             replacing: AtomicBool::new(false),
             replacements: AtomicU64::new(0),
             salvaging: AtomicBool::new(false),
@@ -227,7 +230,7 @@ impl Published {
                 self.pushes.wake_all();
                 self.texts.end_all();
             }
-            tail.extend(arrivals);
+            tail.extend(arrivals, self.tail_bytes_max);
             drop(tail);
             self.progress.send_replace(Progress::of(region));
             self.arrivals.send_replace(applied.arrival);
@@ -390,15 +393,22 @@ impl Published {
         let count = recent.clone().take_while(fits).count();
         Some(recent.take(count).cloned().collect())
     }
+
+    /// Keeps fewer recent entries if the node's caches are small.
+    #[must_use]
+    pub fn within(mut self, memory: &MemoryBudget) -> Published {
+        self.tail_bytes_max = TAIL_BYTES.min(memory.capacity(Pool::Caches) / 2);
+        self
+    }
 }
 
 impl Tail {
-    fn extend(&mut self, arrivals: Vec<Arrival>) {
+    fn extend(&mut self, arrivals: Vec<Arrival>, bytes_max: usize) {
         for arrival in arrivals {
             self.bytes += chunks::weight(arrival.frame.len());
             self.entries.push_back(arrival);
         }
-        while self.bytes > TAIL_BYTES && self.entries.len() > 1 {
+        while self.bytes > bytes_max && self.entries.len() > 1 {
             if let Some(oldest) = self.entries.pop_front() {
                 self.bytes -= chunks::weight(oldest.frame.len());
             }

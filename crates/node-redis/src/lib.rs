@@ -91,7 +91,7 @@ impl Redis {
             sharing: sharing::Sharing::default(),
             pops: pops::Pops::default(),
             channels: channels::Channels::default(),
-            scripts: scripts::Scripts::default(),
+            scripts: scripts::Scripts::new(data.memory()),
             settings: about::Settings::default(),
         });
         data.set_script_runner(Arc::<Redis>::downgrade(&redis));

@@ -23,6 +23,7 @@ use atoll_core::types::mixed::{Batch, Call, Command, Effect, Reply};
 use atoll_isolation::Stopped;
 use atoll_node_data::DataError;
 use atoll_node_data::workers::Queue;
+use atoll_node_host::memory::{MemoryBudget, Pool};
 
 use self::cache::Cache;
 use self::execution::Request;
@@ -33,13 +34,19 @@ use crate::{locked, lua};
 
 const SOURCE_BYTES_MAX: usize = 512 << 10;
 
-#[derive(Default)]
 pub(crate) struct Scripts {
     cache: Mutex<Cache>,
     queues: queue::Queues,
 }
 
 impl Scripts {
+    pub(crate) fn new(memory: &MemoryBudget) -> Scripts {
+        Scripts {
+            cache: Mutex::new(Cache::new(memory.capacity(Pool::Caches) / 2)),
+            queues: queue::Queues::default(),
+        }
+    }
+
     pub(crate) fn count(&self) -> usize {
         locked(&self.cache).count()
     }
@@ -85,6 +92,8 @@ impl Client {
             errors.push((position, reply));
             *call = refusals::call(vec!["time".into()])?;
         }
+        let admitted = crate::memory::admit_write(self.data.memory(), &batch).await;
+        let _memory = admitted.map_err(DataError::from)?;
         let fed = self.redis.pops.fed_by(&batch);
         let remote = match may_write(&batch) && !self.reads_any {
             true => self.data.forward_scripts(&batch).await?,

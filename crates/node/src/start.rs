@@ -285,7 +285,7 @@ impl Node {
         let region = open_region(&config, guarded(engine, &disk))?;
         let identity = region.identity().clone();
         let engine = Arc::clone(region.engine());
-        let published = Arc::new(Published::new(&region, Arc::clone(&metrics)));
+        let published = Arc::new(Published::new(&region, Arc::clone(&metrics)).within(&memory));
         if surroundings.engine.is_none() {
             let marker = Box::pin(crate::crash_loop::check(&config, &met_at)).await;
             let _ = published.crash_marker.set(marker);

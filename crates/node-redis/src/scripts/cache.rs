@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 
-/// Beyond this, the user with the most bytes is flushed. Clients send a script again after `NOSCRIPT`.
-const BYTES_MAX: usize = 16 << 20;
 /// Charged for each script in addition to its source.
 const ENTRY_BYTES: usize = 256;
 
-#[derive(Default)]
 pub(super) struct Cache {
+    /// Beyond this, the user with the most bytes is flushed. Clients send a script again after `NOSCRIPT`.
+    bytes_max: usize,
     scripts: HashMap<String, Script>,
     users: BTreeMap<String, Usage>,
     /// The sum over all users.
@@ -29,6 +28,15 @@ struct Usage {
 }
 
 impl Cache {
+    pub(super) fn new(bytes_max: usize) -> Cache {
+        Cache {
+            bytes_max,
+            scripts: HashMap::new(),
+            users: BTreeMap::new(),
+            bytes: 0,
+        }
+    }
+
     pub(super) fn count(&self) -> usize {
         self.scripts.len()
     }
@@ -47,7 +55,7 @@ impl Cache {
         {
             return;
         }
-        while self.bytes > BYTES_MAX
+        while self.bytes > self.bytes_max
             && let Some(largest) = self.largest_user()
         {
             self.flush(&largest);
@@ -90,7 +98,7 @@ mod tests {
 
     #[test]
     fn neither_flushing_nor_flooding_removes_the_scripts_of_another_user() {
-        let (mut cache, large) = (Cache::default(), vec![b' '; BYTES_MAX / 4]);
+        let (mut cache, large) = (Cache::new(4 << 20), vec![b' '; 1 << 20]);
         cache.insert("ann", "own", b"return 1");
         cache.insert("bob", "shared", b"return 2");
         assert!(cache.get("ann", "shared").is_some());
