@@ -34,9 +34,6 @@ const UPSTREAM_FRAMES_MAX: usize = 64;
 /// What the far side may send before we have read it; replication's credit is the tighter bound.
 const WINDOW_BYTES: u32 = 8 << 20;
 const FRAME_BYTES_MAX: u32 = 256 << 10;
-/// Replication's heartbeats notice silence first; these pings free a connection that nobody reads.
-const PING_INTERVAL: Duration = Duration::from_secs(10);
-const PING_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a broken connection's task is waited for; it has nothing left to do.
 const CAUSE_WITHIN: Duration = Duration::from_millis(500);
 /// Most of a refusal's body that is read for the message.
@@ -138,16 +135,19 @@ pub async fn open(
         endpoint: named(),
         wrong,
     })?;
-    let dialed = match timeout(connect_timeout, dialer.dial(&address, Protocols::Http2)).await {
-        Ok(Ok(dialed)) => dialed,
-        Ok(Err(source)) => {
+    let dialed = match dialer
+        .dial_within(&address, Protocols::Http2, connect_timeout)
+        .await
+    {
+        Some(Ok(dialed)) => dialed,
+        Some(Err(source)) => {
             let endpoint = named();
             return Err(match TlsFault::in_chain(&source) {
                 Some(fault) => LinkError::Untrusted { endpoint, fault },
                 None => LinkError::Connect { endpoint, source },
             });
         }
-        Err(_) => return Err(too_slow(endpoint, connect_timeout)),
+        None => return Err(too_slow(endpoint, connect_timeout)),
     };
     let mut stream = open_over(dialed.stream, endpoint, connect_timeout).await?;
     stream.not_after = dialed.not_after;
@@ -186,14 +186,12 @@ where
         .body(StreamBody::new(frames))
         .map_err(|_| invalid(endpoint))?;
 
+    // No HTTP/2 pings: on a slow link they time out behind a backlog. The caller detects silence.
     let handshake = http2::Builder::new(TokioExecutor::new())
         .timer(TokioTimer::new())
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)
         .max_frame_size(FRAME_BYTES_MAX)
-        .keep_alive_interval(PING_INTERVAL)
-        .keep_alive_timeout(PING_TIMEOUT)
-        .keep_alive_while_idle(true)
         .handshake(TokioIo::new(connection));
     let (mut sender, driver) = timeout(answer_timeout, handshake)
         .await

@@ -22,7 +22,7 @@ const CREDIT_BYTES_MAX: u64 = 8 << 20;
 
 impl Inbound {
     /// The links share half of the replication pool. Entries that wait for their dependencies have the other half.
-    fn credit_bytes(&self) -> u64 {
+    pub(super) fn credit_bytes(&self) -> u64 {
         let host = &self.node.host;
         let others = self
             .node

@@ -23,8 +23,6 @@ const TRIM_EVERY: Duration = Duration::from_secs(60);
 const SILENT_AFTER: Duration = Duration::from_secs(3);
 /// What regions have is heard of within this, also by way of others.
 const KNOWN_WITHIN: Duration = Duration::from_secs(10);
-/// If more of a link's entries wait to be applied, its lag is not the network's.
-const QUEUED_BYTES_MAX: usize = 1 << 20;
 
 /// What is measured of a link, also while it is down.
 #[derive(Default)]
@@ -143,7 +141,8 @@ impl Inbound {
         let lag = meter.read(&applied, *offset_ms, *rtt, now);
         let open = link.open.as_ref();
         let (queued, queued_bytes) = open.map_or((0, 0), |open| self.inbox.queued(open.link));
-        let is_full = queued_bytes < QUEUED_BYTES_MAX
+        // If many entries wait to be applied, the lag is not the network's.
+        let is_full = self.credit_bytes() / 4 > queued_bytes as u64
             && open.is_some_and(|open| self.inbox.is_busy(open.link, now.elapsed));
         self.pulls
             .direct
