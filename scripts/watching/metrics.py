@@ -207,6 +207,8 @@ NODE = [
     Metric("atoll_rocksdb_compaction_pending_bytes", "gauge", "bytes", [], "Bytes waiting for RocksDB compaction.",
            "falls after write bursts", "the disk is too slow for the write load"),
     Metric("atoll_rocksdb_compactions", "gauge", "", [], "Running RocksDB compactions.", "0 to 2", ""),
+    Metric("atoll_rocksdb_wal_truncations", "gauge", "", [], "Write-ahead log files that lost non-zero bytes to truncation when the node started.", "0, or 1 after a crash",
+           "The node's log names the file. [Check the disk](nodes.md)"),
     Metric("atoll_rocksdb_writes_stopped", "gauge", "", [], "1 while RocksDB stalls writes so that compaction can catch up.", "0",
            "[AtollWritesStopped](runbooks/AtollWritesStopped.md)"),
     Metric("atoll_tls_certificate_expiry_seconds", "gauge", "s", [], "Time until this node's certificate expires; negative after expiry.",

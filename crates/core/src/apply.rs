@@ -8,10 +8,12 @@ use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Position};
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
+use crate::level::Level;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps, Provenance};
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
 use crate::state::{SlotName, WriteState};
+use crate::types::mixed::Kind;
 use crate::version_vector::VersionVector;
 
 /// What applying an entry brought about, beyond the state.
@@ -43,8 +45,8 @@ pub fn apply<S: WriteState>(state: &mut S, entry: &Entry) -> Result<Effects, S::
 pub fn discount<S: WriteState>(state: &mut S, entry: &Entry) -> Result<(), S::Error> {
     let mut index = 0;
     for operation in &entry.operations {
-        for write in &operation.writes {
-            let SlotWrite::Add { path, delta } = write else {
+        for write in operation.writes.stream() {
+            let SlotWrite::Add { path, delta } = &*write else {
                 continue;
             };
             index += 1;
@@ -92,9 +94,9 @@ impl EntryWrite<'_> {
             return Ok(0);
         }
         let mut conflicts = 0;
-        for write in &self.operation.writes {
+        for write in self.operation.writes.stream() {
             let at = self.operation.slot(write.path());
-            match write {
+            match &*write {
                 SlotWrite::Assign {
                     content,
                     clear,
@@ -105,7 +107,7 @@ impl EntryWrite<'_> {
                 } => {
                     conflicts += self.assign(state, &at, content, *creates, births, keeps)?;
                     if *clear {
-                        self.clear_below(state, &at)?;
+                        self.clear_below(state, &at, false)?;
                     }
                 }
                 SlotWrite::Mark { .. } => self.mark(state, &at)?,
@@ -126,8 +128,8 @@ impl EntryWrite<'_> {
                     state.put_slot(&at, slot);
                 }
             }
+            state.release_memory()?;
         }
-        state.end_operation();
         Ok(conflicts)
     }
 
@@ -202,15 +204,57 @@ impl EntryWrite<'_> {
         slot.siblings = siblings;
     }
 
-    fn clear_below<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
-        for (path, mut slot) in state.below(at)? {
-            if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
-                let below = self.operation.slot(&path);
-                self.supersede(state, &below, &mut slot);
-                state.put_slot(&below, slot);
-            }
+    /// With `drops_elements`, versions that cannot conflict leave no history, as after a [`SlotWrite::Drop`].
+    fn clear_below<S: WriteState>(
+        &self,
+        state: &mut S,
+        at: &SlotName,
+        drops_elements: bool,
+    ) -> Result<(), S::Error> {
+        let is_dropped = |path: &Path| drops_elements && Kind::is_conflict_free(path);
+        let mut page = state.page_below(at, None)?;
+        if page.next.is_some() && page.slots.iter().any(|(path, _)| is_dropped(path)) {
+            state.remove_in_bulk(at, &|path, slot| {
+                is_dropped(path) && self.has_seen_all_of(slot)
+            })?;
+            page = state.page_below(at, None)?;
         }
-        Ok(())
+        loop {
+            for (path, mut slot) in page.slots {
+                if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
+                    let below = self.operation.slot(&path);
+                    if is_dropped(&path) {
+                        slot.siblings.retain(|v| !self.has_seen(v.dot));
+                    } else {
+                        self.supersede(state, &below, &mut slot);
+                    }
+                    state.put_slot(&below, slot);
+                    state.release_memory()?;
+                }
+            }
+            let Some(after) = page.next else {
+                return Ok(());
+            };
+            page = state.page_below(at, Some(&after))?;
+        }
+    }
+
+    /// Whether the slot holds nothing but versions that this write has seen.
+    fn has_seen_all_of(&self, slot: &Slot) -> bool {
+        let Slot {
+            siblings,
+            history,
+            counter,
+            swept,
+            is_due,
+            is_damaged,
+        } = slot;
+        siblings.iter().all(|v| self.has_seen(v.dot))
+            && history.is_empty()
+            && counter.is_empty()
+            && swept.is_empty()
+            && !is_due
+            && !is_damaged
     }
 
     /// Without the trace, a narrowed context would take a swept tombstone for one that stood.
@@ -221,7 +265,11 @@ impl EntryWrite<'_> {
         tombstones: &VersionVector,
     ) -> Result<(), S::Error> {
         // First, since a store reads the slot itself on the way.
-        self.clear_below(state, at)?;
+        self.clear_below(
+            state,
+            at,
+            at.path.is_root() && self.entry.version_level() >= Level::BULK_DELETES,
+        )?;
         let mut slot = state.slot(at)?;
         self.supersede(state, at, &mut slot);
         let trace = Superseded {

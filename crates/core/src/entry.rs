@@ -25,6 +25,7 @@ use crate::state::{ConflictId, SlotName};
 use crate::topology::DeclaredTopology;
 use crate::trace::TraceContext;
 use crate::version_vector::VersionVector;
+use crate::wire::SlotWrites;
 
 /// One committed atomic write.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,7 +90,7 @@ pub struct Operation {
     /// When what it puts at the root [expires](crate::expiry); from level 7 on.
     pub expires: Option<u64>,
     /// The slots it writes.
-    pub writes: Vec<SlotWrite>,
+    pub writes: SlotWrites,
 }
 
 /// A change of one slot.
@@ -244,7 +245,13 @@ impl Entry {
             changed |= self.share_context(operations);
             changed |= self.share_lineage(operations);
             changed |= self.share_expiry(operations);
+            let was_packed = operations
+                .iter()
+                .any(|&i| self.operations[i].writes.packed_bytes().is_some());
             changed |= self.keep_last_versions(operations);
+            for &i in operations.iter().filter(|_| was_packed) {
+                self.operations[i].writes.pack();
+            }
         }
         let is_left = |operation: &Operation| !operation.writes.is_empty();
         self.operations.retain(is_left);
@@ -333,12 +340,23 @@ impl Entry {
     /// that clears what lies below it. `None` when it does neither.
     #[must_use]
     pub fn context_at(&self, at: &SlotName) -> Option<&VersionVector> {
-        let replaces = |o: &&Operation| {
-            o.collection == at.collection
-                && o.key == at.key
-                && o.writes.iter().any(|write| write.replaces_at(&at.path))
-        };
-        let operation = self.operations.iter().find(replaces)?;
+        self.context_among(self.operations_on(at), &at.path)
+    }
+
+    /// Its operations on the key of a slot.
+    pub fn operations_on(&self, at: &SlotName) -> impl Iterator<Item = &Operation> {
+        self.operations
+            .iter()
+            .filter(move |one| one.key == at.key && one.collection == at.collection)
+    }
+
+    /// [`Entry::context_at`], given the entry's operations on the key.
+    pub fn context_among<'e>(
+        &'e self,
+        mut on_key: impl Iterator<Item = &'e Operation>,
+        path: &Path,
+    ) -> Option<&'e VersionVector> {
+        let operation = on_key.find(|operation| operation.replaces_at(path))?;
         Some(operation.context.as_ref().unwrap_or(&self.dependencies))
     }
 }
@@ -427,13 +445,26 @@ impl Operation {
     #[must_use]
     pub fn additions(&self) -> u32 {
         let adds = |write: &SlotWrite| u32::from(matches!(write, SlotWrite::Add { .. }));
-        self.writes.iter().map(adds).sum()
+        self.writes.stream().map(|write| adds(&write)).sum()
     }
 
     /// Whether it deletes the whole value: every write of it deletes.
     #[must_use]
     pub fn deletes(&self) -> bool {
-        self.writes.iter().all(SlotWrite::deletes)
+        self.writes.stream().all(|write| write.deletes())
+    }
+
+    fn replaces_at(&self, path: &Path) -> bool {
+        if self.writes.packed_bytes().is_none() {
+            return self.writes.iter().any(|write| write.replaces_at(path));
+        }
+        let replaces = |here: &Path| {
+            self.writes
+                .at(here)
+                .iter()
+                .any(|write| write.replaces_at(path))
+        };
+        replaces(path) || path.above().iter().any(replaces)
     }
 }
 

@@ -10,6 +10,7 @@ use crate::expiry;
 use crate::extent::Extent;
 use crate::field;
 use crate::intent::{self, Action, Intent, Precondition, Rejection};
+use crate::level::Level;
 use crate::path::{PATH_BYTES_MAX, Path};
 use crate::state::{ReadState, SlotName};
 use crate::types;
@@ -65,6 +66,7 @@ pub fn expand<S: ReadState>(
     if writes
         .iter()
         .filter(|write| !write.deletes() && !write.sets_expiry())
+        .filter(|write| entry.level < Level::EXACT_LIMITS || !write.path().is_root())
         .count()
         > intent::PARTS_MAX
         && lens.spec.data_type.limits_parts()
@@ -84,7 +86,7 @@ pub fn expand<S: ReadState>(
         lineage: types::lineage(&keyed, &writes)?.map(Arc::new),
         context,
         expires,
-        writes,
+        writes: writes.into(),
     };
     field::check_values(lens.spec, &operation)?;
     extent.write(&operation)?;
@@ -95,15 +97,31 @@ fn demand<S: ReadState>(
     keyed: &Keyed<'_, S>,
     precondition: Precondition,
 ) -> Result<(), Failure<S::Error>> {
-    let slots = keyed.all()?;
-    let present = || types::is_present(&keyed.lens, &slots);
+    // A plain key is present if one of its slots alone makes it so.
+    let is_streamed = keyed.lens.spec.data_type.has_plain_keys();
+    let slots = if is_streamed {
+        vec![(Path::root(), keyed.slot(&Path::root())?)]
+    } else {
+        keyed.all()?
+    };
+    let (mut present, mut fingerprint) = (
+        types::is_present(&keyed.lens, &slots),
+        view::fingerprint(&slots),
+    );
+    if is_streamed {
+        keyed.each_below(&Path::root(), &mut |path, slot| {
+            let one = [(path, slot)];
+            present = present || types::is_present(&keyed.lens, &one);
+            fingerprint = view::extend_fingerprint(fingerprint, &one);
+        })?;
+    }
     let (holds, problem) = match precondition {
         Precondition::Matches(tag) => (
-            view::fingerprint(&slots) == tag,
+            fingerprint == tag,
             "the key has changed since it was read; read it again, then retry",
         ),
-        Precondition::Absent => (!present(), "the key already exists"),
-        Precondition::Present => (present(), "the key does not exist"),
+        Precondition::Absent => (!present, "the key already exists"),
+        Precondition::Present => (present, "the key does not exist"),
     };
     if holds {
         Ok(())

@@ -118,20 +118,20 @@ pub fn sweep<S: ReadState>(
         .siblings
         .iter()
         .any(|version| matches!(version.content, Content::Value(_)));
-    let below = if is_value {
-        Vec::new()
-    } else {
-        state.below(root)?
-    };
-    let slots = 1 + below.len();
-    for (path, slot) in [(Path::root(), slot)].into_iter().chain(below) {
+    let mut reset = |path: Path, slot: Slot| {
         if slot.counter.is_live() {
             writes.push(SlotWrite::Reset {
                 path,
                 floors: slot.counter.floors(),
             });
         }
-    }
+    };
+    reset(Path::root(), slot);
+    let slots = if is_value {
+        1
+    } else {
+        1 + state.each_below(root, &mut reset)?
+    };
     Ok((
         Operation {
             expires: Some(at),
@@ -184,10 +184,10 @@ pub fn objection<S: ReadState>(
     };
     let objects = if state.is_void(entry, operation) {
         false
-    } else if operation.writes.iter().any(SlotWrite::sets_expiry) {
+    } else if operation.writes.stream().any(|write| write.sets_expiry()) {
         operation.expires.is_some()
             && !root.has_live_sibling()
-            && (has_unseen(&root) || state.below(&at)?.iter().any(|(_, slot)| has_unseen(slot)))
+            && (has_unseen(&root) || state.any_below(&at, &has_unseen)?)
     } else {
         let mut marks = root.siblings.iter();
         !operation.deletes() && root.expires().is_some() && marks.any(|mark| is_unseen(mark.dot))

@@ -80,7 +80,8 @@ pub fn check_versions<S: ReadState>(
     entry: &Entry,
 ) -> Result<Result<(), Rejection>, S::Error> {
     let narrowed = entry.operations.iter().filter(|o| o.context.is_some());
-    for (operation, write) in narrowed.flat_map(|o| o.writes.iter().map(move |write| (o, write))) {
+    for (operation, write) in narrowed.flat_map(|o| o.writes.stream().map(move |write| (o, write)))
+    {
         let slot = state.slot(&SlotName {
             collection: operation.collection.clone(),
             key: operation.key.clone(),

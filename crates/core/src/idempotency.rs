@@ -259,8 +259,8 @@ impl Applications {
 }
 
 fn adds(entry: &Entry) -> bool {
-    let mut writes = entry.operations.iter().flat_map(|o| &o.writes);
-    writes.any(|write| matches!(write, SlotWrite::Add { .. }))
+    let mut writes = entry.operations.iter().flat_map(|o| o.writes.stream());
+    writes.any(|write| matches!(*write, SlotWrite::Add { .. }))
 }
 
 #[cfg(test)]
@@ -283,7 +283,8 @@ mod tests {
                 writes: vec![SlotWrite::Add {
                     path: Path::root(),
                     delta: 1,
-                }],
+                }]
+                .into(),
                 lineage: None,
                 expires: None,
             }],

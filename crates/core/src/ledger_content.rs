@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde_json::{Map, Value as Json, json};
 
 use crate::content::{Content, Value};
-use crate::entry::{Entry, SlotWrite};
+use crate::entry::{Entry, Operation, SlotWrite};
 use crate::path::Path;
 use crate::state::SlotName;
 
@@ -13,17 +13,22 @@ impl Entry {
     /// that the entry named: they lie in slots of their own, and go with the object when it loses.
     #[must_use]
     pub fn said(&self, at: &SlotName) -> Option<Content> {
+        Entry::said_among(self.operations_on(at), at)
+    }
+
+    /// [`Entry::said`], given the entry's operations on the key.
+    pub fn said_among<'e>(
+        on_key: impl Iterator<Item = &'e Operation>,
+        at: &SlotName,
+    ) -> Option<Content> {
         let (mut said, mut fields) = (None, Map::new());
-        for operation in &self.operations {
-            if operation.collection != at.collection || operation.key != at.key {
-                continue;
-            }
-            for write in &operation.writes {
-                let SlotWrite::Assign { path, content, .. } = write else {
+        for operation in on_key {
+            for write in operation.writes.within(&at.path) {
+                let SlotWrite::Assign { path, content, .. } = &*write else {
                     continue;
                 };
                 match path.as_bytes().strip_prefix(at.path.as_bytes()) {
-                    Some([]) => said = Some(content),
+                    Some([]) => said = Some(content.clone()),
                     Some(below) => add(&mut fields, below, content),
                     None => {}
                 }
@@ -31,7 +36,7 @@ impl Entry {
         }
         Some(match said? {
             Content::Object => Content::Value(Value::json(Json::Object(fields).to_string())),
-            other => other.clone(),
+            other => other,
         })
     }
 }

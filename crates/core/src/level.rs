@@ -89,6 +89,12 @@ impl Level {
     pub const IDENTITIES: Level = Level::TENTH;
     /// Collections can have `databaseAdmins`.
     pub const DATABASE_ADMINS: Level = Level::TENTH;
+    /// A sweep keeps no history of list elements and set members, and deletes a large list or set with one write.
+    pub const BULK_DELETES: Level = Level::TENTH;
+    /// Repeated inserts at one place of a list do not exhaust its positions.
+    pub const DENSE_POSITIONS: Level = Level::TENTH;
+    /// A Document's root does not count as a field, and Redis commands stop as soon as their values cannot fit into an entry.
+    pub const EXACT_LIMITS: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -12,6 +12,7 @@ mod merges;
 mod restores;
 mod versions;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 pub use self::additions::{Addition, additions, uncounted};
@@ -163,12 +164,12 @@ fn writes_to<'a, S: ReadState>(
     state: &'a S,
     entry: &'a Entry,
     at: &'a SlotName,
-) -> impl Iterator<Item = &'a SlotWrite> {
+) -> impl Iterator<Item = SlotWrite> {
     let operations = entry.operations.iter();
     operations
         .filter(move |operation| is_on(operation, at) && !state.is_void(entry, operation))
-        .flat_map(|operation| &operation.writes)
-        .filter(move |write| *write.path() == at.path)
+        .flat_map(move |operation| operation.writes.at(&at.path))
+        .map(Cow::into_owned)
 }
 
 /// Whether a twin of `entry` that has left the log wrote the same key. Each twin generates a different key.

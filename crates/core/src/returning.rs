@@ -74,6 +74,7 @@ pub fn carry<S: ReadState>(
     }
     entry.operations = old.operations;
     for operation in &mut entry.operations {
+        let was_packed = operation.writes.packed_bytes().is_some();
         // An earlier carrier added these. They are decided again, for the twins that this store has.
         operation
             .writes
@@ -104,6 +105,9 @@ pub fn carry<S: ReadState>(
                 );
             }
         }
+        if was_packed {
+            operation.writes.pack();
+        }
     }
     Ok(entry)
 }
@@ -126,7 +130,7 @@ fn rename_births(
             birth
         }
     };
-    for write in &mut operation.writes {
+    for write in operation.writes.as_mut_slice() {
         if let SlotWrite::Assign { births, .. } = write {
             *births = births.iter().map(renamed).collect();
         }
@@ -160,14 +164,14 @@ pub fn tombstones<S: ReadState>(state: &S, old: &Entry) -> Result<Vec<Operation>
     let mut operations = Vec::new();
     for operation in (old.operations.iter()).filter(|operation| !state.is_void(old, operation)) {
         let mut writes: Vec<SlotWrite> = Vec::new();
-        for write in &operation.writes {
+        for write in operation.writes.stream() {
             if let SlotWrite::Assign {
                 path,
                 content,
                 creates: false,
                 births,
                 ..
-            } = write
+            } = &*write
                 && content.is_live()
                 && !writes
                     .last()
@@ -188,7 +192,7 @@ pub fn tombstones<S: ReadState>(state: &S, old: &Entry) -> Result<Vec<Operation>
             operations.push(Operation {
                 context: None,
                 expires: None,
-                writes,
+                writes: writes.into(),
                 ..operation.clone()
             });
         }

@@ -49,7 +49,7 @@ impl SlotName {
             context: None,
             lineage: None,
             expires: None,
-            writes,
+            writes: writes.into(),
         }
     }
 }
@@ -79,6 +79,15 @@ pub struct LedgerRow {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConflictId(pub u128);
 
+/// Consecutive slots of one key. Page boundaries differ between nodes, so no result may depend on them.
+#[derive(Debug)]
+pub struct SlotPage {
+    /// In path order.
+    pub slots: Vec<(Path, Slot)>,
+    /// The path after which the next page starts, unless this page is the last.
+    pub next: Option<Path>,
+}
+
 /// Reads what is stored of one store, within one snapshot.
 pub trait ReadState {
     /// What can go wrong below.
@@ -95,6 +104,50 @@ pub trait ReadState {
     /// # Errors
     /// When the storage fails.
     fn below(&self, at: &SlotName) -> Result<Vec<(Path, Slot)>, Self::Error>;
+
+    /// A part of [`ReadState::below`] that fits into memory. `after` is the previous page's [`SlotPage::next`].
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn page_below(&self, at: &SlotName, _after: Option<&Path>) -> Result<SlotPage, Self::Error> {
+        Ok(SlotPage {
+            slots: self.below(at)?,
+            next: None,
+        })
+    }
+
+    /// Visits the slots of [`ReadState::below`] with one page in memory, and returns their number.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn each_below(
+        &self,
+        at: &SlotName,
+        visit: &mut dyn FnMut(Path, Slot),
+    ) -> Result<usize, Self::Error> {
+        let (mut after, mut count) = (None::<Path>, 0);
+        loop {
+            let SlotPage { slots, next } = self.page_below(at, after.as_ref())?;
+            count += slots.len();
+            for (path, slot) in slots {
+                visit(path, slot);
+            }
+            if next.is_none() {
+                return Ok(count);
+            }
+            after = next;
+        }
+    }
+
+    /// Whether a slot of [`ReadState::below`] passes a test. Reads them all, so that the corrupt slots met do not depend on pages.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn any_below(&self, at: &SlotName, test: &dyn Fn(&Slot) -> bool) -> Result<bool, Self::Error> {
+        let mut found = false;
+        self.each_below(at, &mut |_, slot| found |= test(&slot))?;
+        Ok(found)
+    }
 
     /// Superseded versions of one slot, class and origin with a sequence in `seqs` (from, to inclusive; never
     /// an empty range), ascending or descending, until `visit` answers `false`.
@@ -133,8 +186,25 @@ pub trait ReadState {
 
 /// Writes it.
 pub trait WriteState: ReadState {
-    /// No slot that was read is about to be written: a store may put away what it keeps at hand.
-    fn end_operation(&mut self) {}
+    /// Lets the store move its changes out of memory. A root slot or ledger row must be read again before it is written.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn release_memory(&mut self) -> Result<(), Self::Error> {
+        Ok(())
+    }
+
+    /// An optimisation: the store may remove any slots below `root` that `is_emptied` accepts. The caller removes the rest.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn remove_in_bulk(
+        &mut self,
+        _root: &SlotName,
+        _is_emptied: &dyn Fn(&Path, &Slot) -> bool,
+    ) -> Result<(), Self::Error> {
+        Ok(())
+    }
 
     /// Stores a slot; an empty one is removed.
     fn put_slot(&mut self, at: &SlotName, slot: Slot);

@@ -149,7 +149,12 @@ pub fn shows_object(lens: &Lens<'_>, slot: &Slot) -> bool {
 /// that nothing changed between two reads.
 #[must_use]
 pub fn fingerprint(slots: &[(Path, Slot)]) -> u128 {
-    let mut hash = Hash::new();
+    extend_fingerprint(Hash::new().value(), slots)
+}
+
+/// Continues the fingerprint of a key's earlier slots.
+pub(crate) fn extend_fingerprint(earlier: u128, slots: &[(Path, Slot)]) -> u128 {
+    let mut hash = Hash::at(earlier);
     let mut feed = |bytes: &[u8]| hash.feed(bytes);
     for (path, slot) in slots
         .iter()

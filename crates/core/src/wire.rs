@@ -9,7 +9,7 @@ use std::mem::take;
 use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
 
-use crate::entry::{Entry, Operation};
+use crate::entry::{Entry, Operation, SlotWrite};
 use crate::extent;
 use crate::hlc::Timestamp;
 use crate::idempotency::{Idempotency, IdempotencyKey};
@@ -25,12 +25,14 @@ mod frame;
 mod intents;
 mod lineage;
 pub mod membership;
+mod packed;
 mod returning;
 mod rules;
 mod writes;
 
 pub use actions::{EncodedBatch, EncodedTransfer};
 pub use frame::EntryFrame;
+pub use packed::SlotWrites;
 pub use returning::{Times, decode_stamp, decode_times};
 
 /// The newest format version of entry frames. A frame's version is its entry's level.
@@ -40,6 +42,8 @@ pub const FRAME_HEADER_BYTES: usize = 12;
 const MAGIC: [u8; 2] = *b"At";
 /// Of [`pb::Entry::operations`].
 const OPERATIONS_TAG: u32 = 5;
+/// From this size of its operations, an entry keeps its writes [packed](SlotWrites).
+const PACKED_ENTRY_BYTES: usize = 256 << 10;
 
 /// Bytes that are not an entry of a known version. Named so that a link can stop at it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -87,7 +91,7 @@ pub fn encode_entry(entry: &Entry) -> Bytes {
         time: take(&mut rest.time),
         dependencies: rest.dependencies.take(),
     };
-    let operations: usize = entry.operations.iter().map(extent::size).sum();
+    let operations: usize = entry.operations.iter().map(estimated_bytes).sum();
     let mut out = Vec::with_capacity(
         FRAME_HEADER_BYTES + header.encoded_len() + operations + rest.encoded_len(),
     );
@@ -97,7 +101,7 @@ pub fn encode_entry(entry: &Entry) -> Bytes {
     header.encode(&mut out).expect("a Vec grows");
     // One by one: the messages of all would take as much memory as the entry.
     for operation in &entry.operations {
-        prost::encoding::message::encode(OPERATIONS_TAG, &pb::Operation::from(operation), &mut out);
+        encode_operation(operation, &mut out);
     }
     rest.encode(&mut out).expect("a Vec grows");
     let length =
@@ -108,11 +112,44 @@ pub fn encode_entry(entry: &Entry) -> Bytes {
     out.into_boxed_slice().into()
 }
 
-/// The same operation in less memory: its paths and values share one buffer.
-#[must_use]
-pub fn compact(operation: Operation) -> Operation {
-    let bytes = pb::Operation::from(&operation).encode_to_vec();
-    decode_operation(bytes.into()).unwrap_or(operation)
+fn estimated_bytes(operation: &Operation) -> usize {
+    match operation.writes.packed_bytes() {
+        Some(writes) => 16 + writes.len() + without_writes(operation).encoded_len(),
+        None => extent::size(operation),
+    }
+}
+
+fn encode_operation(operation: &Operation, out: &mut Vec<u8>) {
+    let Some(writes) = operation.writes.packed_bytes() else {
+        prost::encoding::message::encode(OPERATIONS_TAG, &pb::Operation::from(operation), out);
+        return;
+    };
+    let mut before = without_writes(operation);
+    let after = pb::Operation {
+        lineage: before.lineage.take(),
+        expires: before.expires.take(),
+        ..pb::Operation::default()
+    };
+    let length = before.encoded_len() + writes.len() + after.encoded_len();
+    prost::encoding::encode_key(
+        OPERATIONS_TAG,
+        prost::encoding::WireType::LengthDelimited,
+        out,
+    );
+    prost::encoding::encode_varint(length as u64, out);
+    before.encode(out).expect("a Vec grows");
+    out.extend_from_slice(writes);
+    after.encode(out).expect("a Vec grows");
+}
+
+fn decode_packed(bytes: Bytes) -> Result<Operation, BadFrame> {
+    match SlotWrites::split(&bytes) {
+        Some((writes, others)) => Ok(Operation {
+            writes,
+            ..Operation::try_from(others)?
+        }),
+        None => decode_operation(bytes),
+    }
 }
 
 fn decode_operation(bytes: Bytes) -> Result<Operation, BadFrame> {
@@ -174,7 +211,7 @@ fn decode_checked(frame: &Bytes, keeps_operations: bool) -> Result<Entry, BadFra
     let mut message = pb::Entry::decode(message).map_err(malformed)?;
     if !keeps_operations {
         let mut operations = message.operations.drain(..);
-        operations.try_for_each(|bytes| decode_operation(bytes).map(drop))?;
+        operations.try_for_each(|bytes| decode_packed(bytes).map(drop))?;
     }
     let entry = Entry::try_from(message)?;
     // The checksum covers the message alone.
@@ -620,7 +657,11 @@ impl TryFrom<pb::Entry> for Entry {
             "" => None,
             name => Some(name.parse().map_err(malformed)?),
         };
-        let operations = read_all(operations, decode_operation)?;
+        let operations =
+            match operations.iter().map(Bytes::len).sum::<usize>() >= PACKED_ENTRY_BYTES {
+                true => read_all(operations, decode_packed)?,
+                false => read_all(operations, decode_operation)?,
+            };
         Ok(Entry {
             dot,
             time,
@@ -651,22 +692,28 @@ impl TryFrom<pb::Entry> for Entry {
 
 impl From<&Operation> for pb::Operation {
     fn from(operation: &Operation) -> Self {
-        let Operation {
-            collection,
-            key,
-            context,
-            lineage,
-            expires,
-            writes,
-        } = operation;
-        pb::Operation {
-            collection: collection.as_str().to_owned(),
-            key: key.bytes(),
-            context: context.as_ref().map(Into::into),
-            lineage: lineage.as_ref().map(Into::into),
-            expires: *expires,
-            writes: writes.iter().map(Into::into).collect(),
-        }
+        let mut message = without_writes(operation);
+        message.writes = operation.writes.iter().map(Into::into).collect();
+        message
+    }
+}
+
+fn without_writes(operation: &Operation) -> pb::Operation {
+    let Operation {
+        collection,
+        key,
+        context,
+        lineage,
+        expires,
+        writes: _,
+    } = operation;
+    pb::Operation {
+        collection: collection.as_str().to_owned(),
+        key: key.bytes(),
+        context: context.as_ref().map(Into::into),
+        lineage: lineage.as_ref().map(Into::into),
+        expires: *expires,
+        writes: Vec::new(),
     }
 }
 
@@ -687,7 +734,7 @@ impl TryFrom<pb::Operation> for Operation {
             context: context.map(TryInto::try_into).transpose()?,
             lineage: lineage.map(|lineage| lineage.read()),
             expires,
-            writes: read_all(writes, TryInto::try_into)?,
+            writes: read_all(writes, SlotWrite::try_from)?.into(),
         })
     }
 }

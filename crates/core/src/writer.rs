@@ -83,6 +83,19 @@ impl<S: ReadState> Keyed<'_, S> {
         Ok(slots)
     }
 
+    /// [`Keyed::below`] for a key that may not fit into memory.
+    pub(crate) fn each_below(
+        &self,
+        path: &Path,
+        visit: &mut dyn FnMut(Path, Slot),
+    ) -> Result<(), Failure<S::Error>> {
+        let count = self
+            .state
+            .each_below(&self.name(path), visit)
+            .map_err(Failure::State)?;
+        Ok(self.extent.read(count)?)
+    }
+
     /// Whether the writer has seen a value or object in this slot.
     pub(crate) fn sees_live(&self, slot: &Slot) -> bool {
         let mut siblings = slot.siblings.iter();

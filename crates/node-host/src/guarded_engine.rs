@@ -11,7 +11,7 @@ use bytes::Bytes;
 
 use atoll_core::Level;
 use atoll_store::engine::{
-    Batch, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Visit,
+    Batch, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Stage, Visit,
 };
 
 use crate::disk_health::DiskHealth;
@@ -114,6 +114,14 @@ impl Engine for Guarded<Arc<dyn Engine>> {
 
     fn commit_owned(&self, batch: Batch) -> Result<(), EngineError> {
         self.health.call(|| self.engine.commit_owned(batch))
+    }
+
+    fn stage(&self) -> Result<Stage, EngineError> {
+        self.health.guard(|| self.engine.stage())
+    }
+
+    fn commit_stage(&self, stage: Stage) -> Result<(), EngineError> {
+        self.health.guard(|| self.engine.commit_stage(stage))
     }
 
     fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError> {

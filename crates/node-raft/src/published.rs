@@ -404,6 +404,15 @@ impl Published {
 
 impl Tail {
     fn extend(&mut self, arrivals: Vec<Arrival>, bytes_max: usize) {
+        // A large group reports only its last entries, and the tail must have no gap.
+        if self
+            .entries
+            .back()
+            .zip(arrivals.first())
+            .is_some_and(|(last, next)| last.index + 1 != next.index)
+        {
+            *self = Tail::default();
+        }
         for arrival in arrivals {
             self.bytes += chunks::weight(arrival.frame.len());
             self.entries.push_back(arrival);

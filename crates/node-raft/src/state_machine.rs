@@ -27,7 +27,7 @@ use atoll_node_host::surroundings::Work;
 
 /// Commands applied as one group at most.
 const GROUP_COMMANDS: usize = 64;
-/// And their bytes; the last one may go beyond. What they bring about is in memory until all of it is written.
+/// And their bytes; the last one may go beyond. Their effects are bounded separately, by [`Region::set_memory`].
 const GROUP_BYTES: usize = 1 << 20;
 /// Groups from this size on may take so long that others have to serve requests meanwhile.
 const LONG_BYTES: usize = 64 << 10;

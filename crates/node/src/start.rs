@@ -26,7 +26,7 @@ use atoll_node_host::config::NodeConfig;
 use atoll_node_host::disk_health::DiskHealth;
 use atoll_node_host::guarded_engine::guarded;
 use atoll_node_host::host::Host;
-use atoll_node_host::memory::MemoryBudget;
+use atoll_node_host::memory::{MemoryBudget, Pool};
 use atoll_node_host::sizing;
 use atoll_node_host::surroundings::{Listener, Surroundings};
 use atoll_node_host::tls::{self, NodeTls};
@@ -282,7 +282,8 @@ impl Node {
             .await
             .map_err(unusable)?;
         let disk = DiskHealth::new(surroundings.work);
-        let region = open_region(&config, guarded(engine, &disk))?;
+        let mut region = open_region(&config, guarded(engine, &disk))?;
+        region.set_memory(memory.capacity(Pool::Apply));
         let identity = region.identity().clone();
         let engine = Arc::clone(region.engine());
         let published = Arc::new(Published::new(&region, Arc::clone(&metrics)).within(&memory));

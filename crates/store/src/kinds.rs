@@ -5,7 +5,7 @@ mod revisions;
 mod texts;
 
 use atoll_core::view::Lens;
-use atoll_core::{CollectionName, DataType, Key, Operation, SlotWrite, types};
+use atoll_core::{CollectionName, DataType, Key, Operation, types};
 
 use crate::catalog::Catalog;
 use crate::engine::Read;
@@ -79,8 +79,13 @@ pub trait Kind {
         lens: Option<Lens<'_>>,
         operation: &Operation,
     ) -> Result<bool, StoreError> {
-        let writes = || operation.writes.iter().filter(|write| !write.sets_expiry());
-        if !writes().all(SlotWrite::deletes) {
+        let writes = || {
+            operation
+                .writes
+                .stream()
+                .filter(|write| !write.sets_expiry())
+        };
+        if !writes().all(|write| write.deletes()) {
             return Ok(false);
         }
         let is_partial = operation.is_retraction() || writes().all(|write| !write.path().is_root());

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use atoll_core::content::Content;
 use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName};
 use atoll_core::view::{self, Lens};
-use atoll_core::{CollectionName, Dot, Entry, Key, Path, Slot, Timestamp, expiry, types, wire};
+use atoll_core::{CollectionName, Key, Path, Slot, Timestamp, expiry, types};
 
 use crate::catalog::Catalog;
 use crate::engine::{Direction, Family, Read, flow, prefix_end};
@@ -359,7 +359,13 @@ pub fn conflict(
     id: ConflictId,
 ) -> Result<Option<Conflict>, StoreError> {
     match ledger_row::read(read, id)? {
-        Some(kept) => read_conflict(&mut Entries::of(read), catalog, id, kept, &mut |_, _| true),
+        Some(kept) => read_conflict(
+            &mut Transaction::new(read, 0),
+            catalog,
+            id,
+            kept,
+            &mut |_, _| true,
+        ),
         None => Ok(None),
     }
 }
@@ -396,7 +402,8 @@ pub fn wanted_conflicts(
     visit: &mut dyn FnMut(Conflict) -> bool,
 ) -> Result<(), StoreError> {
     const ROWS_A_SCAN: usize = 256;
-    let mut entries = Entries::of(read);
+    // Shared by all rows, so that each entry is decoded once.
+    let mut state = Transaction::new(read, 0);
     let to = ledger_row::time_end();
     let mut start = match after {
         Some(id) => Bound::Excluded(ledger_row::key(from, id)),
@@ -425,7 +432,7 @@ pub fn wanted_conflicts(
                 continue;
             }
             let (_, id) = ledger_row::decode_key(&key)?;
-            if let Some(conflict) = read_conflict(&mut entries, catalog, id, kept, wants)?
+            if let Some(conflict) = read_conflict(&mut state, catalog, id, kept, wants)?
                 && !visit(conflict)
             {
                 return Ok(());
@@ -435,7 +442,7 @@ pub fn wanted_conflicts(
 }
 
 fn read_conflict(
-    entries: &mut Entries<'_>,
+    state: &mut Transaction<'_>,
     catalog: &Catalog,
     id: ConflictId,
     kept: KeptRow,
@@ -458,7 +465,7 @@ fn read_conflict(
         (Some(_), _) => Some(detected),
         (None, Some(noted)) => Some(noted),
         (None, None) => {
-            let state = Transaction::new(entries.read, 0);
+            state.forget_decoded();
             let first = match state.resolution(&row)? {
                 None => state.hidden_by(&lens, &row)?,
                 first => first,
@@ -473,11 +480,14 @@ fn read_conflict(
     if !wants(&verdict, resolved) {
         return Ok(None);
     }
-    let contents = match entries.read.get(Family::Ledger, &ledger_values::key(id))? {
+    let contents = match state
+        .encoded()
+        .get(Family::Ledger, &ledger_values::key(id))?
+    {
         Some(values) => ledger_values::decode(&row, values)?,
         None => [
-            entries.content_of(&row.at, row.first.dot)?,
-            entries.content_of(&row.at, row.second.dot)?,
+            state.said(&row.at, row.first.dot)?,
+            state.said(&row.at, row.second.dot)?,
         ],
     };
     Ok(Some(Conflict {
@@ -489,30 +499,4 @@ fn read_conflict(
         resolved,
         seen_here_ms,
     }))
-}
-
-/// Entries as a list of conflicts reads them. The last two are at hand: conflicts of two batches lie side by side.
-struct Entries<'a> {
-    read: &'a dyn Read,
-    last: Vec<(Dot, Option<Entry>)>,
-}
-
-impl<'a> Entries<'a> {
-    fn of(read: &'a dyn Read) -> Self {
-        let last = Vec::new();
-        Entries { read, last }
-    }
-
-    /// What an entry said in a slot.
-    fn content_of(&mut self, at: &SlotName, dot: Dot) -> Result<Option<Content>, StoreError> {
-        let is_it = |(other, _): &(Dot, Option<Entry>)| *other == dot;
-        if !self.last.iter().any(is_it) {
-            let arrival = arrival_of(self.read, dot)?;
-            let entry = arrival.map(|arrival| wire::decode_entry(&arrival.frame));
-            self.last.truncate(1);
-            self.last.insert(0, (dot, entry.transpose()?));
-        }
-        let entry = self.last.iter().find(|&last| is_it(last));
-        Ok(entry.and_then(|(_, entry)| entry.as_ref()?.said(at)))
-    }
 }

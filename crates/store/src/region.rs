@@ -15,15 +15,14 @@ use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId, StoreId, view};
 
 use crate::catalog::{Catalog, by_name};
 use crate::command::{Command, Upkeep};
-use crate::engine::{Batch, Budgeted, Engine, Family, HotRecords, Read};
+use crate::engine::{Batch, Budgeted, Engine, EngineError, Family, HotRecords, Read};
 use crate::error::StoreError;
 use crate::records::applied::{self, Applied};
 use crate::records::arrival;
 use crate::records::identity::{self, Identity};
-use crate::records::log_index;
 use crate::records::recovery::{self, Recovery};
 use crate::records::retained::{self, Retained};
-use crate::transaction::{DECODED_MAX, Transaction};
+use crate::transaction::{Changes, ITEM_BYTES, Limits, Transaction};
 use crate::transfer;
 
 mod agreeing;
@@ -64,7 +63,7 @@ pub struct Region {
     retained: Arc<Retained>,
     recovery: Arc<Recovery>,
     is_alone: bool,
-    decoded_max: usize,
+    limits: Limits,
     hot: HotRecords,
 }
 
@@ -86,11 +85,13 @@ struct Work<'a> {
     /// The origin of its entries, if they are only drafted for the majority.
     drafts_as: Option<ReplicaId>,
     sweeps: tentative::Sweeps,
+    /// Of the frames in `group`.
+    entry_bytes: usize,
 }
 
 /// A group that is ready to be committed.
 struct Prepared {
-    batch: Batch,
+    changes: Changes,
     next: Applied,
     catalog: Arc<Catalog>,
     retained: Arc<Retained>,
@@ -140,7 +141,7 @@ impl Region {
             applied,
             catalog: Arc::new(catalog),
             is_alone: true,
-            decoded_max: DECODED_MAX,
+            limits: Limits::DEFAULT,
             hot: HotRecords::default(),
         }))
     }
@@ -151,7 +152,10 @@ impl Region {
     /// As [`Region::open`]; this is as it was then.
     pub fn reload(&mut self) -> Result<(), StoreError> {
         if let Some(region) = Region::open(Arc::clone(&self.engine))? {
-            *self = region;
+            *self = Region {
+                limits: self.limits,
+                ..region
+            };
         }
         Ok(())
     }
@@ -162,9 +166,14 @@ impl Region {
         self.is_alone = is_alone;
     }
 
-    /// Says how many slots a group keeps decoded, until the next [`Region::reload`]. That changes no result.
+    /// Sets the memory for a group's effects. Further effects wait on disk, which changes no result.
+    pub fn set_memory(&mut self, bytes: usize) {
+        self.limits = Limits::of(bytes);
+    }
+
+    /// Sets about how many slots a group keeps decoded. That changes no result either.
     pub fn set_decoded_max(&mut self, slots: usize) {
-        self.decoded_max = slots;
+        self.limits.decoded_bytes = slots.saturating_mul(2 * ITEM_BYTES);
     }
 
     /// Whose state it is.
@@ -228,11 +237,11 @@ impl Region {
         commands: &[C],
         raft: Bytes,
     ) -> Result<Group, StoreError> {
-        let prepared = self.prepare(&*self.engine, commands, raft)?;
+        let prepared = self.prepare(&*self.engine, commands, raft, true)?;
         self.commit(prepared)
     }
 
-    /// As [`Region::apply`], unless the commands read more than [`Budgeted`] allows: nothing is changed then.
+    /// As [`Region::apply`], unless the commands read more than [`Budgeted`] allows, or have to spill: nothing is changed then.
     ///
     /// # Errors
     /// As [`Region::apply`].
@@ -243,14 +252,25 @@ impl Region {
         deadline: Option<Instant>,
     ) -> Result<Option<Group>, StoreError> {
         let prepared = Budgeted::attempt(&*self.engine, deadline, |read| {
-            self.prepare(read, commands, raft)
+            self.prepare(read, commands, raft, false)
         });
-        prepared.map(|prepared| self.commit(prepared?)).transpose()
+        match prepared {
+            None | Some(Err(StoreError::Engine(EngineError::OverBudget))) => Ok(None),
+            Some(prepared) => self.commit(prepared?).map(Some),
+        }
     }
 
     fn commit(&mut self, prepared: Prepared) -> Result<Group, StoreError> {
-        self.hot.note(&prepared.batch);
-        let committed = self.engine.commit_owned(prepared.batch);
+        let committed = match prepared.changes {
+            Changes::Batch(batch) => {
+                self.hot.note(&batch);
+                self.engine.commit_owned(batch)
+            }
+            Changes::Stage(stage) => {
+                self.hot.forget();
+                self.engine.commit_stage(stage)
+            }
+        };
         committed.inspect_err(|_| self.hot.forget())?;
         self.applied = prepared.next;
         self.catalog = prepared.catalog;
@@ -264,6 +284,7 @@ impl Region {
         read: &dyn Read,
         commands: &[C],
         raft: Bytes,
+        may_spill: bool,
     ) -> Result<Prepared, StoreError> {
         // Upkeep, such as a repair, is about what the disk has.
         let hot = self.hot.over(read);
@@ -272,6 +293,9 @@ impl Region {
             .any(|command| command.borrow().stands_alone());
         let read: &dyn Read = if is_upkeep { read } else { &hot };
         let mut work = Work::new(self, read);
+        if !may_spill {
+            work.tx.limit(self.limits, None);
+        }
         work.group
             .arrivals
             .reserve(commands.iter().map(|c| c.borrow().entries()).sum());
@@ -298,8 +322,8 @@ impl Region {
         } = work;
         next.raft = raft;
         group.damaged.extend(std::mem::take(&mut tx.damage().keys));
-        group.conflicts.extend(new_conflicts(&mut tx, &catalog));
-        group.resolutions.extend(resolutions(&mut tx, &catalog)?);
+        group.pushed = std::mem::take(&mut tx.pushed);
+        report_conflicts(&tx, &catalog, &mut group)?;
         next.ledger_rows = next.ledger_rows.saturating_add_signed(tx.ledger_growth());
         next.idempotency_keys = next.idempotency_keys.saturating_add_signed(tx.key_growth());
 
@@ -307,21 +331,13 @@ impl Region {
         // An entry is kept as it came, and changes a slot or two.
         let mut batch = Batch::with_capacity(
             8 + 4 * group.arrivals.len(),
-            512 + frames.map(|bytes| 2 * bytes + 256).sum::<usize>(),
+            512 + frames
+                .map(|bytes| bytes + bytes.min(1 << 20) + 256)
+                .sum::<usize>(),
         );
-        batch.extend(&direct);
-        tx.into_batch(&mut batch);
+        let spilled = tx.into_batch(&mut batch)?;
         for new in &group.arrivals {
-            batch.put_parts(
-                Family::Arrival,
-                &arrival::key(new.index),
-                &[&arrival::header(new), &new.frame],
-            );
-            batch.put(
-                Family::Log,
-                &log_index::key(new.dot),
-                &log_index::encode(new.index),
-            );
+            arrival::write(new, &mut batch);
         }
         batch.put(Family::Meta, applied::KEY, &applied::encode(&next));
         if !Arc::ptr_eq(&catalog, &self.catalog) {
@@ -334,7 +350,7 @@ impl Region {
             batch.put(Family::Meta, recovery::KEY, &recovery::encode(&recovery));
         }
         Ok(Prepared {
-            batch,
+            changes: spilled.finish(direct, batch)?,
             retained,
             recovery,
             next,
@@ -359,9 +375,10 @@ impl<'a> Work<'a> {
             group: Group::default(),
             drafts_as: None,
             sweeps: tentative::Sweeps::Final,
+            entry_bytes: 0,
         };
         work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
-        work.tx.decoded_max = region.decoded_max;
+        work.tx.limit(region.limits, Some(&*region.engine));
         work.tx.damage().is_tolerated = region.is_alone;
         if work.catalog.level >= Level::SEVENTH {
             work.tx.add_checksums();
@@ -523,34 +540,36 @@ impl<'a> Work<'a> {
     }
 }
 
-fn new_conflicts(tx: &mut Transaction<'_>, catalog: &Catalog) -> Vec<NewConflict> {
-    let named = tx.fresh_rows().filter_map(|(id, row)| {
-        let verdict = view::verdict(&catalog.lens(&row.at.collection)?, row);
-        Some(NewConflict {
-            id,
-            collection: row.at.collection.clone(),
-            kind: verdict.kind,
-            outcome: verdict.outcome,
-        })
-    });
-    named.collect()
-}
-
-fn resolutions(tx: &mut Transaction<'_>, catalog: &Catalog) -> Result<Vec<Resolution>, StoreError> {
-    let settled = tx.settled_rows()?;
-    let measure = |row: &LedgerRow, after_ms: u64, by_policy: bool| {
-        let verdict = view::verdict(&catalog.lens(&row.at.collection)?, row);
-        (verdict.winner.is_some() == by_policy).then(|| Resolution {
-            collection: row.at.collection.clone(),
-            kind: verdict.kind,
-            after_ms,
-        })
+fn report_conflicts(
+    tx: &Transaction<'_>,
+    catalog: &Catalog,
+    group: &mut Group,
+) -> Result<(), StoreError> {
+    let verdict = |row: &LedgerRow| Some(view::verdict(&catalog.lens(&row.at.collection)?, row));
+    let resolution = |row: &LedgerRow, kind: &'static str, after_ms: u64| Resolution {
+        collection: row.at.collection.clone(),
+        kind,
+        after_ms,
     };
-    let at_once = tx.fresh_rows().filter_map(|(_, row)| measure(row, 0, true));
-    let mut resolutions: Vec<Resolution> = at_once.collect();
-    let later = settled
-        .iter()
-        .filter_map(|(row, after_ms)| measure(row, *after_ms, false));
-    resolutions.extend(later);
-    Ok(resolutions)
+    tx.each_fresh_row(|id, row| {
+        if let Some(verdict) = verdict(row) {
+            group.conflicts.push(NewConflict {
+                id,
+                collection: row.at.collection.clone(),
+                kind: verdict.kind,
+                outcome: verdict.outcome,
+            });
+            if verdict.winner.is_some() {
+                group.resolutions.push(resolution(row, verdict.kind, 0));
+            }
+        }
+    })?;
+    for (row, after_ms) in tx.settled_rows()? {
+        if let Some(verdict) = verdict(&row).filter(|verdict| verdict.winner.is_none()) {
+            group
+                .resolutions
+                .push(resolution(&row, verdict.kind, after_ms));
+        }
+    }
+    Ok(())
 }

@@ -5,6 +5,7 @@
 //! is rolled back alone. What a command does depends on the commands before it and never on which of
 //! them share its group: nodes of one region group the same log differently.
 
+mod below;
 mod due;
 mod entries;
 mod forgotten;
@@ -12,6 +13,7 @@ mod idempotency;
 mod index;
 mod ledger_values;
 mod mixed;
+mod overlay;
 mod prune;
 mod records;
 mod resolution;
@@ -29,29 +31,38 @@ use bytes::Bytes;
 use std::sync::Arc;
 
 use atoll_core::conflict;
-use atoll_core::content::Class;
+use atoll_core::content::{Class, Content};
 use atoll_core::drops::Drops;
 use atoll_core::expiry::Expires;
 use atoll_core::slot::Superseded;
-use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, WriteState};
+use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, SlotPage, WriteState};
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
 pub(crate) use self::idempotency::{KEYS_A_CALL, Retention};
 pub(crate) use self::index::Review;
 pub(crate) use self::mixed::Moved;
+pub(crate) use self::overlay::Changes;
+use self::overlay::Overlay;
 pub(crate) use self::slots::Damage;
-pub(crate) use self::spill::DECODED_MAX;
+pub(crate) use self::spill::{ITEM_BYTES, Limits};
+use crate::catalog::Catalog;
 use crate::engine::{Batch, Direction, Family, Read, flow};
 use crate::error::StoreError;
 use crate::records::ledger_row::{self, KeptRow};
-use crate::records::{slot, slot_key, superseded};
+use crate::records::{slot_key, superseded};
 
 /// The changes of one group.
 pub(crate) struct Transaction<'a> {
-    base: spill::Spill<'a>,
-    /// How many slots and versions of history may stay decoded.
-    pub(crate) decoded_max: usize,
+    base: Overlay<'a>,
+    decoded_bytes_max: usize,
+    /// The memory of changed records, and of keys and values that [`ITEM_BYTES`] does not cover.
+    record_bytes: usize,
+    spilled_rows: Vec<spill::SpilledRows>,
+    /// Set while an entry is applied, so that a spill can update the indexes of Mixed keys.
+    pub(crate) catalog: Option<Arc<Catalog>>,
+    /// The lists and sorted sets that may have got elements.
+    pub(crate) pushed: Vec<SlotName>,
     /// As the catalog has them.
     pub(crate) drops: Arc<Drops>,
     /// Set once the entry at hand has spilled.
@@ -95,8 +106,12 @@ enum Undo {
 impl<'a> Transaction<'a> {
     pub(crate) fn new(base: &'a dyn Read, now_ms: u64) -> Self {
         Transaction {
-            base: spill::Spill::new(base),
-            decoded_max: DECODED_MAX,
+            base: Overlay::new(base),
+            decoded_bytes_max: Limits::DEFAULT.decoded_bytes,
+            record_bytes: 0,
+            spilled_rows: Vec::new(),
+            catalog: None,
+            pushed: Vec::new(),
             drops: Arc::default(),
             before_entry: None,
             now_ms,
@@ -133,15 +148,15 @@ impl<'a> Transaction<'a> {
 
     /// When the key of a root slot expires. Of a damaged one that is not known.
     pub(crate) fn expires(&mut self, root: &SlotName) -> Result<Option<Expires>, StoreError> {
+        self.spill_if_large()?;
         let slot = self.slots.get_mut().get(&self.base, root)?;
         Ok(slot.expires().filter(|_| !slot.is_damaged))
     }
 
     /// Starts an entry: what follows can be rolled back.
     pub(crate) fn begin(&mut self) {
-        self.undo.clear();
+        self.forbid_rollback();
         self.mixed.clear();
-        self.before_entry = None;
         self.values.fresh.clear();
         self.replaced_before = self.replaced.len();
     }
@@ -149,6 +164,7 @@ impl<'a> Transaction<'a> {
     /// Takes back everything since [`Transaction::begin`].
     pub(crate) fn roll_back(&mut self) {
         self.values.fresh.clear();
+        self.mixed.clear();
         self.replaced.truncate(self.replaced_before);
         while let Some(mut step) = self.undo.pop() {
             self.swap(&mut step);
@@ -196,10 +212,39 @@ impl<'a> Transaction<'a> {
         self.entries.get_mut().remove(dot);
     }
 
-    /// Ledger rows that this group made.
-    pub(crate) fn fresh_rows(&mut self) -> impl Iterator<Item = (ConflictId, &LedgerRow)> {
-        let made = self.ledger.get_mut().iter().filter(|(_, row)| !row.stored);
-        made.filter_map(|(id, row)| Some((*id, &row.kept.as_ref()?.row)))
+    /// Visits the ledger rows that this group made.
+    pub(crate) fn each_fresh_row(
+        &self,
+        mut visit: impl FnMut(ConflictId, &LedgerRow),
+    ) -> Result<(), StoreError> {
+        let spilled = self
+            .spilled_rows
+            .iter()
+            .flat_map(|rows| &rows.fresh)
+            .copied();
+        for id in spilled.chain(self.decoded_fresh_rows()) {
+            if let Some(row) = self.peek_row(id)? {
+                visit(id, &row);
+            }
+        }
+        Ok(())
+    }
+
+    fn decoded_fresh_rows(&self) -> Vec<ConflictId> {
+        let ledger = self.ledger.borrow();
+        let fresh = ledger
+            .iter()
+            .filter(|(_, row)| !row.stored && row.kept.is_some());
+        fresh.map(|(id, _)| *id).collect()
+    }
+
+    /// A ledger row, without keeping it at hand.
+    fn peek_row(&self, id: ConflictId) -> Result<Option<LedgerRow>, StoreError> {
+        let kept = match self.ledger.borrow().get(&id) {
+            Some(cached) => cached.kept.clone(),
+            None => ledger_row::read(&self.base, id)?,
+        };
+        Ok(kept.map(|kept| kept.row))
     }
 
     /// Ledger rows of which one entry of this group replaced both versions, and how long after the later of
@@ -219,7 +264,7 @@ impl<'a> Transaction<'a> {
                 continue;
             };
             let id = conflict::conflict_id(at, version.dot, partner.dot);
-            if let Some(row) = self.ledger_row(id)? {
+            if let Some(row) = self.peek_row(id)? {
                 let detected = ledger_row::detected(&row);
                 let after_ms = time.millis().saturating_sub(detected.millis());
                 settled.insert(id, (row, after_ms));
@@ -230,40 +275,58 @@ impl<'a> Transaction<'a> {
 
     /// By how much the number of ledger rows grew.
     pub(crate) fn ledger_growth(&mut self) -> i64 {
+        self.decoded_ledger_growth()
+            + self
+                .spilled_rows
+                .iter()
+                .map(|rows| rows.growth)
+                .sum::<i64>()
+    }
+
+    fn decoded_ledger_growth(&mut self) -> i64 {
         let rows = self.ledger.get_mut().values();
         rows.map(|row| i64::from(row.kept.is_some()) - i64::from(row.stored))
             .sum()
     }
 
-    /// Writes the changes into `batch`.
-    pub(crate) fn into_batch(self, batch: &mut Batch) {
-        self.base.into_batch(batch);
-        self.slots.into_inner().write(batch);
-        for (key, version) in self.history {
-            superseded::write(&key, version.as_ref(), batch);
+    /// Writes the decoded changes into `batch`, and returns the spilled ones, which precede them.
+    pub(crate) fn into_batch(mut self, batch: &mut Batch) -> Result<Overlay<'a>, StoreError> {
+        self.forget_notes()?;
+        self.encode(batch);
+        self.keys.into_batch(batch);
+        self.forgotten.into_batch(batch);
+        Ok(self.base)
+    }
+
+    /// Encodes the changes that can spill.
+    fn encode(&mut self, batch: &mut Batch) {
+        self.slots.get_mut().write(batch);
+        for (key, version) in &self.history {
+            superseded::write(key, version.as_ref(), batch);
         }
-        for (id, row) in self.ledger.into_inner() {
+        let has_spilled = self.has_spilled();
+        for (&id, row) in &*self.ledger.get_mut() {
             let (key, id_key) = (ledger_row::key(row.detected, id), ledger_row::id_key(id));
-            self.values.write(id, &row, batch);
-            match row.kept {
+            // An entry's first spill also writes the rows as they were before the entry.
+            let may_be_stored = row.stored || has_spilled;
+            self.values.write(id, row, may_be_stored, batch);
+            match &row.kept {
                 Some(kept) if row.changed => {
-                    batch.put(Family::Ledger, &key, &ledger_row::encode(&kept));
+                    batch.put(Family::Ledger, &key, &ledger_row::encode(kept));
                     if !row.stored {
                         let detected = row.detected.0.to_be_bytes();
                         batch.put(Family::Ledger, &id_key, &detected);
                     }
                 }
-                None if row.stored => {
+                None if may_be_stored => {
                     batch.delete(Family::Ledger, &key);
                     batch.delete(Family::Ledger, &id_key);
                 }
                 Some(_) | None => {}
             }
         }
-        self.keys.into_batch(batch);
-        self.records.into_batch(batch);
-        self.due.into_batch(batch);
-        self.forgotten.into_batch(batch);
+        self.records.write(batch);
+        self.due.write(batch);
     }
 
     fn version_in_history(&self, key: &[u8]) -> Result<Option<Superseded>, StoreError> {
@@ -363,7 +426,19 @@ impl<'a> Transaction<'a> {
         dot: Dot,
         read: impl FnOnce(&Entry) -> T,
     ) -> Result<Option<T>, StoreError> {
-        Ok(self.entries.borrow_mut().get(&self.base, dot)?.map(read))
+        Ok(self
+            .entries
+            .borrow_mut()
+            .get(&self.base, dot)?
+            .map(|cached| read(&cached.entry)))
+    }
+
+    /// [`Entry::said`] of the entry of a dot.
+    pub(crate) fn said(&self, at: &SlotName, dot: Dot) -> Result<Option<Content>, StoreError> {
+        let mut entries = self.entries.borrow_mut();
+        Ok(entries
+            .get(&self.base, dot)?
+            .and_then(|cached| Entry::said_among(cached.operations_on(at), at)))
     }
 
     fn kept_row(&self, id: ConflictId) -> Result<Option<KeptRow>, StoreError> {
@@ -404,32 +479,19 @@ impl ReadState for Transaction<'_> {
     type Error = StoreError;
 
     fn slot(&self, at: &SlotName) -> Result<Slot, StoreError> {
+        // A root has to stay, since writing it must remove the record of its former expiry.
+        if !at.path.is_root() && self.is_large() {
+            return self.slots.borrow_mut().peek(&self.base, at);
+        }
         self.slots.borrow_mut().get(&self.base, at).cloned()
     }
 
     fn below(&self, at: &SlotName) -> Result<Vec<(Path, Slot)>, StoreError> {
-        let prefix = slot_key::encode(at);
-        let mut found: BTreeMap<&[u8], Slot> = BTreeMap::new();
-        let pairs = slot::pairs(&self.base, &prefix, usize::MAX)?;
-        let mut cached = self.slots.borrow_mut();
-        for (key, bytes) in pairs.iter().flatten() {
-            if *key == prefix {
-                cached.keep_scanned(at, bytes.clone());
-            } else {
-                found.insert(key, slot::decode_or_mark(bytes.clone())?);
-            }
-        }
-        let (cached, damage) = cached.below(&prefix);
-        found.extend(cached.map(|(key, slot)| (key, slot.clone())));
-        found
-            .iter()
-            .try_for_each(|(key, slot)| damage.check(key, slot))?;
-        let path_from = prefix.len() - at.path.as_bytes().len();
-        let named = found
-            .into_iter()
-            .filter(|(_, slot)| !slot.is_empty())
-            .map(|(key, slot)| Ok((slot_key::decode_path(&key[path_from..])?, slot)));
-        named.collect()
+        Ok(self.read_below(at, None, usize::MAX)?.slots)
+    }
+
+    fn page_below(&self, at: &SlotName, after: Option<&Path>) -> Result<SlotPage, StoreError> {
+        self.read_below(at, after, below::PAGE_BYTES.min(self.decoded_bytes_max))
     }
 
     fn history(
@@ -452,8 +514,13 @@ impl ReadState for Transaction<'_> {
     }
 
     fn context_of(&self, at: &SlotName, dot: Dot) -> Result<Option<VersionVector>, StoreError> {
-        let context = self.with_entry(dot, |entry| entry.context_at(at).cloned())?;
-        Ok(context.flatten())
+        let mut entries = self.entries.borrow_mut();
+        Ok(entries.get(&self.base, dot)?.and_then(|cached| {
+            cached
+                .entry
+                .context_among(cached.operations_on(at), &at.path)
+                .cloned()
+        }))
     }
 
     fn is_void(&self, entry: &Entry, operation: &atoll_core::Operation) -> bool {
@@ -466,8 +533,16 @@ impl ReadState for Transaction<'_> {
 }
 
 impl WriteState for Transaction<'_> {
-    fn end_operation(&mut self) {
-        self.spill_if_large();
+    fn release_memory(&mut self) -> Result<(), StoreError> {
+        self.spill_if_large()
+    }
+
+    fn remove_in_bulk(
+        &mut self,
+        root: &SlotName,
+        is_emptied: &dyn Fn(&Path, &Slot) -> bool,
+    ) -> Result<(), StoreError> {
+        self.remove_runs(root, is_emptied)
     }
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
@@ -490,6 +565,7 @@ impl WriteState for Transaction<'_> {
         {
             self.replaced.push((at.clone(), version.clone()));
         }
+        self.record_bytes += 2 * key.len();
         self.undo.push(Undo::History(key, before.map(Box::new)));
     }
 

@@ -180,7 +180,7 @@ fn sets_cross<S: TwinState>(
     from: Dot,
 ) -> Result<bool, S::Error> {
     let context_of_set = |entry: &Entry| {
-        let is_before_reset = |write: &&SlotWrite| !matches!(write, SlotWrite::Reset { .. });
+        let is_before_reset = |write: &SlotWrite| !matches!(write, SlotWrite::Reset { .. });
         let mut later = writes_to(state, entry, at).skip_while(is_before_reset);
         later
             .any(|write| matches!(write, SlotWrite::Add { .. }))
@@ -229,8 +229,8 @@ fn floor_of(counter: &Counter, origin: ReplicaId) -> Position {
 pub fn additions<S: ReadState>(state: &S, entry: &Entry) -> Vec<Addition> {
     let (Dot { replica, seq }, mut index, mut all) = (entry.version_dot(), 0, Vec::new());
     for operation in &entry.operations {
-        for write in &operation.writes {
-            if let SlotWrite::Add { path, delta } = write {
+        for write in operation.writes.stream() {
+            if let SlotWrite::Add { path, delta } = &*write {
                 index += 1;
                 let (position, delta) = (Position { seq, index }, *delta);
                 if !state.is_void(entry, operation) {

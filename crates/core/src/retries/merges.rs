@@ -120,7 +120,7 @@ fn change_of<S: TwinState>(state: &S, entry: &Entry, at: &SlotName) -> Option<Co
             content: Content::Value(to),
             keeps: Keeps::Changes(changes),
             ..
-        } = write
+        } = &write
         else {
             return None;
         };

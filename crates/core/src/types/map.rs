@@ -187,12 +187,12 @@ fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
 /// Removes every field seen.
 fn clear<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
     let mut fields: Vec<Vec<u8>> = Vec::new();
-    for (path, _) in keyed.below(&Path::root())? {
+    keyed.each_below(&Path::root(), &mut |path, _| {
         let first = path.segments().swap_remove(0);
         if fields.last() != Some(&first) {
             fields.push(first);
         }
-    }
+    })?;
     let mut writes = Vec::new();
     for field in fields {
         remove(keyed, &String::from_utf8_lossy(&field), false, &mut writes)?;
@@ -230,10 +230,11 @@ fn expect<S: ReadState>(
         let live = match kind {
             FieldKind::Register => keyed.slot(&path)?.has_live_sibling(),
             FieldKind::Counter => keyed.slot(&path)?.counter.is_live(),
-            FieldKind::Set => keyed
-                .below(&path)?
-                .iter()
-                .any(|(_, slot)| slot.has_live_sibling()),
+            FieldKind::Set => {
+                let mut live = false;
+                keyed.each_below(&path, &mut |_, slot| live |= slot.has_live_sibling())?;
+                live
+            }
         };
         if live && kind == wanted {
             return Ok(());

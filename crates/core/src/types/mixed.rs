@@ -3,6 +3,7 @@
 //! A [`Batch`] of calls runs on a [`Draft`], which reads through [`Keyspace`] and ends in one intent for each changed key.
 
 mod batch;
+mod bulk;
 mod commands;
 mod draft;
 mod element;
@@ -17,6 +18,8 @@ mod reply;
 mod stored;
 mod typed;
 mod whole;
+
+use std::sync::{Mutex, PoisonError};
 
 use super::rules::Rules;
 use crate::intent::{Action, Rejection};
@@ -38,8 +41,8 @@ pub(super) struct Mixed;
 pub(super) enum Change {
     /// By HTTP, an import or a restore.
     Whole(whole::Whole),
-    /// What a draft has come to. It is made in apply, and has no text.
-    Drafted(Vec<SlotWrite>),
+    /// What a draft has come to. It is made in apply, has no text, and is expanded once.
+    Drafted(Mutex<Vec<SlotWrite>>),
 }
 
 impl Rules for Mixed {
@@ -66,7 +69,9 @@ impl Rules for Mixed {
     fn change<S: ReadState>(keyed: &Keyed<'_, S>, change: &Change) -> Writes<S> {
         match change {
             Change::Whole(whole) => whole::replace(keyed, Some(whole)),
-            Change::Drafted(writes) => Ok(writes.clone()),
+            Change::Drafted(writes) => Ok(std::mem::take(
+                &mut *writes.lock().unwrap_or_else(PoisonError::into_inner),
+            )),
         }
     }
 

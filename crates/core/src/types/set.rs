@@ -111,7 +111,9 @@ pub(super) fn change<S: ReadState>(
 
 /// Removes all elements seen in the set at `path`.
 pub(super) fn clear<S: ReadState>(keyed: &Keyed<'_, S>, path: &Path) -> Writes<S> {
-    let elements = keyed.below(path)?.into_iter();
-    let seen = elements.filter(|(_, slot)| keyed.sees_live(slot));
-    Ok(seen.map(|(path, _)| SlotWrite::Drop { path }).collect())
+    let mut writes = Vec::new();
+    keyed.each_below(path, &mut |path, slot| {
+        writes.extend(keyed.sees_live(&slot).then_some(SlotWrite::Drop { path }))
+    })?;
+    Ok(writes)
 }

@@ -95,7 +95,7 @@ fn any_operation() -> impl Strategy<Value = Operation> {
             collection: "shop.carts".parse().unwrap(),
             key,
             context,
-            writes,
+            writes: writes.into(),
             lineage: None,
             expires: None,
         }
@@ -689,7 +689,8 @@ fn golden_entry() -> Entry {
                         false,
                     ),
                     assign(at("old"), Content::Tombstone, true, false),
-                ],
+                ]
+                .into(),
                 lineage: None,
                 expires: None,
             },
@@ -716,7 +717,8 @@ fn golden_entry() -> Entry {
                             total: -1,
                         }],
                     },
-                ],
+                ]
+                .into(),
                 lineage: None,
                 expires: None,
             },

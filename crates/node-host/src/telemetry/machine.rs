@@ -192,6 +192,12 @@ fn register_storage(gauges: &Register<'_>) {
         |gauges, tell| tell(gauges.machine.storage.compactions, &[]),
     );
     gauges.counts(
+        "atoll.rocksdb.wal_truncations",
+        "{file}",
+        "Write-ahead log files that lost non-zero bytes to truncation when the node started.",
+        |gauges, tell| tell(gauges.machine.storage.wal_truncations, &[]),
+    );
+    gauges.counts(
         "atoll.rocksdb.writes_stopped",
         "{state}",
         "1 while RocksDB stalls writes so that compaction can catch up.",

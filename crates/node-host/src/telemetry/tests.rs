@@ -43,6 +43,7 @@ fn machine() -> MachineGauge {
             compaction_bytes: 4,
             compactions: 5,
             writes_stopped: true,
+            wal_truncations: 1,
             family_bytes: [1, 2, 3, 4, 5, 6, 7],
         },
     }

@@ -68,12 +68,6 @@ impl Batch {
         }
     }
 
-    /// Keeps the first changes. It goes on touching the families of the others.
-    pub(crate) fn truncate(&mut self, changes: usize) {
-        self.records.truncate(changes);
-        self.bytes.truncate(self.start_of(self.records.len()));
-    }
-
     /// Forgets the changes and keeps the room.
     pub fn clear(&mut self) {
         self.bytes.clear();

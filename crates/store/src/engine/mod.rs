@@ -18,6 +18,7 @@ mod conformance;
 mod hot;
 mod memory;
 mod rocks;
+mod stage;
 
 use std::{
     ops::{Bound, ControlFlow},
@@ -28,11 +29,13 @@ use atoll_core::Level;
 use bytes::Bytes;
 
 pub(crate) use self::hot::HotRecords;
+pub(crate) use self::stage::KeyRange;
 pub use self::{
     batch::{Batch, Change},
     budget::Budgeted,
     memory::MemoryEngine,
     rocks::{Memory, RocksEngine, Settings},
+    stage::Stage,
 };
 pub use crate::error::{EngineError, OpenError};
 
@@ -137,6 +140,25 @@ pub trait Engine: Read {
     /// As [`Engine::commit`].
     fn commit_owned(&self, batch: Batch) -> Result<(), EngineError> {
         self.commit(&batch)
+    }
+
+    /// An empty stage, for changes that do not fit into memory. An engine that wraps another forwards this and [`Engine::commit_stage`].
+    ///
+    /// # Errors
+    /// [`EngineError`] when the disk fails.
+    fn stage(&self) -> Result<Stage, EngineError> {
+        Ok(Stage::in_memory())
+    }
+
+    /// Like [`Engine::commit`], for a stage of this engine. No other commit may run meanwhile.
+    ///
+    /// # Errors
+    /// [`EngineError`]. Nothing of the stage is visible then, and nothing may be committed until the engine is reopened, which may
+    /// complete this commit.
+    fn commit_stage(&self, stage: Stage) -> Result<(), EngineError> {
+        let mut batch = Batch::new();
+        stage.into_batch(&mut batch)?;
+        self.commit_owned(batch)
     }
 
     /// Writes a batch to the Raft family at once or not at all, through the write-ahead log.
@@ -324,6 +346,8 @@ pub struct Figures {
     pub compactions: u64,
     /// Whether writes wait until compactions have caught up.
     pub writes_stopped: bool,
+    /// Write-ahead files from which non-zero bytes were truncated when the engine was opened.
+    pub wal_truncations: u64,
     /// Bytes of each family, in the order of [`Family::ALL`].
     pub family_bytes: [u64; Family::ALL.len()],
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use atoll_core::{Dot, ReplicaId};
 
 use super::{BadRecord, FORMAT, damaged, log_index, number};
-use crate::engine::{Family, Read};
+use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
 
 const KIND: &str = "arrival";
@@ -36,6 +36,20 @@ pub fn key(index: u64) -> [u8; 8] {
 #[must_use]
 pub fn encode(arrival: &Arrival) -> Vec<u8> {
     [&header(arrival)[..], &arrival.frame].concat()
+}
+
+/// Adds an entry to the log and to the log's index.
+pub(crate) fn write(new: &Arrival, batch: &mut Batch) {
+    batch.put_parts(
+        Family::Arrival,
+        &key(new.index),
+        &[&header(new), &new.frame],
+    );
+    batch.put(
+        Family::Log,
+        &log_index::key(new.dot),
+        &log_index::encode(new.index),
+    );
 }
 
 /// Its bytes before the frame.

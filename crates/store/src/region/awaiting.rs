@@ -43,10 +43,10 @@ impl Work<'_> {
             if self.tx.is_void(entry, operation) {
                 continue;
             }
-            for write in &operation.writes {
+            for write in operation.writes.stream() {
                 if let SlotWrite::Assign {
                     path, clear: true, ..
-                } = write
+                } = &*write
                 {
                     self.tx
                         .set_record(remade(&operation.slot(path)), Some(Vec::new()));
@@ -80,11 +80,7 @@ impl Work<'_> {
         let awaited = self.awaited();
         Ok(awaited.is_anybody()
             && (self.keeps_delete(root)?
-                || self
-                    .tx
-                    .below(root)?
-                    .iter()
-                    .any(|(_, slot)| awaited.may_know(slot))))
+                || self.tx.any_below(root, &|slot| awaited.may_know(slot))?))
     }
 
     /// Whether a removed region may still bring writes back.

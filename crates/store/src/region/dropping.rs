@@ -155,7 +155,7 @@ impl Work<'_> {
         }
         let declared = &catalog.collections;
         (catalog.indexes).retain(|one| one.collection != *name || declared.contains_key(name));
-        self.tx.clear_slots(name);
+        self.tx.clear_slots(name)?;
         self.tx.clear_records(revisions::prefix(name));
         self.tx.clear_records(numbers::key(name, ""));
         self.forget_remade(name);
@@ -192,7 +192,7 @@ impl Work<'_> {
             Err(StoreError::Truncated) => 0,
             start => start?,
         };
-        log::read(self.read, start, &mut |arrival| {
+        log::read(self.tx.encoded(), start, &mut |arrival| {
             count(&arrival);
             true
         })?;

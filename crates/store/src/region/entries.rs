@@ -20,11 +20,11 @@ use atoll_core::{Entry, Idempotency, Level, Operation, ReplicaId, SlotWrite, Tim
 use super::fields::Writer;
 use super::{Merged, Output, Work, Written};
 use crate::command::Request;
-use crate::engine::Family;
+use crate::engine::{Batch, Family};
 use crate::error::StoreError;
 use crate::placement::Placement;
 use crate::records::applied::Applied;
-use crate::records::arrival::Arrival;
+use crate::records::arrival::{self, Arrival};
 use crate::records::log_index;
 
 impl Work<'_> {
@@ -49,6 +49,7 @@ impl Work<'_> {
         now: Timestamp,
         request: &Request,
     ) -> Result<Result<Written, Rejection>, StoreError> {
+        self.spill_entries()?;
         let (idempotency, part) = match self.meet(request)? {
             ControlFlow::Continue(unmet) => unmet,
             ControlFlow::Break(answer) => return Ok(answer),
@@ -124,6 +125,7 @@ impl Work<'_> {
         let mut intents = self.run_commands(now, intents, deletes_expired, output)?;
         self.check_stock_has_not_expired(now, &intents)?;
         self.clear_expired(now, &mut intents, deletes_expired)?;
+        self.tx.catalog = Some(Arc::clone(&self.catalog));
         let mut entry = self.next_entry(now);
         entry.idempotency = idempotency.cloned();
         if request.generates_key
@@ -150,15 +152,14 @@ impl Work<'_> {
                 merged: &request.merged[from..to],
                 request: named.as_deref(),
             };
-            let operation = self
+            let mut operation = self
                 .originate(origin, request, intent, place, &mut index, &extent, output)
                 .map_err(|failure| failure.of(place, intents.len()))?;
             if !operation.writes.is_empty() {
-                entry.operations.push(if self.tx.has_spilled() {
-                    wire::compact(operation)
-                } else {
-                    operation
-                });
+                if self.tx.has_spilled() {
+                    operation.writes.pack();
+                }
+                entry.operations.push(operation);
             }
         }
         if entry.settle() {
@@ -287,6 +288,7 @@ impl Work<'_> {
         let mut merged = Merged::default();
         let mut is_removed = self.catalog.regions.is_removed(sender);
         for frame in frames {
+            self.spill_entries()?;
             // Links read entries before they propose them. Another node of this region, of a newer version, may have
             // read what this one cannot: to pass it over would make them differ.
             let entry = frame.take()?;
@@ -331,6 +333,7 @@ impl Work<'_> {
     pub(super) fn apply_whole(&mut self, entry: &Entry) -> Result<Effects, StoreError> {
         self.tx.begin();
         self.take_drops(entry)?;
+        self.tx.catalog = (!entry.operations.is_empty()).then(|| Arc::clone(&self.catalog));
         let watched = self.watch(
             entry
                 .operations
@@ -376,6 +379,32 @@ impl Work<'_> {
         self.tx.keep_values(quotes)
     }
 
+    /// Moves the group's entries out of memory if they are large. The last one stays, so that the group still reports progress.
+    fn spill_entries(&mut self) -> Result<(), StoreError> {
+        let arrivals = &mut self.group.arrivals;
+        if self.entry_bytes <= self.region.limits.entry_bytes
+            || self.drafts_as.is_some()
+            || arrivals.len() < 2
+        {
+            return Ok(());
+        }
+        let (mut batch, last) = (Batch::new(), arrivals.len() - 1);
+        for spilled in arrivals.drain(..last) {
+            arrival::write(&spilled, &mut batch);
+            let (_, returned) = wire::decode_stamp(&spilled.frame)?;
+            if let Some(dot) = returned {
+                batch.put(
+                    Family::Log,
+                    &log_index::key(dot),
+                    &log_index::encode(spilled.index),
+                );
+            }
+            self.tx.forget_entry(returned.unwrap_or(spilled.dot));
+            self.entry_bytes -= spilled.frame.len();
+        }
+        self.tx.write_encoded(batch)
+    }
+
     /// Puts an applied entry into the log.
     pub(super) fn add(&mut self, entry: Entry, sender: Option<ReplicaId>, frame: Option<Bytes>) {
         self.next.vector.raise(entry.dot);
@@ -393,6 +422,7 @@ impl Work<'_> {
         if self.truncates() {
             self.next.log_bytes += frame.len() as u64;
         }
+        self.entry_bytes += frame.len();
         self.group.arrivals.push(Arrival {
             index: self.next.arrival,
             dot: entry.dot,

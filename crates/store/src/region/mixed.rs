@@ -6,7 +6,7 @@ use atoll_core::Timestamp;
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Intent, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
-use atoll_core::types::mixed::{Batch, Kind};
+use atoll_core::types::mixed::Batch;
 
 use super::{Output, Work};
 use crate::StoreError;
@@ -42,32 +42,8 @@ impl Work<'_> {
 
     /// After an entry was applied.
     pub(super) fn index_mixed(&mut self) -> Result<(), StoreError> {
-        if self.tx.mixed.is_empty() {
-            return Ok(());
-        }
-        let written = Vec::from_iter(std::mem::take(&mut self.tx.mixed));
-        for of_key in
-            written.chunk_by(|(a, _), (b, _)| a.key == b.key && a.collection == b.collection)
-        {
-            let SlotName {
-                collection, key, ..
-            } = &of_key[0].0;
-            let Some(index) = self.catalog.mixed_index(collection) else {
-                continue;
-            };
-            let mut moved = Vec::new();
-            for (at, before) in of_key.iter().filter(|(at, _)| index.has_reached(at)) {
-                moved.extend(Moved::of(before.clone()?, &at.path, &self.tx.slot(at)?));
-            }
-            self.tx.move_elements(index, key, &moved)?;
-            if moved
-                .iter()
-                .any(|one| matches!(one.kind, Kind::List | Kind::SortedSet) && one.after.is_some())
-            {
-                self.group.pushed.push(SlotName::root(collection, key));
-            }
-        }
-        Ok(())
+        self.tx.catalog = None;
+        self.tx.index_mixed(&self.catalog)
     }
 
     /// A walk has come to this slot.

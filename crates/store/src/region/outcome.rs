@@ -142,7 +142,7 @@ pub struct NewConflict {
 pub struct Group {
     /// Of each command, in order.
     pub outcomes: Vec<Outcome>,
-    /// The entries that it added, in order of arrival.
+    /// The entries that it added, in order of arrival. Only the last ones, if they did not all fit into memory.
     pub arrivals: Vec<Arrival>,
     /// New ledger rows.
     pub conflicts: Vec<NewConflict>,

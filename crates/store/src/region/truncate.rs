@@ -164,7 +164,7 @@ impl Work<'_> {
             self.tx
                 .set_due(&at, progress.again_at.or(comes_again.then_some(again_at)))?;
             if is_swept {
-                horizon.spend(self.tx.below(&at)?.len());
+                horizon.spend(self.tx.each_below(&at, &mut |_, _| {})?);
                 sweeps.operations.push(sweep::operation(&at, &slot));
             }
             if progress.again_at.is_some() {

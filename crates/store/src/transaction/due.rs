@@ -89,6 +89,7 @@ impl Transaction<'_> {
 
     /// Writes or deletes a record of the list.
     pub(crate) fn change_due(&mut self, key: Vec<u8>, progress: Option<Progress>) {
+        self.record_bytes += key.len();
         self.due.changes.insert(key, progress);
     }
 
@@ -162,8 +163,8 @@ impl Horizon<'_> {
 }
 
 impl Due {
-    pub(super) fn into_batch(self, batch: &mut Batch) {
-        for (key, progress) in self.changes {
+    pub(super) fn write(&mut self, batch: &mut Batch) {
+        for (key, progress) in std::mem::take(&mut self.changes) {
             match progress {
                 Some(progress) => batch.put(Family::Meta, &key, &due::encode(&progress)),
                 None => batch.delete(Family::Meta, &key),

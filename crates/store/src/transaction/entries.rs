@@ -1,9 +1,11 @@
 //! The entries that a transaction has applied, and those that it has read from the log, decoded once.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry as Place;
 
-use atoll_core::{Dot, Entry, wire};
+use atoll_core::state::SlotName;
+use atoll_core::{Dot, Entry, Operation, wire};
 
 use crate::engine::Read;
 use crate::error::StoreError;
@@ -11,17 +13,21 @@ use crate::records::arrival;
 
 /// Bytes of the log that stay decoded; the last entry may go beyond.
 const READ_BYTES_MAX: usize = 4 << 20;
+/// Each conflict between large batches reads the same few entries, so this many may take more.
+const FEW: usize = 4;
+const FEW_BYTES_MAX: usize = 32 << 20;
 
 #[derive(Default)]
 pub(super) struct Entries {
-    applied: BTreeMap<Dot, Box<Entry>>,
-    read: BTreeMap<Dot, Box<Entry>>,
+    applied: BTreeMap<Dot, Box<CachedEntry>>,
+    read: BTreeMap<Dot, Box<CachedEntry>>,
     read_bytes: usize,
 }
 
 impl Entries {
     pub(super) fn add(&mut self, entry: Entry) {
-        self.applied.insert(entry.version_dot(), Box::new(entry));
+        self.applied
+            .insert(entry.version_dot(), CachedEntry::boxed(entry));
     }
 
     pub(super) fn remove(&mut self, dot: Dot) {
@@ -29,11 +35,20 @@ impl Entries {
     }
 
     /// `None` when the log does not have it.
-    pub(super) fn get(&mut self, base: &dyn Read, dot: Dot) -> Result<Option<&Entry>, StoreError> {
+    pub(super) fn get(
+        &mut self,
+        base: &dyn Read,
+        dot: Dot,
+    ) -> Result<Option<&CachedEntry>, StoreError> {
         if let Some(entry) = self.applied.get(&dot) {
             return Ok(Some(entry));
         }
-        if self.read_bytes > READ_BYTES_MAX && !self.read.contains_key(&dot) {
+        let bytes_max = if self.read.len() < FEW {
+            FEW_BYTES_MAX
+        } else {
+            READ_BYTES_MAX
+        };
+        if self.read_bytes > bytes_max && !self.read.contains_key(&dot) {
             self.read.clear();
             self.read_bytes = 0;
         }
@@ -45,8 +60,40 @@ impl Entries {
             return Ok(None);
         };
         self.read_bytes += arrival.frame.len();
-        Ok(Some(
-            place.insert(Box::new(wire::decode_entry(&arrival.frame)?)),
-        ))
+        Ok(Some(place.insert(CachedEntry::boxed(wire::decode_entry(
+            &arrival.frame,
+        )?))))
+    }
+}
+
+pub(super) struct CachedEntry {
+    pub(super) entry: Entry,
+    /// The positions of its operations, ordered by key.
+    by_key: OnceCell<Vec<usize>>,
+}
+
+impl CachedEntry {
+    fn boxed(entry: Entry) -> Box<CachedEntry> {
+        Box::new(CachedEntry {
+            entry,
+            by_key: OnceCell::new(),
+        })
+    }
+
+    /// [`Entry::operations_on`] in logarithmic time.
+    pub(super) fn operations_on(&self, at: &SlotName) -> impl Iterator<Item = &Operation> {
+        let operations = &self.entry.operations;
+        let key = |position: usize| (&operations[position].key, &operations[position].collection);
+        let by_key = self.by_key.get_or_init(|| {
+            let mut positions = Vec::from_iter(0..operations.len());
+            positions.sort_by_key(|&position| key(position));
+            positions
+        });
+        let wanted = (&at.key, &at.collection);
+        let start = by_key.partition_point(|&position| key(position) < wanted);
+        let end = by_key.partition_point(|&position| key(position) <= wanted);
+        by_key[start..end]
+            .iter()
+            .map(move |&position| &operations[position])
     }
 }

@@ -30,8 +30,8 @@ impl Transaction<'_> {
             if operation.is_expiry() {
                 self.forgotten(collection)?.removed.raise(entry.dot);
             }
-            for write in &operation.writes {
-                match write {
+            for write in operation.writes.stream() {
+                match &*write {
                     SlotWrite::Sweep { tombstones, .. } => {
                         self.forgotten(collection)?.swept.merge(tombstones);
                     }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use atoll_core::content::Class;
 use atoll_core::state::{ConflictId, ReadState, SlotName};
-use atoll_core::{Content, Dot, Entry, Quote, Value};
+use atoll_core::{Content, Dot, Quote, Value};
 
 use super::{CachedRow, Transaction};
 use crate::engine::{Batch, Family};
@@ -23,7 +23,7 @@ const QUOTE_BYTES: usize = 40;
 pub(super) struct Values {
     /// The rows that the entry at hand has made.
     pub(super) fresh: Vec<ConflictId>,
-    records: HashMap<ConflictId, Vec<u8>>,
+    pub(super) records: HashMap<ConflictId, Vec<u8>>,
 }
 
 impl Transaction<'_> {
@@ -32,7 +32,7 @@ impl Transaction<'_> {
         let (mut quotes, mut bytes) = (Vec::new(), 0);
         for &conflict in &self.values.fresh {
             // The entry is later than all that its origin has.
-            if let Some(row) = self.ledger_row(conflict)?
+            if let Some(row) = self.peek_row(conflict)?
                 && let Some(value) = self.value_of(&row.at, row.first.dot, row.classes.0)?
             {
                 bytes += QUOTE_BYTES + value.media_type().len() + value.data.len();
@@ -56,6 +56,7 @@ impl Transaction<'_> {
             .collect();
         for id in std::mem::take(&mut self.values.fresh) {
             self.keep_values_of(id, quotes.remove(&id))?;
+            self.spill_if_large()?;
         }
         Ok(())
     }
@@ -78,6 +79,7 @@ impl Transaction<'_> {
             self.value_of(&row.at, row.second.dot, row.classes.1)?,
         ]);
         let bytes = record.len();
+        self.record_bytes += bytes;
         self.values.records.insert(id, record);
         Ok(bytes)
     }
@@ -95,24 +97,25 @@ impl Transaction<'_> {
         if let Some(Content::Value(value)) = stands.map(|v| &v.content) {
             return Ok(Some(value.clone()));
         }
-        Ok(
-            match self
-                .with_entry(dot, |entry: &Entry| entry.said(at))?
-                .flatten()
-            {
-                Some(Content::Value(value)) => Some(value),
-                _ => (class == Class::Object).then(|| Value::json("{}")),
-            },
-        )
+        Ok(match self.said(at, dot)? {
+            Some(Content::Value(value)) => Some(value),
+            _ => (class == Class::Object).then(|| Value::json("{}")),
+        })
     }
 }
 
 impl Values {
     /// They come and go with their row.
-    pub(super) fn write(&self, id: ConflictId, row: &CachedRow, batch: &mut Batch) {
+    pub(super) fn write(
+        &self,
+        id: ConflictId,
+        row: &CachedRow,
+        may_be_stored: bool,
+        batch: &mut Batch,
+    ) {
         match (&row.kept, self.records.get(&id)) {
             (Some(_), Some(record)) => batch.put(Family::Ledger, &ledger_values::key(id), record),
-            (None, _) if row.stored => batch.delete(Family::Ledger, &ledger_values::key(id)),
+            (None, _) if may_be_stored => batch.delete(Family::Ledger, &ledger_values::key(id)),
             _ => {}
         }
     }

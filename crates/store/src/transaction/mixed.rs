@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message as _;
 
-use atoll_core::state::{ReadState as _, SlotName};
+use atoll_core::state::SlotName;
 use atoll_core::types::mixed::index::{self as shapes, Indexed, Part, Summary};
 use atoll_core::types::mixed::{Kind, Span};
 use atoll_core::{Key, Path, Slot};
 
 use super::Transaction;
-use crate::StoreError;
 use crate::records::index::Index;
 use crate::records::{damaged, number};
+use crate::{Catalog, StoreError};
 
 const KIND: &str = "summary";
 
@@ -93,24 +93,64 @@ impl Transaction<'_> {
         self.count_keys(index, i64::from(is_there) - i64::from(was_there))
     }
 
+    /// Updates the indexes for the slots that were written since the last call.
+    pub(crate) fn index_mixed(&mut self, catalog: &Catalog) -> Result<(), StoreError> {
+        if self.mixed.is_empty() {
+            return Ok(());
+        }
+        let written = Vec::from_iter(std::mem::take(&mut self.mixed));
+        for of_key in
+            written.chunk_by(|(a, _), (b, _)| a.key == b.key && a.collection == b.collection)
+        {
+            let SlotName {
+                collection, key, ..
+            } = &of_key[0].0;
+            let Some(index) = catalog.mixed_index(collection) else {
+                continue;
+            };
+            let mut moved = Vec::new();
+            for (at, before) in of_key.iter().filter(|(at, _)| index.has_reached(at)) {
+                moved.extend(Moved::of(
+                    before.clone()?,
+                    &at.path,
+                    self.slots.get_mut().get(&self.base, at)?,
+                ));
+            }
+            self.move_elements(index, key, &moved)?;
+            if moved
+                .iter()
+                .any(|one| matches!(one.kind, Kind::List | Kind::SortedSet) && one.after.is_some())
+            {
+                self.pushed.push(SlotName::root(collection, key));
+            }
+        }
+        Ok(())
+    }
+
     /// For a key of which it is not known what was indexed.
     pub(crate) fn index_key_anew(&mut self, index: &Index, key: &Key) -> Result<(), StoreError> {
-        let record = index.key(&[&shapes::summary_key(key)]);
-        self.count_keys(index, -i64::from(self.record(&record)?.is_some()))?;
-        self.set_record(record, None);
         for kind in Kind::ALL {
             self.clear_few_or_many(index.key(&[&shapes::rows_prefix(key, kind)]))?;
         }
+        self.index_key(index, key)
+    }
+
+    /// Rebuilds the summary and the rows of a key whose rows were deleted.
+    pub(super) fn index_key(&mut self, index: &Index, key: &Key) -> Result<(), StoreError> {
+        let record = index.key(&[&shapes::summary_key(key)]);
+        self.count_keys(index, -i64::from(self.record(&record)?.is_some()))?;
+        self.set_record(record, None);
         let root = SlotName::root(&index.collection, key);
-        let slots = self
-            .below(&root)?
-            .into_iter()
-            .filter(|(path, _)| index.has_reached(&root.at(path.clone())));
-        self.move_elements(
-            index,
-            key,
-            &Vec::from_iter(slots.filter_map(|(path, slot)| Moved::of(None, &path, &slot))),
-        )
+        self.with_pages_below(&root, |tx, page| {
+            let slots = page
+                .into_iter()
+                .filter(|(path, _)| index.has_reached(&root.at(path.clone())));
+            tx.move_elements(
+                index,
+                key,
+                &Vec::from_iter(slots.filter_map(|(path, slot)| Moved::of(None, &path, &slot))),
+            )
+        })
     }
 
     fn move_part(

@@ -17,12 +17,14 @@ use atoll_core::state::{ReadState, SlotName};
 use atoll_core::{Dot, Entry, Slot, SlotWrite, VersionVector};
 
 use super::Transaction;
-use super::slots::Overwritten;
+use super::slots::{self, Overwritten, UNPRUNED};
 use crate::error::StoreError;
 use crate::records::{ledger_row, slot_key, superseded};
 
 /// Versions of one class and origin looked at for each time that the slot was written.
 const LOOK_AT: usize = 4;
+/// Spilled writes that are read at once.
+const WRITES_A_SCAN: usize = 1024;
 
 /// What pruning has done to a slot.
 #[derive(Default)]
@@ -40,21 +42,57 @@ impl Transaction<'_> {
         stable: &VersionVector,
         due_at: Option<u64>,
     ) -> Result<(), StoreError> {
-        let overwritten = self.slots.get_mut().take_overwritten(&self.base);
-        self.undo.clear();
-        for Overwritten { key, times } in overwritten {
-            self.spill_if_large();
-            let at = slot_key::decode(&key)?;
-            let mut pruned = Pruned::default();
-            if !stable.is_empty() {
-                pruned = self.prune_slot(&at, &key, LOOK_AT * times, stable)?;
-            }
-            if let Some(arrival) = due_at {
-                self.note_remains(&at, &key, pruned.oldest_left, arrival)?;
+        self.forbid_rollback();
+        if self.slots.get_mut().has_unpruned {
+            self.spill()?;
+            self.forget_notes()?;
+            self.prune_spilled(stable, due_at)?;
+        } else {
+            self.forget_notes()?;
+            for Overwritten { key, times } in self.slots.get_mut().take_overwritten() {
+                self.prune_written(&key, times, stable, due_at)?;
             }
         }
         self.due.contested.clear();
         Ok(())
+    }
+
+    fn prune_spilled(
+        &mut self,
+        stable: &VersionVector,
+        due_at: Option<u64>,
+    ) -> Result<(), StoreError> {
+        let mut page = self.first_records(UNPRUNED, WRITES_A_SCAN)?;
+        while let Some((last, _)) = page.last() {
+            for (key, times) in &page {
+                self.prune_written(key, slots::decode_times(times)?, stable, due_at)?;
+            }
+            let next = [UNPRUNED, &last[..], &[0]].concat();
+            page = self.records_from(UNPRUNED, &next, WRITES_A_SCAN)?;
+        }
+        self.slots.get_mut().has_unpruned = false;
+        Ok(self.base.discard(UNPRUNED)?)
+    }
+
+    fn prune_written(
+        &mut self,
+        key: &[u8],
+        times: usize,
+        stable: &VersionVector,
+        due_at: Option<u64>,
+    ) -> Result<(), StoreError> {
+        self.spill_if_large()?;
+        let at = slot_key::decode(key)?;
+        if !slots::has_remains(self.slots.get_mut().get(&self.base, &at)?) {
+            return Ok(());
+        }
+        let mut pruned = Pruned::default();
+        if !stable.is_empty() {
+            pruned = self.prune_slot(&at, key, LOOK_AT * times, stable)?;
+        }
+        due_at.map_or(Ok(()), |arrival| {
+            self.note_remains(&at, key, pruned.oldest_left, arrival)
+        })
     }
 
     pub(super) fn prune_slot(
@@ -119,7 +157,10 @@ impl Transaction<'_> {
             let tell = match has_below {
                 _ if !version.may_have_cleared() => false,
                 Some(known) => known,
-                None => *has_below.insert(!self.below(at)?.is_empty()),
+                None => {
+                    let page = self.page_below(at, None)?;
+                    *has_below.insert(!page.slots.is_empty() || page.next.is_some())
+                }
             };
             if tell {
                 self.tell_below(at, &version, stable)?;
@@ -176,27 +217,29 @@ impl Transaction<'_> {
         let Some(context) = self.with_entry(version.dot, clearing)?.flatten().flatten() else {
             return Ok(());
         };
-        for (path, slot) in self.below(at)? {
-            let below = SlotName { path, ..at.clone() };
-            let key = slot_key::encode(&below);
-            for end in &slot.history {
-                let mut cleared = Vec::new();
-                let seen = (end.first, context.get(end.last.replica));
-                self.history_of(&key, end.class, end.last.replica, seen, false, &mut |v| {
-                    cleared.push(v);
-                    true
-                })?;
-                for mut past in cleared {
-                    self.note_resolution(&below, &past, stable)?;
-                    if !stable.covers(past.by) {
-                        past.by = version.dot;
-                        let key = superseded::key(&key, past.class, past.dot);
-                        self.history.insert(key, Some(past));
+        self.with_pages_below(at, |tx, page| {
+            for (path, slot) in page {
+                let below = SlotName { path, ..at.clone() };
+                let key = slot_key::encode(&below);
+                for end in &slot.history {
+                    let mut cleared = Vec::new();
+                    let seen = (end.first, context.get(end.last.replica));
+                    tx.history_of(&key, end.class, end.last.replica, seen, false, &mut |v| {
+                        cleared.push(v);
+                        true
+                    })?;
+                    for mut past in cleared {
+                        tx.note_resolution(&below, &past, stable)?;
+                        if !stable.covers(past.by) {
+                            past.by = version.dot;
+                            let key = superseded::key(&key, past.class, past.dot);
+                            tx.history.insert(key, Some(past));
+                        }
                     }
                 }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 }
 
@@ -213,11 +256,11 @@ fn forget(slot: &mut Slot, version: &Superseded) {
 
 /// Whether an entry clears what lies below a slot.
 fn clears(entry: &Entry, at: &SlotName) -> bool {
-    let operations = entry.operations.iter();
-    let mut writes = operations
-        .filter(|o| o.collection == at.collection && o.key == at.key)
-        .flat_map(|o| &o.writes);
-    writes.any(
-        |write| matches!(write, SlotWrite::Assign { path, clear: true, .. } | SlotWrite::Sweep { path, .. } if *path == at.path),
-    )
+    let mut writes = entry.operations_on(at).flat_map(|o| o.writes.at(&at.path));
+    writes.any(|write| {
+        matches!(
+            *write,
+            SlotWrite::Assign { clear: true, .. } | SlotWrite::Sweep { .. }
+        )
+    })
 }

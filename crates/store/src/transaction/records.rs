@@ -6,7 +6,7 @@ use std::ops::Bound;
 use atoll_core::types::mixed::Span;
 use bytes::Bytes;
 
-use super::{Transaction, Undo};
+use super::{ITEM_BYTES, Transaction, Undo};
 use crate::engine::{Batch, Direction, Family, Read, flow};
 use crate::error::StoreError;
 use crate::records::index::end_of;
@@ -33,16 +33,19 @@ impl Transaction<'_> {
     }
 
     pub(crate) fn set_record(&mut self, key: Vec<u8>, value: Option<Vec<u8>>) {
+        let bytes = ITEM_BYTES / 2 + 2 * key.len() + value.as_ref().map_or(0, Vec::len);
         let before = self.records.changes.insert(key.clone(), value);
+        self.record_bytes += if before.is_none() { bytes } else { 0 };
         self.undo.push(Undo::Record(key, before));
     }
 
-    /// Deletes the stored records that begin so. It is never rolled back.
+    /// Deletes the stored records that begin so. Neither this nor any earlier change can be rolled back.
     pub(crate) fn clear_records(&mut self, prefix: Vec<u8>) {
         self.records
             .changes
             .retain(|key, _| !key.starts_with(&prefix));
         self.records.cleared.push(prefix);
+        self.forbid_rollback();
     }
 
     /// The same where that happens often: many deleted ranges would slow every read, so few records go one by one.
@@ -134,14 +137,14 @@ impl Records {
         self.cleared.iter().any(|prefix| key.starts_with(prefix))
     }
 
-    pub(super) fn into_batch(self, batch: &mut Batch) {
-        for prefix in self.cleared {
+    pub(super) fn write(&mut self, batch: &mut Batch) {
+        for prefix in self.cleared.drain(..) {
             batch.delete_range(Family::Meta, &prefix, &end_of(&prefix));
         }
-        for (key, value) in self.changes {
+        for (key, value) in &self.changes {
             match value {
-                Some(value) => batch.put(Family::Meta, &key, &value),
-                None => batch.delete(Family::Meta, &key),
+                Some(value) => batch.put(Family::Meta, key, value),
+                None => batch.delete(Family::Meta, key),
             }
         }
     }

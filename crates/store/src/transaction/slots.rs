@@ -13,10 +13,16 @@ use atoll_core::expiry::Expires;
 use atoll_core::revisions::keys;
 use atoll_core::state::SlotName;
 
-use super::spill::Spill;
+use super::ITEM_BYTES;
 use crate::engine::{Batch, Family, Read};
 use crate::error::StoreError;
-use crate::records::{BadRecord, expiry, slot, slot_key};
+use crate::records::{BadRecord, expiry, number, slot, slot_key};
+
+/// Temporary records in the overlay: slot → how often the current command has written it (8). Only slots with history or tombstones have
+/// one. Earlier writes need not count, since all history after them is too new to prune.
+pub(super) const UNPRUNED: &[u8] = b"apply/unpruned/";
+/// The same for the notes of an empty slot, which has no record but keeps its notes until its command ends.
+pub(super) const NOTES: &[u8] = b"apply/notes/";
 
 #[derive(Default)]
 pub(super) struct Slots {
@@ -26,8 +32,12 @@ pub(super) struct Slots {
     last: (Vec<u8>, usize),
     /// The place of each write of the command at hand.
     written: Vec<usize>,
-    /// Its writes that were spilled.
-    spilled: Vec<SpilledWrite>,
+    /// Whether the overlay may have records of [`UNPRUNED`], and of [`NOTES`].
+    pub(super) has_unpruned: bool,
+    has_notes: bool,
+    /// About the memory of the slots, and the part of it that only the undo log holds.
+    bytes: usize,
+    replaced_bytes: usize,
     /// Whether what is written from now on gets a checksum.
     pub(super) has_checksums: bool,
     pub(super) damage: Damage,
@@ -80,18 +90,6 @@ pub(super) struct Replaced {
     changed: Change,
 }
 
-impl Replaced {
-    pub(super) fn slot(&self) -> Option<&Slot> {
-        self.slot.as_ref()
-    }
-}
-
-struct SpilledWrite {
-    /// Of a record of its slot.
-    position: u32,
-    has_remains: bool,
-}
-
 /// A slot with history or tombstones that a command wrote.
 pub(super) struct Overwritten {
     pub(super) key: Box<[u8]>,
@@ -101,7 +99,21 @@ pub(super) struct Overwritten {
 impl Slots {
     pub(super) fn get(&mut self, base: &dyn Read, at: &SlotName) -> Result<&Slot, StoreError> {
         let place = self.place(at);
-        Ok(self.all[place].load(base, at, &mut self.damage)?)
+        Ok(self.load(place, base, at)?)
+    }
+
+    /// Like [`Slots::get`], without keeping a slot that was not at hand.
+    pub(super) fn peek(&mut self, base: &dyn Read, at: &SlotName) -> Result<Slot, StoreError> {
+        let key = slot_key::encode(at);
+        if self.places.contains_key(&key[..]) {
+            return self.get(base, at).cloned();
+        }
+        let slot = stored(base, at, &key, self.has_notes)?
+            .map(slot::decode_or_mark)
+            .transpose()?
+            .unwrap_or_default();
+        self.damage.check(&key, &slot)?;
+        Ok(slot)
     }
 
     /// For a change that is never undone, and counts as no write.
@@ -112,7 +124,7 @@ impl Slots {
     ) -> Result<&mut Slot, StoreError> {
         let place = self.place(at);
         self.all[place].changed = self.change();
-        self.all[place].load(base, at, &mut self.damage)
+        self.load(place, base, at)
     }
 
     pub(super) fn put(&mut self, at: &SlotName, slot: Slot) -> Replaced {
@@ -120,6 +132,8 @@ impl Slots {
         self.written.push(place);
         let change = self.change();
         let cached = &mut self.all[place];
+        self.bytes += decoded_bytes(&slot);
+        self.replaced_bytes += cached.slot.as_ref().map_or(0, decoded_bytes);
         Replaced {
             place,
             slot: cached.slot.replace(slot),
@@ -131,6 +145,11 @@ impl Slots {
     pub(super) fn keep_scanned(&mut self, at: &SlotName, record: Bytes) {
         let place = self.place(at);
         let cached = &mut self.all[place];
+        self.bytes += if cached.slot.is_none() {
+            record.len()
+        } else {
+            0
+        };
         cached.scanned = cached.slot.is_none().then_some(record);
     }
 
@@ -143,37 +162,68 @@ impl Slots {
 
     pub(super) fn forget_last_write(&mut self) {
         self.written.pop();
+        // The replaced slots are in force again.
+        self.replaced_bytes = 0;
     }
 
-    pub(super) fn len(&self) -> usize {
-        self.all.len()
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
     }
 
-    /// An empty slot has no record, but keeps its notes until its command ends.
-    pub(super) fn can_be_stored<'s>(&'s self, others: impl Iterator<Item = &'s Slot>) -> bool {
-        let all = self.all.iter().filter_map(|cached| cached.slot.as_ref());
-        all.chain(others)
-            .all(|slot| !slot.is_empty() || *slot == Slot::default())
+    /// The undo log was cleared.
+    pub(super) fn forget_replaced(&mut self) {
+        self.bytes = self
+            .bytes
+            .saturating_sub(std::mem::take(&mut self.replaced_bytes));
     }
 
-    /// All writes but the last `undone` are in the spill now.
-    pub(super) fn note_spilled(&mut self, spill: &Spill<'_>, undone: usize) {
-        for place in self.written.drain(..self.written.len() - undone) {
-            let cached = &self.all[place];
-            let position = spill.position(Family::State, &cached.key);
-            self.spilled.push(SpilledWrite {
-                position: position.expect("what was written is spilled"),
-                has_remains: cached.slot.as_ref().is_some_and(has_remains),
-            });
+    /// Before a spill: encodes what the current command still needs to know, except for its last `undone` writes.
+    pub(super) fn write_temporary(
+        &mut self,
+        base: &dyn Read,
+        undone: usize,
+        batch: &mut Batch,
+    ) -> Result<(), StoreError> {
+        for Overwritten { key, times } in self.count_writes(self.written.len() - undone) {
+            let key = [UNPRUNED, &key[..]].concat();
+            let earlier = base
+                .get(Family::Meta, &key)?
+                .map_or(Ok(0), |count| decode_times(&count))?;
+            batch.put(
+                Family::Meta,
+                &key,
+                &((earlier + times) as u64).to_be_bytes(),
+            );
+            self.has_unpruned = true;
         }
+        for cached in self
+            .all
+            .iter()
+            .filter(|cached| cached.changed != Change::None)
+        {
+            if let Some(slot) = cached.slot.as_ref().filter(|slot| slot.is_empty())
+                && (self.has_notes || *slot != Slot::default())
+            {
+                batch.put(
+                    Family::Meta,
+                    &[NOTES, &cached.key[..]].concat(),
+                    &slot::encode_checked(slot),
+                );
+                self.has_notes = true;
+            }
+        }
+        Ok(())
     }
 
-    pub(super) fn spilled_writes(&self) -> usize {
-        self.spilled.len()
-    }
-
-    pub(super) fn keep_spilled_writes(&mut self, writes: usize) {
-        self.spilled.truncate(writes);
+    /// Returns whether the overlay may have notes, which the caller then discards.
+    pub(super) fn forget_notes(&mut self) -> bool {
+        if self.has_notes {
+            self.all
+                .iter_mut()
+                .filter_map(|cached| cached.slot.as_mut())
+                .for_each(forget_if_empty);
+        }
+        std::mem::take(&mut self.has_notes)
     }
 
     /// Forgets the decoded slots.
@@ -181,51 +231,41 @@ impl Slots {
         self.places.clear();
         self.all.clear();
         self.written.clear();
+        (self.bytes, self.replaced_bytes) = (0, 0);
     }
 
-    /// Those whose keys are longer than `prefix` and begin with it, in order; and where their reader notes damage.
+    /// Those whose keys follow `after` and begin with `prefix`, in order; and where their reader notes damage.
     pub(super) fn below<'a>(
         &'a mut self,
         prefix: &'a [u8],
+        after: &'a [u8],
     ) -> (impl Iterator<Item = (&'a [u8], &'a Slot)>, &'a mut Damage) {
         let below = self
             .places
-            .range::<[u8], _>((Bound::Excluded(prefix), Bound::Unbounded))
+            .range::<[u8], _>((Bound::Excluded(after), Bound::Unbounded))
             .take_while(|(key, _)| key.starts_with(prefix))
             .filter_map(|(key, &place)| Some((&**key, self.all[place].slot.as_ref()?)));
         (below, &mut self.damage)
     }
 
     /// Ends a command. Answers in key order, which does not depend on earlier commands of the group.
-    pub(super) fn take_overwritten(&mut self, spill: &Spill<'_>) -> Vec<Overwritten> {
+    pub(super) fn take_overwritten(&mut self) -> Vec<Overwritten> {
         for &place in &self.written {
             if let Some(slot) = &mut self.all[place].slot {
                 forget_if_empty(slot);
             }
         }
+        self.count_writes(self.written.len())
+    }
+
+    /// Takes the first writes of the command, and counts those to slots with history or tombstones.
+    fn count_writes(&mut self, writes: usize) -> Vec<Overwritten> {
         let is_left = |cached: &Cached| cached.slot.as_ref().is_some_and(has_remains);
         let may_be_left = |place: &usize| is_left(&self.all[*place]);
-        let written = self.written.drain(..).filter(may_be_left);
+        let written = self.written.drain(..writes).filter(may_be_left);
         let mut keys: Vec<_> = written.map(|place| &*self.all[place].key).collect();
         keys.sort_unstable();
-        // The last that is known of a slot counts.
-        self.spilled.sort_by_key(|write| spill.key(write.position));
-        let same =
-            |a: &SpilledWrite, b: &SpilledWrite| spill.key(a.position) == spill.key(b.position);
-        for writes in self.spilled.chunk_by(same) {
-            let last = &writes[writes.len() - 1];
-            let key = spill.key(last.position);
-            let decoded = self.places.get(key).map(|&place| &self.all[place]);
-            if decoded
-                .filter(|cached| cached.slot.is_some())
-                .map_or(last.has_remains, is_left)
-            {
-                keys.extend(std::iter::repeat_n(key, writes.len()));
-            }
-        }
-        if !std::mem::take(&mut self.spilled).is_empty() {
-            keys.sort();
-        }
+
         let counted = keys.chunk_by(|a, b| a == b).map(|run| Overwritten {
             key: run[0].into(),
             times: run.len(),
@@ -262,6 +302,27 @@ impl Slots {
         }
     }
 
+    fn load(
+        &mut self,
+        place: usize,
+        base: &dyn Read,
+        at: &SlotName,
+    ) -> Result<&mut Slot, StoreError> {
+        let cached = &mut self.all[place];
+        if cached.slot.is_none() {
+            let record = match cached.scanned.take() {
+                None => stored(base, at, &cached.key, self.has_notes)?,
+                scanned => scanned,
+            };
+            cached.slot = record.map(slot::decode_or_mark).transpose()?;
+            cached.expires = cached.slot.as_ref().and_then(Slot::expires);
+            self.bytes += cached.slot.as_ref().map_or(0, decoded_bytes);
+        }
+        let slot = cached.slot.get_or_insert_default();
+        self.damage.check(&cached.key, slot)?;
+        Ok(slot)
+    }
+
     fn change(&self) -> Change {
         if self.has_checksums {
             Change::Checked
@@ -277,6 +338,7 @@ impl Slots {
         slot_key::write(key, at);
         if self.all.get(*place).is_none_or(|last| *last.key != **key) {
             *place = *self.places.entry(key[..].into()).or_insert_with_key(|key| {
+                self.bytes += ITEM_BYTES + 2 * key.len();
                 self.all.push(Cached {
                     key: Rc::clone(key),
                     slot: None,
@@ -291,7 +353,7 @@ impl Slots {
     }
 }
 
-fn has_remains(slot: &Slot) -> bool {
+pub(super) fn has_remains(slot: &Slot) -> bool {
     !slot.history.is_empty() || slot.is_deleted()
 }
 
@@ -302,25 +364,32 @@ pub(super) fn forget_if_empty(slot: &mut Slot) {
     }
 }
 
-impl Cached {
-    fn load(
-        &mut self,
-        base: &dyn Read,
-        at: &SlotName,
-        damage: &mut Damage,
-    ) -> Result<&mut Slot, StoreError> {
-        if self.slot.is_none() {
-            let record = match self.scanned.take() {
-                // Even looking for a new one may read a neighbour.
-                None if keys::is_chunk(&at.key) => base.get_uncached(Family::State, &self.key)?,
-                None => base.get(Family::State, &self.key)?,
-                scanned => scanned,
-            };
-            self.slot = record.map(slot::decode_or_mark).transpose()?;
-            self.expires = self.slot.as_ref().and_then(Slot::expires);
-        }
-        let slot = self.slot.get_or_insert_default();
-        damage.check(&self.key, slot)?;
-        Ok(slot)
+pub(super) fn decode_times(record: &[u8]) -> Result<usize, BadRecord> {
+    Ok(usize::try_from(number("write count", record, 0)?).unwrap_or(usize::MAX))
+}
+
+/// About the memory of a slot's versions.
+pub(super) fn decoded_bytes(slot: &Slot) -> usize {
+    let versions = slot
+        .siblings
+        .iter()
+        .map(|v| size_of_val(v) + v.content.value_bytes() + v.provenance.keeps.bytes());
+    versions.sum()
+}
+
+fn stored(
+    base: &dyn Read,
+    at: &SlotName,
+    key: &[u8],
+    has_notes: bool,
+) -> Result<Option<Bytes>, StoreError> {
+    // Even looking for a new chunk may read a neighbour.
+    let record = match keys::is_chunk(&at.key) {
+        true => base.get_uncached(Family::State, key)?,
+        false => base.get(Family::State, key)?,
+    };
+    if record.is_none() && has_notes {
+        return Ok(base.get(Family::Meta, &[NOTES, key].concat())?);
     }
+    Ok(record)
 }

@@ -49,7 +49,8 @@ impl Transaction<'_> {
             }
             let deletes_text =
                 !operation.is_retraction() && matches!(Notice::of(operation), Some(Notice::Delete));
-            for write in &operation.writes {
+            for write in operation.writes.stream() {
+                let write = &*write;
                 let at = operation.slot(write.path());
                 if deletes_text
                     || matches!(
@@ -57,10 +58,9 @@ impl Transaction<'_> {
                         SlotWrite::Sweep { .. } | SlotWrite::Assign { clear: true, .. }
                     )
                 {
-                    let below = self.below(&at)?.into_iter();
-                    self.twins
-                        .unchecked
-                        .extend(below.map(|(path, _)| at.at(path)));
+                    let mut below = Vec::new();
+                    self.each_below(&at, &mut |path, _| below.push(at.at(path)))?;
+                    self.twins.unchecked.extend(below);
                 }
                 if matches!(write, SlotWrite::Reset { .. }) {
                     self.twins.only = None;

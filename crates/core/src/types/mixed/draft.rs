@@ -13,6 +13,7 @@ use super::key::KeyDraft;
 use super::stored::{MixedKey, Stored};
 use super::typed::TypedKey;
 use super::{Call, Fault, Keyspace, Outcome, Reply, Scope, Span, Watched, index, position};
+use crate::extent::ENTRY_BYTES_MAX;
 use crate::intent::{Action, Intent, Refusal, Rejection};
 use crate::state::SlotName;
 use crate::{DataType, Key, Level};
@@ -33,6 +34,8 @@ pub struct Draft<'a> {
 #[derive(Default)]
 pub(super) struct Effort {
     spent: Cell<usize>,
+    /// The bytes of the values that the draft would write now, where the level limits them.
+    held: Option<Cell<usize>>,
     /// Of the command at hand.
     pub(super) has_written: Cell<bool>,
 }
@@ -58,6 +61,27 @@ impl Effort {
         self.spend(Effort::WRITE + bytes)
     }
 
+    /// Rejects a draft as soon as its values cannot fit into an entry.
+    pub(super) fn hold(&self, bytes: usize) -> Outcome<()> {
+        let Some(held) = &self.held else {
+            return Ok(());
+        };
+        held.set(held.get() + bytes);
+        if held.get() <= ENTRY_BYTES_MAX {
+            return Ok(());
+        }
+        Err(Rejection::TooLarge(format!(
+            "the write is larger than {ENTRY_BYTES_MAX} bytes; split it"
+        ))
+        .into())
+    }
+
+    pub(super) fn release(&self, bytes: usize) {
+        if let Some(held) = &self.held {
+            held.set(held.get().saturating_sub(bytes));
+        }
+    }
+
     pub(super) fn spend(&self, more: usize) -> Outcome<()> {
         self.spent.set(self.spent.get().saturating_add(more));
         if self.spent.get() <= Effort::MAX {
@@ -78,7 +102,10 @@ impl<'a> Draft<'a> {
             now_ms,
             // A region can declare and read a Mixed collection before the store has reached its level.
             level: level.max(Level::MIXED),
-            effort: Rc::default(),
+            effort: Rc::new(Effort {
+                held: (level >= Level::EXACT_LIMITS).then(Cell::default),
+                ..Effort::default()
+            }),
             keys: BTreeMap::new(),
             drawn: 0,
         }

@@ -69,6 +69,15 @@ impl Kind {
         }
     }
 
+    /// Whether the slot is a list element or a set's mark, whose versions never conflict.
+    pub(crate) fn is_conflict_free(path: &Path) -> bool {
+        match Kind::of(path) {
+            Some(Kind::List) => true,
+            Some(Kind::Set) => !is_long(path.as_bytes()) || !is_long(&id_in(path)),
+            Some(Kind::String | Kind::Hash | Kind::SortedSet) | None => false,
+        }
+    }
+
     /// As `TYPE` says it.
     #[must_use]
     pub fn name(self) -> &'static str {

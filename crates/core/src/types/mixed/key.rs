@@ -50,6 +50,12 @@ struct Edited {
     value: Option<Bytes>,
 }
 
+impl Edited {
+    fn assigned_bytes(&self) -> usize {
+        self.edit.assigned.as_ref().map_or(0, Bytes::len)
+    }
+}
+
 impl<'a> KeyDraft<'a> {
     pub(super) fn new(stored: Box<dyn Stored + 'a>, effort: Rc<Effort>, now_ms: u64) -> Self {
         let has_expired = stored.expires().is_some_and(|at| at <= now_ms);
@@ -145,6 +151,12 @@ impl<'a> KeyDraft<'a> {
         self.is_removal_target = true;
         let existed = self.exists();
         if existed {
+            let edited = self
+                .changes
+                .values()
+                .flat_map(|changes| changes.edited.values());
+            self.effort
+                .release(edited.map(Edited::assigned_bytes).sum());
             (self.lengths, self.changes, self.expires) = Default::default();
             self.is_cleared = true;
             self.note_write();
@@ -217,9 +229,13 @@ impl<'a> KeyDraft<'a> {
             changes.rows.insert(index::row(kind, &id, value));
             *length += 1;
         }
-        changes.edited.insert(id, Edited { edit, value });
+        let edited = Edited { edit, value };
+        let bytes = edited.assigned_bytes();
+        if let Some(replaced) = changes.edited.insert(id, edited) {
+            self.effort.release(replaced.assigned_bytes());
+        }
         self.note_write();
-        Ok(())
+        self.effort.hold(bytes)
     }
 
     fn note_write(&mut self) {

@@ -1,13 +1,14 @@
 //! A key as it was before a draft, and the intents that change it.
 
-use std::sync::Arc;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use prost::Message as _;
 
 use super::element::{self, Edit, Element, Kind};
 use super::index::{self, Summary};
-use super::{Change, Outcome};
+use super::{Change, Outcome, bulk};
 use crate::expiry::Expiry;
 use crate::intent::{Action, Intent, Parsed, Refusal};
 use crate::state::SlotName;
@@ -57,7 +58,7 @@ impl Span {
     }
 
     /// Its rows among those of a set.
-    pub(super) fn among(&self, rows: &std::collections::BTreeSet<Bytes>) -> Vec<Bytes> {
+    pub(super) fn among(&self, rows: &BTreeSet<Bytes>) -> Vec<Bytes> {
         let rows = rows
             .range::<Bytes, _>(&self.from..(&self.to).max(&self.from))
             .cloned();
@@ -109,6 +110,8 @@ pub(super) trait Stored {
 
 /// Each is a slot write of the entry.
 const REMOVED_MAX: u64 = 1_000_000;
+/// Rows that a delete reads at once.
+const PAGE_ROWS: usize = 4096;
 static ONE_STRING: [index::Part; 1] = [index::Part {
     length: 1,
     first: Bytes::new(),
@@ -156,12 +159,17 @@ impl<'a> MixedKey<'a> {
         })
     }
 
-    fn removals(&self) -> Outcome<Vec<(Kind, Edit)>> {
+    /// Adds the writes that remove all stored elements but the `edited` ones.
+    fn remove_stored(&self, edited: &BTreeSet<Path>, writes: &mut Vec<SlotWrite>) -> Outcome<()> {
         let summary = self
             .summary
             .clone()
             .map_or_else(|| self.read_summary(), Ok)?;
-        let mut removals = Vec::new();
+        let level = self.space.lens(&self.root.collection)?.level;
+        if let Some(delete) = bulk::delete(summary.parts.iter().map(|part| part.length), level) {
+            writes.splice(..0, delete);
+            return Ok(());
+        }
         for (kind, part) in Kind::ALL
             .into_iter()
             .zip(summary.parts)
@@ -173,20 +181,28 @@ impl<'a> MixedKey<'a> {
                 );
                 return Err(crate::intent::Rejection::TooLarge(problem).into());
             }
-            let rows = self.rows(
-                kind,
-                &Span {
-                    to: index::after(&part.last),
-                    from: part.first,
-                    ..Span::ALL
-                },
-            )?;
-            removals.extend(
-                rows.iter()
-                    .map(|row| (kind, Edit::replacing(index::id_in(kind, row), None))),
-            );
+            let mut span = Span {
+                to: index::after(&part.last),
+                from: part.first,
+                is_backward: false,
+                count: PAGE_ROWS,
+            };
+            loop {
+                let rows = self.rows(kind, &span)?;
+                for row in &rows {
+                    let removal = Edit::replacing(index::id_in(kind, row), None);
+                    let path = kind.path(&removal.name);
+                    if !edited.contains(&path) {
+                        self.write(kind, &path, &removal, writes)?;
+                    }
+                }
+                let Some(last) = rows.get(PAGE_ROWS - 1) else {
+                    break;
+                };
+                span.pass(last);
+            }
         }
-        Ok(removals)
+        Ok(())
     }
 
     fn write(
@@ -252,7 +268,7 @@ impl Stored for MixedKey<'_> {
     }
 
     fn intents(&self, edits: Edits) -> Outcome<Vec<Intent>> {
-        let (mut writes, mut edited) = (Vec::new(), std::collections::BTreeSet::new());
+        let (mut writes, mut edited) = (Vec::new(), BTreeSet::new());
         for (kind, mut edit) in edits.elements {
             let path = kind.path(&element::id(&edit.name));
             edit.resets |= edits.is_cleared;
@@ -260,12 +276,7 @@ impl Stored for MixedKey<'_> {
             edited.extend(edits.is_cleared.then_some(path));
         }
         if edits.is_cleared {
-            for (kind, removal) in self.removals()? {
-                let path = kind.path(&removal.name);
-                if !edited.contains(&path) {
-                    self.write(kind, &path, &removal, &mut writes)?;
-                }
-            }
+            self.remove_stored(&edited, &mut writes)?;
         }
         let path = Path::root();
         writes.extend(match edits.is_present {
@@ -274,7 +285,7 @@ impl Stored for MixedKey<'_> {
         });
         Ok(vec![Intent {
             expiry: edits.expiry.or(Some(Expiry::Never)),
-            parsed: Parsed(Some(Arc::new(Change::Drafted(writes)))),
+            parsed: Parsed(Some(Arc::new(Change::Drafted(Mutex::new(writes))))),
             ..Intent::for_key(&self.root, Action::Ops(Bytes::new()))
         }])
     }

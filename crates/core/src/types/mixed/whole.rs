@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
 use super::element::{self, Edit, Element, Kind};
-use super::{index, names, numbers, position};
+use super::{bulk, index, names, numbers, position};
 use crate::intent::Rejection;
 use crate::state::ReadState;
 use crate::writer::{Keyed, Writes};
@@ -109,11 +109,7 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
         let problem = "in a Mixed key, U+F77F to U+F7FF are reserved for encoding bytes that are not valid UTF-8";
         return Err(Rejection::InvalidValue(problem.into()).into());
     }
-    let stored = BTreeMap::from_iter(keyed.below(&Path::root())?);
-    let removals = stored
-        .keys()
-        .map(|path| (path.clone(), Edit::replacing(element::id_in(path), None)));
-    let mut edits = BTreeMap::from_iter(removals);
+    let mut edits = BTreeMap::new();
     if let Some(Whole { kind, elements }) = whole {
         // An earlier PUT of the same entry has other positions: a piece is assigned once.
         let before = keyed.entry.operations.len() as u64;
@@ -142,11 +138,33 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
             );
         }
     }
-    let (mut writes, empty) = (Vec::new(), Slot::default());
-    for (path, edit) in &edits {
+    // Merges the edits with the removals, in path order.
+    let (mut writes, empty, mut lengths) = (Vec::new(), Slot::default(), [0_u64; Kind::ALL.len()]);
+    let mut write = |path: &Path, edit: &Edit, slot: &Slot| {
         if let Some(kind) = Kind::of(path) {
-            edit.write(kind, path, stored.get(path).unwrap_or(&empty), &mut writes);
+            lengths[kind as usize] += u64::from(element::is_live(slot));
+            edit.write(kind, path, slot, &mut writes);
         }
+    };
+    let mut edits = edits.into_iter().peekable();
+    keyed.each_below(&Path::root(), &mut |path, slot| {
+        while let Some((new, edit)) = edits.next_if(|(new, _)| *new < path) {
+            write(&new, &edit, &empty);
+        }
+        match edits.next_if(|(new, _)| *new == path) {
+            Some((_, edit)) => write(&path, &edit, &slot),
+            None => write(&path, &Edit::replacing(element::id_in(&path), None), &slot),
+        }
+    })?;
+    for (new, edit) in edits {
+        write(&new, &edit, &empty);
+    }
+    // Settling moves a repeated write to its first place in the entry, which could be before the sweep.
+    if whole.is_none()
+        && let Some(delete) = bulk::delete(lengths, keyed.entry.level)
+        && keyed.entry.operations_on(&keyed.root).next().is_none()
+    {
+        return Ok(delete);
     }
     let path = Path::root();
     writes.extend(match whole {

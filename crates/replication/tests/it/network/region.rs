@@ -214,7 +214,7 @@ fn put(size: usize) -> Operation {
         collection: "pages".parse().unwrap(),
         key: "k".parse().unwrap(),
         context: None,
-        writes: vec![write],
+        writes: vec![write].into(),
         lineage: None,
         expires: None,
     }

@@ -104,7 +104,7 @@ pub(super) fn used(directory: &Path) -> io::Result<u64> {
 }
 
 /// What is in a directory; nothing when it is gone.
-fn listed(directory: &Path) -> io::Result<Vec<PathBuf>> {
+pub(super) fn listed(directory: &Path) -> io::Result<Vec<PathBuf>> {
     match fs::read_dir(directory) {
         Ok(entries) => entries.map(|entry| Ok(entry?.path())).collect(),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),

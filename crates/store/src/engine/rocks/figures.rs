@@ -29,6 +29,7 @@ pub(super) fn of(engine: &RocksEngine) -> Figures {
         compaction_bytes: all(ESTIMATE_PENDING_COMPACTION_BYTES),
         compactions: whole(NUM_RUNNING_COMPACTIONS),
         writes_stopped: whole(IS_WRITE_STOPPED) > 0 || whole(ACTUAL_DELAYED_WRITE_RATE) > 0,
+        wal_truncations: engine.wal_truncations,
         family_bytes: Family::ALL.map(|family| {
             of(family, LIVE_SST_FILES_SIZE)
                 + of(family, LIVE_BLOB_FILE_SIZE)

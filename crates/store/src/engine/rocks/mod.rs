@@ -8,6 +8,7 @@ mod checkpoint;
 mod figures;
 mod open;
 mod options;
+mod stage;
 mod tail;
 #[cfg(test)]
 mod tests;
@@ -20,7 +21,7 @@ use std::{
     ops::{Bound, ControlFlow},
     path::{Path, PathBuf},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex, PoisonError, RwLock, RwLockReadGuard,
         atomic::{AtomicUsize, Ordering},
     },
 };
@@ -33,13 +34,15 @@ use rocksdb::{
 };
 
 pub use self::options::{Memory, Settings};
+pub(crate) use self::stage::StageDirectory;
 use super::{
-    Batch, Change, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Visit,
-    is_empty_range,
+    Batch, Change, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Stage,
+    Visit, is_empty_range,
 };
 use crate::{damage, format};
 
 type Database = DBWithThreadMode<SingleThreaded>;
+type Previous = Option<Arc<dyn Read>>;
 
 /// An [`Engine`] in a directory.
 ///
@@ -57,6 +60,11 @@ pub struct RocksEngine {
     flushing: Mutex<()>,
     /// What the directory says of its format.
     format: Mutex<u32>,
+    /// The state that readers see while a [`stage`] is copied. They hold the lock until RocksDB has fixed the instant of their read.
+    previous: RwLock<Previous>,
+    /// Keeps the copying of a stage from starting while a checkpoint is taken.
+    checkpointing: Mutex<()>,
+    wal_truncations: u64,
     _lock: File,
 }
 
@@ -71,6 +79,50 @@ impl RocksEngine {
 
     fn handle(&self, family: Family) -> &ColumnFamily {
         handle(&self.database, family)
+    }
+
+    fn previous(&self) -> RwLockReadGuard<'_, Previous> {
+        self.previous.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn get_committed(
+        &self,
+        family: Family,
+        key: &[u8],
+        options: &ReadOptions,
+    ) -> Result<Option<Bytes>, EngineError> {
+        let previous = self.previous();
+        match previous.as_ref().filter(|_| family != Family::Raft) {
+            Some(previous) => previous.get(family, key),
+            None => get(&self.database, family, key, options),
+        }
+    }
+
+    fn scan_committed(
+        &self,
+        family: Family,
+        (from, to): (Bound<&[u8]>, Bound<&[u8]>),
+        direction: Direction,
+        options: ReadOptions,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let guard = self.previous();
+        if let Some(previous) = guard.as_ref().filter(|_| family != Family::Raft).cloned() {
+            drop(guard);
+            return previous.scan(family, from, to, direction, visit);
+        }
+        let mut guard = Some(guard);
+        scan(
+            &self.database,
+            family,
+            (from, to),
+            direction,
+            options,
+            &mut |key, value| {
+                drop(guard.take());
+                visit(key, value)
+            },
+        )
     }
 
     fn write_unlogged(&self, batch: impl Borrow<Batch>) -> Result<(), EngineError> {
@@ -131,11 +183,11 @@ impl Drop for RocksEngine {
 
 impl Read for RocksEngine {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        get(&self.database, family, key, &self.default_read)
+        self.get_committed(family, key, &self.default_read)
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        get(&self.database, family, key, &options::uncached())
+        self.get_committed(family, key, &options::uncached())
     }
 
     fn scan_uncached(
@@ -146,7 +198,7 @@ impl Read for RocksEngine {
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
         let (forward, options) = (Direction::Forward, options::uncached());
-        scan(&self.database, family, (from, to), forward, options, visit)
+        self.scan_committed(family, (from, to), forward, options, visit)
     }
 
     fn scan(
@@ -157,14 +209,7 @@ impl Read for RocksEngine {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        scan(
-            &self.database,
-            family,
-            (from, to),
-            direction,
-            ReadOptions::default(),
-            visit,
-        )
+        self.scan_committed(family, (from, to), direction, ReadOptions::default(), visit)
     }
 
     fn short_scan(
@@ -175,27 +220,30 @@ impl Read for RocksEngine {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        scan(
-            &self.database,
-            family,
-            (from, to),
-            direction,
-            options::short_scan(),
-            visit,
-        )
+        self.scan_committed(family, (from, to), direction, options::short_scan(), visit)
     }
 }
 
 impl Engine for RocksEngine {
     fn with_snapshot(&self, read: &mut dyn FnMut(&dyn Read)) {
-        let snapshot = self.database.snapshot();
+        let (previous, snapshot) = {
+            let guard = self.previous();
+            (guard.clone(), self.database.snapshot())
+        };
         let mut options = ReadOptions::default();
         options.set_snapshot(&snapshot);
-        read(&View {
+        let view = View {
             database: &self.database,
             snapshot: &snapshot,
             options,
-        });
+        };
+        match previous {
+            Some(state) => read(&stage::PreviousView {
+                state: &*state,
+                raft: &view,
+            }),
+            None => read(&view),
+        }
     }
 
     fn commit(&self, batch: &Batch) -> Result<(), EngineError> {
@@ -204,6 +252,14 @@ impl Engine for RocksEngine {
 
     fn commit_owned(&self, batch: Batch) -> Result<(), EngineError> {
         self.write_unlogged(batch)
+    }
+
+    fn stage(&self) -> Result<Stage, EngineError> {
+        stage::open(checkpoint::new_place(&self.directory))
+    }
+
+    fn commit_stage(&self, staged: Stage) -> Result<(), EngineError> {
+        stage::commit(self, staged)
     }
 
     fn append(&self, batch: &Batch, sync: bool) -> Result<(), EngineError> {
@@ -224,6 +280,13 @@ impl Engine for RocksEngine {
     }
 
     fn checkpoint(&self) -> Result<Arc<dyn Read>, EngineError> {
+        let _alone = self
+            .checkpointing
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        if let Some(previous) = self.previous().as_ref() {
+            return Ok(Arc::clone(previous));
+        }
         self.flush()?;
         let checkpoint = checkpoint::take(&self.database, &self.directory, &self.settings)?;
         Ok(Arc::new(checkpoint))

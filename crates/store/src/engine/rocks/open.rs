@@ -4,14 +4,14 @@ use std::{
     fs::{self, DirBuilder, File, TryLockError},
     os::unix::fs::DirBuilderExt as _,
     path::Path,
-    sync::Mutex,
+    sync::{Mutex, RwLock},
 };
 
 use rocksdb::{ReadOptions, WriteOptions};
 
 use super::{
     Database, EngineError, OpenError, RocksEngine, Settings, checkpoint, engine_error, options,
-    tail::Tail, wal,
+    stage, tail::Tail, wal,
 };
 use crate::damage;
 use crate::format::{self, Standing};
@@ -26,14 +26,11 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
     let lock = lock(directory)?;
     damage::settle(directory)
         .map_err(|error| EngineError::io("move the files of", directory, &error))?;
-    let found = match format::examine(directory)? {
-        Standing::Known(found) => {
-            wal::settle(directory)?;
-            found
-        }
+    let (found, wal_truncations) = match format::examine(directory)? {
+        Standing::Known(found) => (found, wal::settle(directory)?),
         Standing::Empty => {
             format::stamp(directory, format::FIRST)?;
-            format::FIRST
+            (format::FIRST, 0)
         }
     };
     let create = !has_begun(directory)?;
@@ -43,8 +40,7 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
         options::families(settings),
     )
     .map_err(|error| open_error(directory, error))?;
-    checkpoint::remove_all(directory)?;
-    Ok(RocksEngine {
+    let engine = RocksEngine {
         database,
         directory: directory.into(),
         settings: settings.clone(),
@@ -54,8 +50,14 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
         tail: Tail::default(),
         flushing: Mutex::new(()),
         format: Mutex::new(found),
+        previous: RwLock::new(None),
+        checkpointing: Mutex::new(()),
+        wal_truncations,
         _lock: lock,
-    })
+    };
+    stage::recover(&engine)?;
+    checkpoint::remove_all(directory)?;
+    Ok(engine)
 }
 
 /// Takes the directory for this process, without a file of our own in it: it may be a stranger's.

@@ -156,6 +156,22 @@ fn a_bit_flipped_in_the_middle_is_a_named_error_that_touches_nothing() {
 }
 
 #[test]
+fn only_a_truncation_of_non_zero_bytes_is_counted() {
+    for flipped in [0, 1_u8] {
+        let (left, _) = killed(3);
+        let file = wal_file(left.path());
+        let mut bytes = fs::read(&file).unwrap();
+        *bytes.last_mut().unwrap() ^= flipped;
+        bytes.extend([0_u8; 4096]);
+        fs::write(&file, bytes).unwrap();
+        assert_eq!(
+            RocksRig::on(left).engine().figures().wal_truncations,
+            u64::from(flipped)
+        );
+    }
+}
+
+#[test]
 fn a_tail_of_zeroes_is_torn() {
     let (left, _) = killed(5);
     let file = wal_file(left.path());

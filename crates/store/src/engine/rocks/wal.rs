@@ -20,14 +20,14 @@ use std::{
 
 use super::super::EngineError;
 
-/// Cuts the torn tail that a crash left, if there is one.
+/// Cuts the torn tail that a crash left, if there is one. Returns the number of files that lost non-zero bytes.
 ///
 /// Only the tails from the last file that holds records on are cut. The tail of an older one is left to RocksDB,
 /// which knows whether that file is still needed (and how much of it was synced) and refuses if so.
 ///
 /// # Errors
 /// [`EngineError::Corrupt`] with the offset, when whole records lie behind the damage.
-pub(super) fn settle(directory: &Path) -> Result<(), EngineError> {
+pub(super) fn settle(directory: &Path) -> Result<u64, EngineError> {
     let (mut torn, mut holed) = (Vec::new(), None);
     for path in files(directory)? {
         let verdict = File::open(&path)
@@ -52,7 +52,40 @@ pub(super) fn settle(directory: &Path) -> Result<(), EngineError> {
         }
         torn.push((path, verdict.whole_bytes));
     }
-    torn.iter().try_for_each(|(path, keep)| cut(path, *keep))
+    let mut truncations = 0;
+    for (path, offset) in torn {
+        let bytes = data_bytes_from(&path, offset)
+            .map_err(|error| EngineError::io("read", &path, &error))?;
+        if bytes > 0 {
+            truncations += 1;
+            tracing::warn!(
+                file = %path.display(),
+                offset,
+                bytes,
+                "truncating an incomplete or corrupt end of the write-ahead log. This is harmless if a crash interrupted the write. \
+                 If the disk corrupted the record, this node has lost an acknowledged write: check the disk"
+            );
+        }
+        cut(&path, offset)?;
+    }
+    Ok(truncations)
+}
+
+/// The length of a file from `offset` on, without trailing zeroes.
+fn data_bytes_from(path: &Path, offset: u64) -> io::Result<usize> {
+    let (mut file, mut block) = (File::open(path)?, vec![0_u8; BLOCK]);
+    io::Seek::seek(&mut file, io::SeekFrom::Start(offset))?;
+    let (mut passed, mut bytes) = (0, 0);
+    loop {
+        let length = fill(&mut file, &mut block)?;
+        if let Some(last) = block[..length].iter().rposition(|byte| *byte != 0) {
+            bytes = passed + last + 1;
+        }
+        if length < BLOCK {
+            return Ok(bytes);
+        }
+        passed += length;
+    }
 }
 
 /// How many bytes before a record may not have been synced when it was written, little-endian. Without a note, all were.

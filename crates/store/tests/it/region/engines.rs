@@ -96,7 +96,16 @@ impl Seat {
 
     /// Until it restarts.
     pub(crate) fn spill_from(&mut self, slots: usize) {
+        // A stage on disk for each small group would take too long.
+        if matches!(self.kept, Kept::Memory(_)) {
+            self.set_memory(slots.saturating_mul(1024));
+        }
         self.region.as_mut().unwrap().set_decoded_max(slots);
+    }
+
+    /// Until it restarts.
+    pub(crate) fn set_memory(&mut self, bytes: usize) {
+        self.region.as_mut().unwrap().set_memory(bytes);
     }
 
     /// Ends in order and starts again.

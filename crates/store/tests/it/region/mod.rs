@@ -23,6 +23,7 @@ mod grouping;
 mod history;
 mod hot_key;
 mod idempotency;
+mod large;
 mod level_eight;
 mod level_nine;
 mod levels;

@@ -4,6 +4,7 @@ use bytes::Bytes;
 
 use super::Arguments;
 use super::arguments::{Indexes, magnitude};
+use crate::Level;
 use crate::types::mixed::element::Element;
 use crate::types::mixed::fault::{NO_KEY, SYNTAX, demand};
 use crate::types::mixed::key::KeyDraft;
@@ -23,7 +24,7 @@ pub(super) fn push_all(
     is_right: bool,
     values: &[Bytes],
 ) -> Outcome<()> {
-    let (drawn, key) = (draft.draw(), draft.open(name, Kind::List)?);
+    let (level, drawn, key) = (draft.level, draft.draw(), draft.open(name, Kind::List)?);
     let mut end = key.end(is_right)?;
     for value in values {
         end = Some(put_beside(
@@ -32,6 +33,7 @@ pub(super) fn push_all(
             None,
             is_right,
             drawn,
+            level,
             value,
         )?);
     }
@@ -45,12 +47,13 @@ fn put_beside(
     far: Option<&[u8]>,
     is_right: bool,
     drawn: u64,
+    level: Level,
     value: &Bytes,
 ) -> Outcome<Bytes> {
     let position = if is_right {
-        position::between(near, far, drawn)
+        position::between(near, far, drawn, level)
     } else {
-        position::between(far, near, drawn)
+        position::between(far, near, drawn, level)
     };
     let position = position.ok_or("ERR no free list position at this index; RENAME the key and rename it back to renumber the list")?;
     key.put(&position, value.clone())?;
@@ -131,7 +134,11 @@ pub(super) fn range(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<
 
 /// The new value is another element, so it meets no concurrent write.
 pub(super) fn set(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Reply> {
-    let (drawn, key) = (draft.draw(), draft.open(args.next()?, Kind::List)?);
+    let (level, drawn, key) = (
+        draft.level,
+        draft.draw(),
+        draft.open(args.next()?, Kind::List)?,
+    );
     demand(key.exists(), NO_KEY)?;
     let old = at_index(key, args.integer()?)?
         .ok_or("ERR index out of range")?
@@ -143,6 +150,7 @@ pub(super) fn set(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Re
         right.as_deref(),
         true,
         drawn,
+        level,
         args.next()?,
     )?;
     key.remove(&old)?;
@@ -152,7 +160,7 @@ pub(super) fn set(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Re
 pub(super) fn insert(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Reply> {
     let (name, is_right) = (args.next()?, args.has("after"));
     demand(is_right || args.has("before"), SYNTAX)?;
-    let (drawn, key) = (draft.draw(), draft.open(name, Kind::List)?);
+    let (level, drawn, key) = (draft.level, draft.draw(), draft.open(name, Kind::List)?);
     let Some(Match { position, .. }) = matches(key, args.next()?, Span::ALL, 1)?.pop() else {
         return Ok(Reply::Integer(-i64::from(key.exists())));
     };
@@ -163,6 +171,7 @@ pub(super) fn insert(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome
         far.as_deref(),
         is_right,
         drawn,
+        level,
         args.next()?,
     )?;
     Ok(key.length().into())

@@ -1,0 +1,287 @@
+//! Commits a stage atomically, although it is copied into the database in parts.
+//!
+//! - Readers use a checkpoint of the previous state until the last part is written.
+//! - The stage is a redo log. It is durable and marked before the first part, and the mark is removed after the last part is flushed.
+//!   Opening a directory copies a marked stage again.
+//! - While a stage is marked, the directory has a format that versions without this recovery reject.
+
+use std::fs::{self, File};
+use std::io;
+use std::ops::{Bound, ControlFlow};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, PoisonError};
+
+use atoll_core::Level;
+use bytes::Bytes;
+
+use super::{Memory, RocksEngine, Settings, checkpoint};
+use crate::engine::{
+    Batch, Direction, Engine, EngineError, Family, KeyRange, OpenError, Read, Stage, Visit,
+};
+use crate::format;
+
+/// An empty file in the stage's directory.
+const MARK: &str = "COMMITTING";
+const FORMAT_WITH_STAGES: u32 = format::of(Level::TENTH);
+const CACHE_BYTES: usize = 4 << 20;
+/// Separate from the database's buffers: when those are full, every write to the stage would flush it.
+const BUFFER_BYTES: usize = 8 << 20;
+
+/// Removed on drop, unless the next start needs it.
+pub(crate) struct StageDirectory(PathBuf);
+
+impl Drop for StageDirectory {
+    fn drop(&mut self) {
+        if matches!(self.0.join(MARK).try_exists(), Ok(false)) {
+            // The next start removes whatever remains.
+            let _ = fs::remove_dir_all(&self.0);
+        }
+    }
+}
+
+pub(super) fn open(directory: PathBuf) -> Result<Stage, EngineError> {
+    let settings = Settings {
+        memory: Memory::new(CACHE_BYTES, BUFFER_BYTES),
+        open_files: 64,
+        ..Settings::default()
+    };
+    let directory = StageDirectory(directory);
+    match RocksEngine::open(&directory.0, &settings) {
+        Ok(records) => Ok(Stage::new(Box::new(records), Some(directory))),
+        Err(OpenError::Engine(error)) => Err(error),
+        Err(error) => Err(EngineError::io(
+            "open",
+            &directory.0,
+            &io::Error::other(error),
+        )),
+    }
+}
+
+pub(super) fn commit(engine: &RocksEngine, stage: Stage) -> Result<(), EngineError> {
+    let Some(directory) = stage
+        .directory
+        .as_ref()
+        .map(|directory| directory.0.clone())
+    else {
+        let mut batch = Batch::new();
+        stage.into_batch(&mut batch)?;
+        return engine.commit_owned(batch);
+    };
+    begin(engine, &stage, &directory)?;
+    complete(engine, &stage, &directory)?;
+    stamp(engine, format::FIRST)?;
+    let previous = engine
+        .previous
+        .write()
+        .unwrap_or_else(PoisonError::into_inner)
+        .take();
+    // Closing the checkpoint takes time, so it happens outside the lock.
+    drop(previous);
+    Ok(())
+}
+
+/// Completes a commit that a crash has interrupted.
+pub(super) fn recover(engine: &RocksEngine) -> Result<(), EngineError> {
+    let folder = engine.directory.join(checkpoint::FOLDER);
+    let failed = |error: io::Error| EngineError::io("read", &folder, &error);
+    for directory in checkpoint::listed(&folder).map_err(failed)? {
+        if directory.is_dir() && directory.join(MARK).try_exists().map_err(failed)? {
+            let mut stage = open(directory.clone())?;
+            stage.deleted = load_ranges(&stage)?;
+            complete(engine, &stage, &directory)?;
+        }
+    }
+    Ok(())
+}
+
+fn begin(engine: &RocksEngine, stage: &Stage, directory: &Path) -> Result<(), EngineError> {
+    store_ranges(stage)?;
+    stage.records.flush()?;
+    {
+        // The flush also makes durable the state to which a redo applies.
+        let _alone = engine
+            .checkpointing
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        engine.flush()?;
+        let previous = checkpoint::take(&engine.database, &engine.directory, &engine.settings)?;
+        *engine
+            .previous
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(previous));
+    }
+    stamp(engine, FORMAT_WITH_STAGES)?;
+    // The stage's directory, the folder of checkpoints and the engine's directory.
+    let mut parents = directory.ancestors().take(3);
+    File::create(directory.join(MARK))
+        .and_then(|mark| mark.sync_all())
+        .and_then(|()| parents.try_for_each(sync))
+        .map_err(|error| EngineError::io("write to", directory, &error))
+}
+
+fn complete(engine: &RocksEngine, stage: &Stage, directory: &Path) -> Result<(), EngineError> {
+    stage.replay(&mut |part| engine.commit_owned(part))?;
+    engine.flush()?;
+    fs::remove_file(directory.join(MARK))
+        .and_then(|()| sync(directory))
+        .map_err(|error| EngineError::io("write to", directory, &error))
+}
+
+/// Declares the format of the engine's data, or `least` if that is greater.
+fn stamp(engine: &RocksEngine, least: u32) -> Result<(), EngineError> {
+    let needed = engine.format.lock().unwrap_or_else(PoisonError::into_inner);
+    if *needed >= FORMAT_WITH_STAGES {
+        return Ok(());
+    }
+    format::stamp(&engine.directory, least.max(*needed))
+}
+
+fn sync(directory: &Path) -> io::Result<()> {
+    File::open(directory)?.sync_all()
+}
+
+/// Deleted ranges go into the stage's Raft family: family name · 0x00 · number (8) · from → to.
+fn store_ranges(stage: &Stage) -> Result<(), EngineError> {
+    let mut batch = Batch::new();
+    for (KeyRange { family, from, to }, number) in stage.deleted.iter().zip(0_u64..) {
+        let key = [
+            &ranges_prefix(*family)[..],
+            &number.to_be_bytes()[..],
+            &from[..],
+        ]
+        .concat();
+        batch.put(Family::Raft, &key, to);
+    }
+    stage.records.append(&batch, true)
+}
+
+fn load_ranges(stage: &Stage) -> Result<Vec<KeyRange>, EngineError> {
+    let mut ranges = Vec::new();
+    for family in Family::ALL {
+        let prefix = ranges_prefix(family);
+        stage
+            .records
+            .scan_prefix(Family::Raft, &prefix, Direction::Forward, &mut |key, to| {
+                let from = key.get(prefix.len() + size_of::<u64>()..);
+                ranges.extend(
+                    from.map(|from| {
+                        KeyRange::new(family, Bound::Included(from), Bound::Excluded(to))
+                    }),
+                );
+                ControlFlow::Continue(())
+            })?;
+    }
+    Ok(ranges)
+}
+
+fn ranges_prefix(family: Family) -> Vec<u8> {
+    [family.name().as_bytes(), &[0]].concat()
+}
+
+/// A snapshot taken while a stage is copied. Checkpoints lack the Raft family.
+pub(super) struct PreviousView<'a> {
+    pub(super) state: &'a dyn Read,
+    pub(super) raft: &'a dyn Read,
+}
+
+impl PreviousView<'_> {
+    fn of(&self, family: Family) -> &dyn Read {
+        if family == Family::Raft {
+            self.raft
+        } else {
+            self.state
+        }
+    }
+}
+
+impl Read for PreviousView<'_> {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        self.of(family).get(family, key)
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        direction: Direction,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        self.of(family).scan(family, from, to, direction, visit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn keys(read: &dyn Read) -> Vec<u8> {
+        let mut keys = Vec::new();
+        let mut visit = |key: &[u8], _: &[u8]| {
+            keys.extend_from_slice(key);
+            ControlFlow::Continue(())
+        };
+        read.scan_prefix(Family::State, b"", Direction::Forward, &mut visit)
+            .unwrap();
+        keys
+    }
+
+    /// An engine with the keys `abcd`, and a stage that leaves `bde`.
+    fn prepared(directory: &Path) -> (RocksEngine, Stage) {
+        let engine = RocksEngine::open(directory, &Settings::default()).unwrap();
+        let (mut stored, mut staged) = (Batch::new(), Batch::new());
+        for key in b"abcd" {
+            stored.put(Family::State, &[*key], b"old");
+        }
+        engine.commit(&stored).unwrap();
+        staged.delete_range(Family::State, b"a", b"c");
+        staged.put(Family::State, b"b", b"new");
+        staged.delete(Family::State, b"c");
+        staged.put(Family::State, b"e", b"");
+        let mut stage = engine.stage().unwrap();
+        stage.write(staged).unwrap();
+        (engine, stage)
+    }
+
+    #[test]
+    fn a_committed_stage_leaves_no_files_and_keeps_the_format() {
+        let directory = tempfile::tempdir().unwrap();
+        let (engine, stage) = prepared(directory.path());
+        engine.commit_stage(stage).unwrap();
+        assert_eq!(keys(&engine), b"bde");
+        assert!(
+            checkpoint::listed(&directory.path().join(checkpoint::FOLDER))
+                .unwrap()
+                .is_empty()
+        );
+        assert_eq!(
+            format::examine(directory.path()),
+            Ok(format::Standing::Known(format::FIRST))
+        );
+    }
+
+    #[test]
+    fn a_partly_copied_stage_is_invisible_and_the_next_start_completes_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let (engine, stage) = prepared(directory.path());
+        begin(&engine, &stage, &stage.directory.as_ref().unwrap().0).unwrap();
+        let mut part = Batch::new();
+        part.delete(Family::State, b"c");
+        engine.commit(&part).unwrap();
+
+        assert_eq!(keys(&engine), b"abcd");
+        assert!(engine.get(Family::State, b"c").unwrap().is_some());
+        assert_eq!(keys(&*engine.checkpoint().unwrap()), b"abcd");
+        engine.with_snapshot(&mut |snapshot| assert_eq!(keys(snapshot), b"abcd"));
+        assert_eq!(
+            format::examine(directory.path()),
+            Ok(format::Standing::Known(FORMAT_WITH_STAGES))
+        );
+
+        drop((engine, stage));
+        assert_eq!(
+            keys(&RocksEngine::open(directory.path(), &Settings::default()).unwrap()),
+            b"bde"
+        );
+    }
+}

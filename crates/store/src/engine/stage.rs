@@ -1,0 +1,308 @@
+//! A stage holds uncommitted changes, like a batch that can be read and may be on disk.
+//!
+//! Each changed key has one record, in its own family: empty for a delete, otherwise [`PUT`] and the value.
+//! Invariant: the deleted ranges precede all records, so replaying a stage twice has the same result as once.
+
+use std::collections::VecDeque;
+use std::ops::{Bound, ControlFlow};
+
+use bytes::Bytes;
+
+use super::rocks::StageDirectory;
+use super::{Batch, Change, Direction, Engine, EngineError, Family, MemoryEngine, Visit, flow};
+
+const PUT: u8 = 1;
+/// Above every key.
+const END: [u8; 32] = [u8::MAX; 32];
+/// Of the records that are read or copied at once. The last one may go beyond.
+const PAGE_BYTES: usize = 1 << 20;
+const PAGE_RECORDS: usize = 4096;
+
+/// Changes that [`Engine::commit_stage`] writes atomically. Dropping a stage discards them.
+pub struct Stage {
+    // Closed before its directory is removed: fields are dropped in this order.
+    pub(super) records: Box<dyn Engine>,
+    pub(super) directory: Option<StageDirectory>,
+    pub(super) deleted: Vec<KeyRange>,
+    /// Both include overwritten records.
+    written_bytes: usize,
+    written_records: usize,
+}
+
+/// The keys from `from`, included, to `to`, excluded.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct KeyRange {
+    pub(crate) family: Family,
+    pub(crate) from: Vec<u8>,
+    pub(crate) to: Vec<u8>,
+}
+
+/// A key and its staged record.
+type Record = (Vec<u8>, Vec<u8>);
+
+/// Receives a stage's changes in parts.
+type Sink<'a> = dyn FnMut(Batch) -> Result<(), EngineError> + 'a;
+
+impl Stage {
+    pub(crate) fn in_memory() -> Stage {
+        Stage::new(Box::new(MemoryEngine::new()), None)
+    }
+
+    pub(super) fn new(records: Box<dyn Engine>, directory: Option<StageDirectory>) -> Stage {
+        Stage {
+            records,
+            directory,
+            deleted: Vec::new(),
+            written_bytes: 0,
+            written_records: 0,
+        }
+    }
+
+    /// An upper bound on its size, if each record takes `overhead_bytes` beside its key and value.
+    pub(crate) fn size_bytes(&self, overhead_bytes: usize) -> usize {
+        self.written_bytes + self.written_records * overhead_bytes
+    }
+
+    /// Adds changes after those that it has.
+    pub(crate) fn write(&mut self, batch: Batch) -> Result<(), EngineError> {
+        let mut records = Batch::with_capacity(batch.len(), batch.size_bytes() + batch.len());
+        for change in batch.changes() {
+            match change {
+                Change::Put { family, key, value } => {
+                    records.put_parts(family, key, &[&[PUT][..], value])
+                }
+                Change::Delete { family, key } => records.put(family, key, b""),
+                Change::DeleteRange { family, from, to } => {
+                    records.add(change);
+                    self.deleted.push(KeyRange {
+                        family,
+                        from: from.to_vec(),
+                        to: to.to_vec(),
+                    });
+                }
+            }
+        }
+        drop(batch);
+        self.written_bytes += records.size_bytes();
+        self.written_records += records.len();
+        self.records.commit_owned(records)
+    }
+
+    /// Adds another stage's changes after its own.
+    pub(crate) fn append(&mut self, newer: &Stage) -> Result<(), EngineError> {
+        newer.replay(&mut |part| self.write(part))
+    }
+
+    /// Adds another stage's changes before its own.
+    pub(crate) fn prepend(&mut self, older: &Stage) -> Result<(), EngineError> {
+        older.replay(&mut |part| {
+            let mut visible = Batch::new();
+            for change in part.changes() {
+                if let Change::Put { family, key, .. } | Change::Delete { family, key } = change
+                    && self.get(family, key)?.is_none()
+                {
+                    visible.add(change);
+                }
+            }
+            self.write(visible)
+        })?;
+        self.deleted.extend_from_slice(&older.deleted);
+        Ok(())
+    }
+
+    /// Discards its records in a range, as if they had never been written.
+    pub(crate) fn discard(&self, range: &KeyRange) -> Result<(), EngineError> {
+        let mut batch = Batch::new();
+        batch.delete_range(range.family, &range.from, &range.to);
+        self.records.commit(&batch)
+    }
+
+    /// `None` if the key is unchanged, and `Some(None)` if it is deleted.
+    pub(crate) fn get(
+        &self,
+        family: Family,
+        key: &[u8],
+    ) -> Result<Option<Option<Bytes>>, EngineError> {
+        let covers = |range: &KeyRange| {
+            range.family == family && range.from.as_slice() <= key && key < range.to.as_slice()
+        };
+        Ok(match self.records.get(family, key)? {
+            Some(record) => Some((!record.is_empty()).then(|| record.slice(1..))),
+            None => self.deleted.iter().any(covers).then_some(None),
+        })
+    }
+
+    /// The parts of `range` outside the deleted ranges, in key order.
+    pub(crate) fn undeleted(&self, range: &KeyRange) -> Vec<KeyRange> {
+        let overlaps = |other: &&KeyRange| {
+            other.family == range.family && other.from < range.to && range.from < other.to
+        };
+        let mut deleted = Vec::from_iter(self.deleted.iter().filter(overlaps));
+        deleted.sort_unstable();
+        let (mut parts, mut rest) = (Vec::new(), range.clone());
+        for gap in deleted {
+            parts.push(KeyRange {
+                family: range.family,
+                from: rest.from.clone(),
+                to: gap.from.clone(),
+            });
+            if rest.from < gap.to {
+                rest.from.clone_from(&gap.to);
+            }
+        }
+        parts.push(rest);
+        parts.retain(|part| part.from < part.to);
+        parts
+    }
+
+    pub(crate) fn cursor(&self, range: KeyRange, direction: Direction) -> Cursor<'_> {
+        Cursor {
+            stage: self,
+            unread: Some(range),
+            direction,
+            page: VecDeque::new(),
+            page_records: 4,
+        }
+    }
+
+    /// Adds all its changes to a batch.
+    pub(crate) fn into_batch(self, batch: &mut Batch) -> Result<(), EngineError> {
+        self.replay(&mut |part| {
+            batch.extend(&part);
+            Ok(())
+        })
+    }
+
+    pub(super) fn replay(&self, sink: &mut Sink<'_>) -> Result<(), EngineError> {
+        let mut part = Batch::new();
+        for KeyRange { family, from, to } in &self.deleted {
+            part.delete_range(*family, from, to);
+        }
+        for family in Family::ALL
+            .into_iter()
+            .filter(|family| *family != Family::Raft)
+        {
+            let mut after: Option<Vec<u8>> = None;
+            loop {
+                let mut full_at = None;
+                let from = after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
+                self.records.scan_uncached(
+                    family,
+                    from,
+                    Bound::Unbounded,
+                    &mut |key, record| {
+                        match record.get(1..) {
+                            Some(value) => part.put(family, key, value),
+                            None => part.delete(family, key),
+                        }
+                        full_at = (part.size_bytes() >= PAGE_BYTES).then(|| key.to_vec());
+                        flow(full_at.is_none())
+                    },
+                )?;
+                if full_at.is_none() {
+                    break;
+                }
+                after = full_at;
+                sink(std::mem::take(&mut part))?;
+            }
+        }
+        sink(part)
+    }
+}
+
+impl KeyRange {
+    pub(crate) fn new(family: Family, from: Bound<&[u8]>, to: Bound<&[u8]>) -> KeyRange {
+        let from = match from {
+            Bound::Included(key) => key.to_vec(),
+            Bound::Excluded(key) => [key, &[0]].concat(),
+            Bound::Unbounded => Vec::new(),
+        };
+        let to = match to {
+            Bound::Included(key) => [key, &[0]].concat(),
+            Bound::Excluded(key) => key.to_vec(),
+            Bound::Unbounded => END.to_vec(),
+        };
+        KeyRange { family, from, to }
+    }
+}
+
+/// Merges a stage's records into a scan of the older state.
+pub(crate) struct Cursor<'a> {
+    stage: &'a Stage,
+    unread: Option<KeyRange>,
+    direction: Direction,
+    page: VecDeque<Record>,
+    /// Starts small, because many scans want one record.
+    page_records: usize,
+}
+
+impl Cursor<'_> {
+    /// Visits the staged values up to the `older` pair, and then that pair unless it has changed. `None` visits all that remain.
+    pub(crate) fn visit_through(
+        &mut self,
+        older: Option<(&[u8], &[u8])>,
+        visit: &mut Visit<'_>,
+    ) -> Result<ControlFlow<()>, EngineError> {
+        while let Some((key, record)) = self.pop_until(older.map(|(key, _)| key))? {
+            let flow = record
+                .get(1..)
+                .map_or(ControlFlow::Continue(()), |value| visit(&key, value));
+            if flow.is_break() || older.is_some_and(|(older, _)| older == key.as_slice()) {
+                return Ok(flow);
+            }
+        }
+        Ok(older.map_or(ControlFlow::Continue(()), |(key, value)| visit(key, value)))
+    }
+
+    fn pop_until(&mut self, limit: Option<&[u8]>) -> Result<Option<Record>, EngineError> {
+        if self.page.is_empty() {
+            self.read_page()?;
+        }
+        let is_beyond = self
+            .page
+            .front()
+            .zip(limit)
+            .is_some_and(|((key, _), limit)| match self.direction {
+                Direction::Forward => key.as_slice() > limit,
+                Direction::Backward => key.as_slice() < limit,
+            });
+        Ok(if is_beyond {
+            None
+        } else {
+            self.page.pop_front()
+        })
+    }
+
+    fn read_page(&mut self) -> Result<(), EngineError> {
+        let Some(mut range) = self.unread.take() else {
+            return Ok(());
+        };
+        let (page, records_max, mut bytes, mut is_full) =
+            (&mut self.page, self.page_records, 0, false);
+        let (from, to) = (
+            Bound::Included(&range.from[..]),
+            Bound::Excluded(&range.to[..]),
+        );
+        self.stage.records.scan(
+            range.family,
+            from,
+            to,
+            self.direction,
+            &mut |key, record| {
+                page.push_back((key.to_vec(), record.to_vec()));
+                bytes += key.len() + record.len();
+                is_full = page.len() >= records_max || bytes >= PAGE_BYTES;
+                flow(!is_full)
+            },
+        )?;
+        if let Some((last, _)) = self.page.back().filter(|_| is_full) {
+            match self.direction {
+                Direction::Forward => range.from = [&last[..], &[0]].concat(),
+                Direction::Backward => range.to.clone_from(last),
+            }
+            self.unread = Some(range);
+            self.page_records = PAGE_RECORDS.min(4 * records_max);
+        }
+        Ok(())
+    }
+}
