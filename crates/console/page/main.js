@@ -6,6 +6,7 @@ import { element, fill, update } from "./element.js";
 import { button, labelled, muted, notify, select } from "./parts.js";
 import { people } from "./people.js";
 import { begin, hear, isSignedOut, session, signIn } from "./session.js";
+import { relaySsoResponse } from "./sso.js";
 import { health, store } from "./store.js";
 
 const HEARD_EVERY_MS = 2000;
@@ -65,7 +66,9 @@ async function listen(told) {
   setTimeout(listen, HEARD_EVERY_MS, findings());
 }
 
-if ("rawJSON" in JSON) {
+if (relaySsoResponse()) {
+  fill(main, muted("You can close this window, and return to the console."));
+} else if ("rawJSON" in JSON) {
   await begin();
   session.onNewPerson = show;
   addEventListener("hashchange", () => (show(), main.querySelector("h1")?.focus()));

@@ -2,6 +2,7 @@
 import { Problem, ask, connection } from "./api.js";
 import { element, fill } from "./element.js";
 import { input, labelled } from "./parts.js";
+import { signInWith, ssoIssuers } from "./sso.js";
 
 const ANSWER_MS = 8000;
 
@@ -52,10 +53,10 @@ export function signIn() {
   signingIn ??= new Promise((resolve) => {
     const [user, password] = [input({ autocomplete: "username" }), input({ type: "password", autocomplete: "current-password", required: true })];
     const [failure, before] = [element("p.failure", { role: "alert" }), session.me.name];
-    const onsubmit = async (/** @type {Event} */ event) => {
-      event.preventDefault();
+    const closing = new AbortController();
+    const finish = async (/** @type {Promise<Me>} */ login) => {
       try {
-        session.me = await ask("POST", "access/session", { body: { user: user.value, password: password.value }, isQuiet: true });
+        session.me = await login;
         await hear();
         dialog.close("signed in");
         if (session.me.name !== before) session.onNewPerson();
@@ -63,7 +64,13 @@ export function signIn() {
         fill(failure, /** @type {Error} */ (error).message);
       }
     };
+    const onsubmit = (/** @type {Event} */ event) => {
+      event.preventDefault();
+      return finish(ask("POST", "access/session", { body: { user: user.value, password: password.value }, isQuiet: true }));
+    };
+    const ssoButton = (/** @type {string} */ issuer) => element("button", { type: "button", onclick: () => finish(signInWith(issuer, closing.signal)) }, `Sign in with ${issuer}`);
     const onclose = () => {
+      closing.abort();
       dialog.remove();
       signingIn = undefined;
       resolve(dialog.returnValue !== "");
@@ -72,6 +79,7 @@ export function signIn() {
     const title = element("h2", { id: "sign-in" }, before ? "Your session has ended" : "Sign in");
     const dialog = /** @type {HTMLDialogElement} */ (element("dialog.card", { "aria-labelledby": "sign-in", onclose }, title, element("form", { onsubmit }, fields)));
     document.body.appendChild(dialog).showModal();
+    ssoIssuers().then((issuers) => dialog.append(...issuers.map(ssoButton)));
   });
   return signingIn;
 }

@@ -95,6 +95,8 @@ impl Level {
     pub const DENSE_POSITIONS: Level = Level::TENTH;
     /// A Document's root does not count as a field, and Redis commands stop as soon as their values cannot fit into an entry.
     pub const EXACT_LIMITS: Level = Level::TENTH;
+    /// Login sessions are signed cookies, whose keys are stored with the users.
+    pub const SIGNED_COOKIES: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

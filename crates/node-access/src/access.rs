@@ -35,6 +35,7 @@ pub struct Access {
     /// A revision of the book, and its overlaps.
     overlaps: Mutex<(u64, Vec<String>)>,
     anonymous_uses: Mutex<AnonymousUses>,
+    pub(crate) sso_permits: tokio::sync::Semaphore,
     pub audit: Audit,
     pub anonymous: Actor,
     /// The store itself.
@@ -55,6 +56,7 @@ impl Access {
             rates: Mutex::default(),
             overlaps: Mutex::default(),
             anonymous_uses: Mutex::default(),
+            sso_permits: crate::sso::permits(),
             audit: Audit::new(node, clock.clone()),
             anonymous: Actor::new(Proof::Anonymous),
             node: Actor::new(Proof::Node),
@@ -219,18 +221,22 @@ impl Access {
 
     /// Whether somebody is this user itself. Who has only an identity of it shares it with others.
     pub fn is_user(&self, actor: &Actor, name: &str) -> bool {
-        matches!(actor.proof(), Proof::Token { user, .. } | Proof::Password { user, .. } if user == name)
+        matches!(actor.proof().credential(), Proof::Token { user, .. } | Proof::Password { user, .. } if user == name)
             && self.own_standing(actor).is_ok()
     }
 
     /// An idempotency key of somebody who has signed in, as the store keeps it: nobody else can choose the same.
     pub fn own_key(&self, actor: &Actor, key: &str) -> Option<String> {
         let standing = self.is_used().then(|| self.own_standing(actor).ok())??;
-        let owner = match actor.proof() {
+        let owner = match actor.proof().credential() {
             Proof::Token { .. } | Proof::Password { .. } => "user",
             Proof::Jwt(jwt) => &format!("issuer {}", jwt.issuer),
             Proof::Certificate { .. } => "certificate",
-            Proof::Nobody | Proof::Anonymous | Proof::Node | Proof::Administrator { .. } => {
+            Proof::Nobody
+            | Proof::Anonymous
+            | Proof::Node
+            | Proof::Administrator { .. }
+            | Proof::Session(_) => {
                 return None;
             }
         };

@@ -33,6 +33,8 @@ pub enum Proof {
         stamp: String,
     },
     Jwt(Box<JwtProof>),
+    /// A signed cookie.
+    Session(Box<crate::Session>),
     /// The names in a client's certificate.
     Certificate {
         names: Vec<String>,

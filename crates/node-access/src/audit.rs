@@ -72,6 +72,10 @@ impl Audit {
         self.write("change", deed, 1);
     }
 
+    pub fn logged_in(&self, deed: &Deed) {
+        self.write("login", deed, 1);
+    }
+
     /// The latest first.
     pub fn recent(&self) -> Vec<Refusal> {
         lock(&self.recent).iter().cloned().collect()

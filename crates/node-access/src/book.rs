@@ -37,6 +37,8 @@ pub struct Book {
     heirs: BTreeSet<Box<str>>,
     /// By issuer name.
     pub(crate) local_keys: BTreeMap<String, LocalKeys>,
+    /// Logouts that this node knows of, but that may not be stored yet. By owner.
+    pub(crate) pending_logouts: BTreeMap<String, crate::SessionList>,
 }
 
 /// A user that no version removes.
@@ -276,6 +278,7 @@ impl Book {
             .and_then(|one| one.until_ms)
             .map(Moment::from_millis);
         user.tokens = self.tokens(name, now_ms);
+        user.tokens.extend(self.sessions(name, now_ms));
         if self.contested.contains(&*format!("{USERS}{name}")) {
             user.versions = records.into_iter().map(|one| one?.spec).collect();
         } else {

@@ -157,6 +157,7 @@ impl Book {
         {
             edits.push(Edit::delete(password));
         }
+        edits.extend(self.forget_logins(name));
         Ok(edits)
     }
 
@@ -292,6 +293,9 @@ impl Book {
     }
 
     pub fn revoke_token(&self, name: &str, id: &str) -> Edited {
+        if let Some(edit) = self.revoke_session(name, id) {
+            return Ok(vec![edit]);
+        }
         self.token(name, id).ok_or_else(|| absent("token", id))?;
         Ok(vec![Edit::delete(token_key(name, id))])
     }
@@ -346,8 +350,10 @@ impl Book {
                     || Some(one.generation) != self.generation(user)
             })
         };
-        let over = self.names(TOKENS, "").filter(is_over).take(count_max);
+        let over = self.names(TOKENS, "").filter(is_over);
         over.map(|rest| Edit::delete(format!("{TOKENS}{rest}")))
+            .chain(self.clear_session_lists(now_ms))
+            .take(count_max)
             .collect()
     }
 

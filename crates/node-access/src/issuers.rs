@@ -15,6 +15,16 @@ const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// By OpenID's discovery, unless the issuer says where they are.
 pub async fn fetch_keys(issuer: &IssuerDefinition) -> Result<Vec<Jwk>, String> {
+    let web = web_for(issuer);
+    let url = match &issuer.jwks_url {
+        Some(url) => url.clone(),
+        None => discover(&web, &issuer.url).await?,
+    };
+    jwt::published_keys(&get(&web, &url).await?).map_err(|why| format!("{url}: {why}"))
+}
+
+/// An HTTP client that trusts the issuer's CAs, and uses the environment's proxy.
+pub(crate) fn web_for(issuer: &IssuerDefinition) -> Web {
     let variable = |name: &str| {
         std::env::var(name)
             .or_else(|_| std::env::var(name.to_lowercase()))
@@ -25,14 +35,19 @@ pub async fn fetch_keys(issuer: &IssuerDefinition) -> Result<Vec<Jwk>, String> {
     if let Some(proxy) = variable("HTTPS_PROXY") {
         web = web.through(&proxy, &variable("NO_PROXY").unwrap_or_default());
     }
-    let url = match &issuer.jwks_url {
-        Some(url) => url.clone(),
-        None => discover(&web, &issuer.url).await?,
-    };
-    jwt::published_keys(&get(&web, &url).await?).map_err(|why| format!("{url}: {why}"))
+    web
 }
 
 async fn discover(web: &Web, issuer: &str) -> Result<String, String> {
+    let document = discovery_document(web, issuer).await?;
+    let keys = document["jwks_uri"]
+        .as_str()
+        .filter(|keys| Issuer::is_safe(keys));
+    keys.map(str::to_owned)
+        .ok_or_else(|| format!("{issuer} has no jwks_uri that starts with https://"))
+}
+
+pub(crate) async fn discovery_document(web: &Web, issuer: &str) -> Result<Value, String> {
     let url = format!(
         "{}/.well-known/openid-configuration",
         issuer.trim_end_matches('/')
@@ -44,11 +59,7 @@ async fn discover(web: &Web, issuer: &str) -> Result<String, String> {
             said["issuer"].to_string()
         ));
     }
-    let keys = said["jwks_uri"]
-        .as_str()
-        .filter(|keys| Issuer::is_safe(keys));
-    keys.map(str::to_owned)
-        .ok_or_else(|| format!("{url} has no jwks_uri that starts with https://"))
+    Ok(said)
 }
 
 async fn get(web: &Web, url: &str) -> Result<Value, String> {

@@ -7,6 +7,7 @@
 //! | [`standing`], [`access`] | what an actor may do |
 //! | [`claims`], [`explain`], [`local_keys`] | match JWTs to users, and track signing keys |
 //! | [`key_space`], [`overlaps`], [`limits`] | keep identities and tenants apart |
+//! | [`session`], [`sso`] | signed cookies, and single sign-on |
 //! | [`audit`], [`counting`] | what was done |
 //! | [`door`], this file | listeners and certificates |
 //!
@@ -46,7 +47,9 @@ mod local_keys;
 mod overlaps;
 mod passwords;
 mod records;
+mod session;
 mod sign_in;
+mod sso;
 mod standing;
 
 use std::fmt;
@@ -68,6 +71,7 @@ pub use self::issuers::fetch_keys;
 pub use self::jwt::is_jwt;
 pub use self::limits::ScopedLimit;
 pub use self::records::Edit;
+pub use self::session::{Session, SessionList, check_cookie_size};
 pub use self::sign_in::{NotSignedIn, Shown};
 pub use self::standing::Standing;
 use atoll_node_host::tls::{Belonging, NodeTls, Side};

@@ -29,9 +29,10 @@ impl Book {
         self.local_keys.insert(of.name.clone(), local);
     }
 
-    /// Replaces all records, and keeps the keys that this node has fetched.
+    /// Replaces all records, and keeps the fetched keys and pending logouts of this node.
     pub fn replace_records(&mut self, mut new: Book) {
         new.local_keys = std::mem::take(&mut self.local_keys);
+        new.pending_logouts = std::mem::take(&mut self.pending_logouts);
         *self = new;
     }
 

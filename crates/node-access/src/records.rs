@@ -7,6 +7,8 @@
 //! | `password/NAME` | [`PasswordRecord`] |
 //! | `token/NAME/ID` | [`TokenRecord`] |
 //! | `revoked/ID` | `true`: this token and all tokens that it created are revoked, including those that have yet to replicate |
+//! | `cookie-key/ID` | a secret key that signs cookies |
+//! | `logins/NAME`, `logouts/NAME` | [`SessionList`](crate::SessionList) |
 //! | `issuer/NAME` | [`IssuerRecord`] |
 //! | `keys/NAME` | [`KeysRecord`]: apart, so that fetching keys never meets a person's change |
 //!
@@ -34,6 +36,9 @@ pub(crate) const USERS: &str = "user/";
 pub(crate) const PASSWORDS: &str = "password/";
 pub(crate) const TOKENS: &str = "token/";
 pub(crate) const REVOKED: &str = "revoked/";
+pub(crate) const COOKIE_KEYS: &str = "cookie-key/";
+pub(crate) const LOGINS: &str = "logins/";
+pub(crate) const LOGOUTS: &str = "logouts/";
 pub(crate) const ISSUERS: &str = "issuer/";
 pub(crate) const KEYS: &str = "keys/";
 
@@ -138,7 +143,10 @@ impl Edit {
 
     /// What the edit grants, for the audit log. Contains no secret or hash.
     pub fn granted(&self) -> Option<serde_json::Value> {
-        let record: serde_json::Value = serde_json::from_slice(self.value.as_deref()?).ok()?;
+        let mut record: serde_json::Value = serde_json::from_slice(self.value.as_deref()?).ok()?;
+        if let Some(secret) = record.pointer_mut("/issuer/sso/clientSecret") {
+            *secret = json!("(redacted)");
+        }
         let (kind, name) = self.key.split_at(self.key.find('/')? + 1);
         let expires_at = record["untilMs"].as_u64().map(Moment::from_millis);
         match kind {
@@ -176,10 +184,13 @@ pub(crate) fn token_key(user: &str, id: &str) -> String {
     format!("{TOKENS}{user}/{id}")
 }
 
-/// The user whose password or token a key holds.
+/// The user whose password, token or sessions a key holds.
 pub(crate) fn owner(key: &str) -> Option<&str> {
     let of_token = || Some(key.strip_prefix(TOKENS)?.split_once('/')?.0);
-    key.strip_prefix(PASSWORDS).or_else(of_token)
+    [PASSWORDS, LOGINS, LOGOUTS]
+        .into_iter()
+        .find_map(|kind| key.strip_prefix(kind))
+        .or_else(of_token)
 }
 
 /// SHA-256, in hexadecimal.

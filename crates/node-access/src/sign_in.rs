@@ -13,7 +13,7 @@ use crate::known::Fingerprint;
 use crate::passwords::Attempt;
 use crate::records::digest;
 use crate::standing::unknown_token;
-use crate::{Access, jwt};
+use crate::{Access, jwt, session};
 
 /// What somebody shows.
 #[derive(Clone, Copy)]
@@ -31,6 +31,8 @@ pub struct NotSignedIn {
     pub refusal: NoAccess,
     /// The issuer that may have a key which the store does not know yet.
     pub lacks_key_of: Option<String>,
+    /// Whether newer user records could not change the outcome.
+    pub is_final: bool,
 }
 
 impl From<NoAccess> for NotSignedIn {
@@ -38,6 +40,7 @@ impl From<NoAccess> for NotSignedIn {
         NotSignedIn {
             refusal,
             lacks_key_of: None,
+            is_final: false,
         }
     }
 }
@@ -77,6 +80,7 @@ impl Shown<'_> {
     /// How it signs in, as metrics say it.
     pub fn by(self) -> &'static str {
         match self.read() {
+            Ok(read) if read.secret.starts_with(session::PREFIX) => "cookie",
             Ok(read) if jwt::is_jwt(&read.secret) => "jwt",
             Ok(read) if read.user.is_some() && !read.secret.starts_with(TOKEN_PREFIX) => "password",
             _ => "token",
@@ -141,6 +145,7 @@ impl Access {
     ) -> Result<Actor, NotSignedIn> {
         let (Credentials { user, secret }, fingerprint) = (shown.read()?, self.fingerprint(shown));
         let proof = match (secret.strip_prefix(TOKEN_PREFIX), user) {
+            _ if secret.starts_with(session::PREFIX) => self.verify_session(&secret)?,
             (Some(token), _) => self.verify_token(token)?,
             (None, _) if jwt::is_jwt(&secret) => {
                 let issuers = self.book().all_trusted();
@@ -149,6 +154,7 @@ impl Access {
                         NotSignedIn {
                             refusal: NoAccess::unauthorized(format!("the JWT {}", fault.why)),
                             lacks_key_of: fault.lacks_key_of,
+                            is_final: false,
                         }
                     });
                 Proof::Jwt(Box::new(verified?))
@@ -165,8 +171,46 @@ impl Access {
             }
         };
         let actor = Actor::new(proof);
-        self.own_standing(&actor)?;
+        self.own_standing(&actor).map_err(|refusal| NotSignedIn {
+            is_final: matches!(actor.proof(), Proof::Session(session) if refusal.is_expired || self.book().is_logged_out(session)),
+            ..NotSignedIn::from(refusal)
+        })?;
         Ok(self.known.insert(fingerprint, actor))
+    }
+
+    /// The existing user that a password or token claims to belong to. An unknown name could be a misplaced password.
+    pub fn claimed_user(&self, shown: Shown<'_>) -> Option<String> {
+        let Credentials { user, secret } = shown.read().ok()?;
+        let name = match secret.strip_prefix(TOKEN_PREFIX) {
+            Some(token) => token.rsplit_once('_')?.0.to_owned(),
+            None => user.filter(|_| !jwt::is_jwt(&secret))?,
+        };
+        self.book().account(&name)?;
+        Some(name)
+    }
+
+    /// Like [`Access::claimed_user`], but also names the subject of a valid JWT that matches no user.
+    pub fn login_name(&self, shown: Shown<'_>) -> Option<String> {
+        let secret = shown.secret().ok()?;
+        if !jwt::is_jwt(&secret) {
+            return self.claimed_user(shown);
+        }
+        let issuers = self.book().all_trusted();
+        let proof = jwt::verify(&secret, &issuers, self.clock.wall_ms()).ok()?;
+        let trusted = issuers.iter().find(|one| one.name == proof.issuer)?;
+        Some(format!(
+            "{}#{}{}",
+            proof.issuer,
+            trusted.issuer.prefix(),
+            proof.subject
+        ))
+    }
+
+    fn verify_session(&self, cookie: &str) -> Result<Proof, NoAccess> {
+        let session = self.book().verify_cookie(cookie).ok_or_else(|| {
+            NoAccess::unauthorized("the cookie has no valid signature; authenticate again")
+        })?;
+        Ok(Proof::Session(Box::new(session)))
     }
 
     fn verify_token(&self, token: &str) -> Result<Proof, NoAccess> {

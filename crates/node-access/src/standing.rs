@@ -77,6 +77,7 @@ impl Book {
                 )),
             },
             Proof::Jwt(jwt) => self.of_jwt(jwt),
+            Proof::Session(session) => self.of_session(session),
             Proof::Certificate { names } => {
                 let of_name = |name: &String| {
                     let shown = Identity {

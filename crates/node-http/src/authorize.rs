@@ -20,6 +20,7 @@ use atoll_node_access::{Actor, Arrival, Caller, Deed, Denied, NoAccess, Proof, S
 use atoll_node_data::{Data, DataError};
 
 use super::problem::Refused;
+use super::session::LoginReport;
 use super::{Http, Protocol, cookie};
 
 /// What an older node says when it hands a request on, which it has judged by its door alone.
@@ -39,6 +40,9 @@ pub(super) struct Visit {
     had: Option<Arc<Standing>>,
     /// How somebody who was not let in has tried.
     tried: Option<&'static str>,
+    /// The user whose password or token in the headers was rejected.
+    claimed: Option<String>,
+    login: Option<LoginReport>,
     was_closed: bool,
 }
 
@@ -94,6 +98,8 @@ impl Visit {
             is_handed_on: false,
             had: None,
             tried: None,
+            claimed: None,
+            login: None,
         }
     }
 
@@ -175,7 +181,11 @@ impl Visit {
             (Some(actor), _) => Ok(self.data.acting_for(actor)),
             (None, Some(shown)) => {
                 self.tried = Some(shown.by());
-                self.data.sign_in(shown, self.address()).await
+                let signed_in = self.data.sign_in(shown, self.address()).await;
+                if signed_in.is_err() {
+                    self.claimed = self.data.access().claimed_user(shown);
+                }
+                signed_in
             }
             (None, None) => Ok(self
                 .certified()
@@ -272,6 +282,10 @@ impl Visit {
             access.admit(own)?;
         }
         let metered = own.as_ref().and_then(|own| data.metered(own));
+        if self.takes_strangers {
+            let report = self.login.insert(LoginReport::default());
+            request.extensions_mut().insert(report.clone());
+        }
         self.had = own.filter(|_| access.is_closed());
         request.extensions_mut().insert(metered.unwrap_or(data));
         Ok(())
@@ -301,20 +315,30 @@ impl Visit {
             .had
             .clone()
             .or_else(|| access.own_standing(self.data.actor()).ok());
+        let login = self.login.as_ref().and_then(|report| report.0.get());
         let outcome = match status {
             StatusCode::UNAUTHORIZED => "unauthorized",
             // A node with incomplete state could not verify the credentials.
             StatusCode::SERVICE_UNAVAILABLE if self.tried.is_some() => "unauthorized",
             StatusCode::FORBIDDEN => "forbidden",
             StatusCode::TOO_MANY_REQUESTS => "limited",
+            _ if login.is_some() && access.is_closed() && !status.is_success() => "unauthorized",
             _ => "allowed",
         };
-        let by = self.tried.or(own.as_ref().map(|own| own.by));
+        let by = login
+            .map(|login| login.by)
+            .or(self.tried)
+            .or(own.as_ref().map(|own| own.by));
         self.data
             .metrics()
             .access(by.unwrap_or("anonymous"), outcome);
         let is_change = !matches!(method, "GET" | "HEAD" | "OPTIONS")
             && (self.matter == Some(Matter::Administration) || route.starts_with("/v1/access"));
+        // Anyone can call the session routes, so they are logged only for a login or logout.
+        let is_change = match self.takes_strangers {
+            true => login.is_some() || (method == "DELETE" && by == Some("cookie")),
+            false => is_change,
+        };
         if !(access.is_closed() || self.was_closed) || (outcome == "allowed" && !is_change) {
             return;
         }
@@ -324,7 +348,12 @@ impl Visit {
         let collection =
             place.and_then(|place| path.split('/').nth(place)?.parse::<CollectionName>().ok());
         let deed = Deed {
-            who: own.and_then(|own| own.principal()),
+            who: match login {
+                Some(login) => login.who.clone(),
+                None => own
+                    .and_then(|own| own.principal())
+                    .or_else(|| self.claimed.clone()),
+            },
             from: self.address(),
             method,
             path: if outcome == "allowed" { path } else { route }.to_owned(),
@@ -332,6 +361,7 @@ impl Visit {
             status: status.as_u16(),
         };
         match outcome {
+            "allowed" if login.is_some() => access.audit.logged_in(&deed),
             "allowed" => access.audit.changed(&deed),
             _ => access.audit.refused(deed),
         }

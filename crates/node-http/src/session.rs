@@ -1,9 +1,12 @@
 //! Begins and ends a browser's session, for every protocol that has them.
 
+use std::sync::{Arc, OnceLock};
+
 use axum::extract::Request;
+use http::request::Parts;
 use http::{HeaderValue, header};
 
-use atoll_api::access::SignIn;
+use atoll_api::access::{SignIn, SsoCallback};
 use atoll_api::http::Reason;
 use atoll_node_access::Shown;
 use atoll_node_data::Data;
@@ -11,7 +14,17 @@ use atoll_node_data::Data;
 use super::{Http, Refused, body, cookie, json};
 
 /// Of a body that is read before anybody is known.
-const BODY_BYTES_MAX: usize = 16 << 10;
+pub const BODY_BYTES_MAX: usize = 20 << 10;
+
+/// A request extension through which a login reports its user to the audit log.
+#[derive(Clone, Default)]
+pub(crate) struct LoginReport(pub(crate) Arc<OnceLock<Login>>);
+
+pub(crate) struct Login {
+    pub(crate) who: Option<String>,
+    /// The authentication method, as in metrics.
+    pub(crate) by: &'static str,
+}
 
 /// Signs in by a body of JSON or a form, or else by `Authorization`. Answers with who that is, and with `Set-Cookie`.
 pub async fn begin(
@@ -32,12 +45,51 @@ pub async fn begin(
             ));
         }
     };
-    let data = http
+    Box::pin(log_in(http, &parts, shown, name)).await
+}
+
+/// Like [`begin`], with an authorization code from an identity provider.
+pub async fn complete_sso(
+    http: &Http,
+    request: Request,
+    name: &str,
+) -> Result<(Data, Option<HeaderValue>), Refused> {
+    let (parts, body) = request.into_parts();
+    let body = body::read(http, body, BODY_BYTES_MAX).await?;
+    let callback: SsoCallback = json::shape(&body)?;
+    let redeemed = Box::pin(http.data().access().redeem_sso_code(&callback)).await;
+    let token = redeemed.inspect_err(|_| report(&parts, None, "jwt"))?;
+    Box::pin(log_in(http, &parts, Shown::Secret(&token), name)).await
+}
+
+async fn log_in(
+    http: &Http,
+    parts: &Parts,
+    shown: Shown<'_>,
+    name: &str,
+) -> Result<(Data, Option<HeaderValue>), Refused> {
+    let verified = http
         .data()
-        .sign_in_strictly(shown, cookie::arrival(&parts).from)
-        .await?;
+        .sign_in_strictly(shown, cookie::arrival(parts).from)
+        .await;
+    let who = verified
+        .as_ref()
+        .ok()
+        .and_then(|data| data.standing().ok()?.principal());
+    report(
+        parts,
+        who.or_else(|| http.data().access().login_name(shown)),
+        shown.by(),
+    );
+    let data = verified?;
     let secret = data.begin_session(shown).await?;
-    Ok((data, cookie::set(http, &parts, name, Some(&secret))))
+    Ok((data, cookie::set(http, parts, name, Some(&secret))))
+}
+
+fn report(parts: &Parts, who: Option<String>, by: &'static str) {
+    if let Some(report) = parts.extensions.get::<LoginReport>() {
+        report.0.get_or_init(|| Login { who, by });
+    }
 }
 
 /// Answers with `Set-Cookie`.

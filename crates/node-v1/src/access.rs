@@ -239,6 +239,11 @@ pub(super) async fn put_password(http: V1, Path(name): Path<String>, request: Re
     )
 }
 
+pub(super) async fn replace_cookie_keys(http: V1, request: Request) -> Answer {
+    let asked = Asked::of(&http, request).await?;
+    done(&http, &http.data().replace_cookie_keys(asked.how).await?)
+}
+
 pub(super) async fn list_issuers(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
     let issuers = readable_issuers(&http, &request)?;

@@ -65,8 +65,8 @@ impl Protocol for V1 {
     fn route(matched: &str, _: &str) -> Option<&'static str> {
         ROUTES
             .iter()
-            .map(|route| route.path)
-            .find(|path| *path == matched)
+            .find(|route| route.path == matched)
+            .map(Route::label)
     }
 
     fn matter(matched: &str, method: &Method) -> Option<Matter> {
@@ -80,7 +80,7 @@ impl Protocol for V1 {
     }
 
     fn takes_strangers(matched: &str, _: &str) -> bool {
-        [signing_in::SESSION_PATH, "/metrics", "/v1/openapi.json"].contains(&matched)
+        signing_in::PATHS.contains(&matched) || ["/metrics", "/v1/openapi.json"].contains(&matched)
     }
 
     fn is_bounded(path: &str) -> bool {
@@ -157,6 +157,10 @@ fn handler(route: &Route) -> Option<MethodRouter<V1>> {
         "putPassword" => routing::put(access::put_password),
         "me" => routing::get(signing_in::me),
         "signIn" => routing::post(signing_in::sign_in),
+        "listSsoIssuers" => routing::get(signing_in::list_sso_issuers),
+        "startSso" => routing::post(signing_in::start_sso),
+        "completeSso" => routing::post(signing_in::complete_sso),
+        "replaceCookieKeys" => routing::delete(access::replace_cookie_keys),
         "signOut" => routing::delete(signing_in::sign_out),
         "explainJwt" => routing::post(access::explain_jwt),
         "listIssuers" => routing::get(access::list_issuers),

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{FieldFault, Issuer};
+use super::{FieldFault, Issuer, SsoClient};
 
 const AUDIENCES_MAX: usize = 64;
 const PREFIX_BYTES_MAX: usize = 64;
@@ -39,6 +39,9 @@ pub struct IssuerDefinition {
     /// Allows subjects to share per-user keys with equally named subjects of other issuers, and with local users.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shared_subjects: bool,
+    /// Enables single sign-on for the console.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sso: Option<SsoClient>,
 }
 
 /// A stored issuer and the state of its signing keys.
@@ -89,6 +92,7 @@ impl IssuerDefinition {
                 "must be at most 64 printable ASCII characters, without spaces",
             ));
         }
+        faults.extend(self.sso.iter().flat_map(|sso| sso.faults(self)));
         faults
     }
 

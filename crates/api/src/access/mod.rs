@@ -5,6 +5,7 @@ mod explanation;
 mod issuer;
 mod issuer_definition;
 mod requests;
+mod sso;
 mod supplied_token;
 mod user;
 
@@ -16,6 +17,7 @@ pub use self::requests::{
     AccessChange, AccessState, AccessStatus, AnonymousUse, Me, NewPassword, NewToken, Refusal,
     SignIn, Token, TokenRequest, User, UserList,
 };
+pub use self::sso::{SsoAttempt, SsoCallback, SsoClient, SsoIssuers, SsoRequest};
 pub use self::supplied_token::secret_of_token;
 pub use self::user::{
     Administration, Identity, Limits, Permission, UserSpec, Verb, check_name, check_permissions,

@@ -89,7 +89,8 @@ const USER: &[Row] = &[
 
 const ISSUER: &[Row] = &[
     (V0_3, "", "url audience jwksUrl jwks ca serviceAccounts"),
-    (V0_4, "", "audiences subjectPrefix sharedSubjects"),
+    (V0_4, "", "audiences subjectPrefix sharedSubjects sso"),
+    (V0_4, ".sso", "clientId clientSecret scopes"),
 ];
 
 impl Document {

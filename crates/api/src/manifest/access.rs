@@ -70,6 +70,25 @@ pub struct IssuerSpec {
     /// Secret with the CA bundle (`ca.crt`) for verifying the provider's TLS certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretRef>,
+    /// Single sign-on for the web console through this provider. Default: disabled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sso: Option<SsoSpec>,
+}
+
+/// The OAuth client with which the console logs in.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "k8s", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct SsoSpec {
+    /// Client ID registered with the provider. Must equal `audience`, or be listed in `audiences`.
+    pub client_id: String,
+    /// Secret with the client secret in the key `clientSecret`. Default: a public client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_secret_ref: Option<SecretRef>,
+    /// Scopes to request in addition to `openid`. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub scopes: Vec<String>,
 }
 
 /// Desired permissions and identities of the user.
@@ -217,13 +236,18 @@ pub struct UserPlace<'a> {
 }
 
 impl IssuerSpec {
-    /// All settings, with the CA bundle from the Secret.
+    /// All settings except the client secret, with the CA bundle from the Secret.
     #[must_use]
     pub fn definition(&self, ca: Option<String>) -> IssuerDefinition {
         IssuerDefinition {
             audiences: self.audiences.clone(),
             subject_prefix: self.subject_prefix.clone(),
             shared_subjects: self.shared_subjects.unwrap_or_default(),
+            sso: self.sso.as_ref().map(|sso| access::SsoClient {
+                client_id: sso.client_id.clone(),
+                client_secret: None,
+                scopes: sso.scopes.clone(),
+            }),
             ..IssuerDefinition::from(self.issuer(ca))
         }
     }

@@ -61,8 +61,8 @@ mod users;
 
 pub use crate::compat::collections::{CollectionSettings, FieldSpec};
 pub use access::{
-    AccessSpec, DeclaredUser, IssuerSpec, StoreUserSpec, Tenant, TokenSecretRef, UserFault,
-    UserPlace, UserStoreRef,
+    AccessSpec, DeclaredUser, IssuerSpec, SsoSpec, StoreUserSpec, Tenant, TokenSecretRef,
+    UserFault, UserPlace, UserStoreRef,
 };
 #[cfg(feature = "k8s")]
 pub use access::{StoreUser, StoreUserStatus};

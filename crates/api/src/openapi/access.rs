@@ -22,6 +22,19 @@ const ACCESS: &str = "/v1/access";
 const USER: &str = "/v1/access/users/{user}";
 const ISSUER: &str = "/v1/access/issuers/{issuer}";
 const SESSION: &str = "/v1/access/session";
+const SSO: &str = "/v1/access/session/sso";
+
+impl Route {
+    /// The route's name in metrics and traces. The session routes share one, which limits the number of series.
+    #[must_use]
+    pub fn label(&self) -> &'static str {
+        if self.path.starts_with(SESSION) {
+            SESSION
+        } else {
+            self.path
+        }
+    }
+}
 
 const fn ok(meaning: &'static str, schema: &'static str) -> Answer {
     Answer {
@@ -186,7 +199,7 @@ pub(super) const ROUTES: &[Route] = &[
     here(Route {
         answers: &[Answer {
             status: 204,
-            meaning: "The session cookie is no longer valid.",
+            meaning: "The cookie is removed, and this node rejects copies of it.",
             content: Content::Nothing,
         }],
         ..change(
@@ -196,6 +209,37 @@ pub(super) const ROUTES: &[Route] = &[
             "Ends a browser session.",
         )
     }),
+    here(get(
+        SSO,
+        "listSsoIssuers",
+        "Lists the issuers that offer single sign-on.",
+        &[ok("The issuers' names.", "SsoIssuers")],
+    )),
+    here(Route {
+        answers: &[ok("The provider's login page.", "SsoAttempt")],
+        ..taking(
+            "SsoRequest",
+            change(Method::Post, SSO, "startSso", "Starts single sign-on."),
+        )
+    }),
+    here(Route {
+        answers: &[ok("The caller, and a session cookie.", "Me")],
+        ..taking(
+            "SsoCallback",
+            change(
+                Method::Post,
+                "/v1/access/session/sso/callback",
+                "completeSso",
+                "Exchanges an authorization code for a browser session.",
+            ),
+        )
+    }),
+    change(
+        Method::Delete,
+        "/v1/access/session/keys",
+        "replaceCookieKeys",
+        "Replaces the keys that sign cookies, which ends all signed sessions.",
+    ),
     get(
         "/v1/access/issuers",
         "listIssuers",

@@ -986,6 +986,7 @@ mod tests {
             "removeNode",
             "removeRegion",
             "removeUser",
+            "replaceCookieKeys",
             "restore",
             "resumeLink",
             "verifyBackups",

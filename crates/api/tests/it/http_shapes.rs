@@ -404,7 +404,7 @@ fn of<T: Serialize + DeserializeOwned + PartialEq + std::fmt::Debug>(
     (name, check(name, &read::<T>(sample)))
 }
 
-fn of_access() -> [(&'static str, Value); 16] {
+fn of_access() -> [(&'static str, Value); 20] {
     use atoll_api::access;
     let permission = json!({"collections": ["pages"], "keys": "eu/", "verbs": ["Read"]});
     let identities = json!([{"serviceAccount": "a/b"}, {"issuer": "company", "claims": {"groups": "staff"}}, {"certificate": "a.example.org"}]);
@@ -414,7 +414,7 @@ fn of_access() -> [(&'static str, Value); 16] {
     user.as_object_mut()
         .unwrap()
         .extend(spec.as_object().unwrap().clone());
-    let issuer = json!({"url": "https://a", "audience": "b", "jwksUrl": "https://c", "jwks": {}, "ca": "d", "serviceAccounts": true, "audiences": ["e"], "subjectPrefix": "f-", "sharedSubjects": true});
+    let issuer = json!({"url": "https://a", "audience": "b", "jwksUrl": "https://c", "jwks": {}, "ca": "d", "serviceAccounts": true, "audiences": ["e"], "subjectPrefix": "f-", "sharedSubjects": true, "sso": {"clientId": "b", "clientSecret": "g", "scopes": ["groups"]}});
     let known = json!({"name": "company", "issuer": issuer, "keys": 1, "managedBy": "operator", "problem": "e"});
     let used = json!({"collection": "pages", "verb": "Read", "count": 1});
     // The released struct has no field for a supplied token.
@@ -462,6 +462,19 @@ fn of_access() -> [(&'static str, Value); 16] {
         of::<access::JwtExplanation>(
             "JwtExplanation",
             &json!({"problem": "a", "issuer": "b", "claims": {"sub": ["c"]}, "caller": access::Me::default(), "mismatches": {"d": ["e"]}}),
+        ),
+        of::<access::SsoIssuers>("SsoIssuers", &json!({"issuers": ["company"]})),
+        of::<access::SsoRequest>(
+            "SsoRequest",
+            &json!({"issuer": "company", "redirectUri": "https://a"}),
+        ),
+        of::<access::SsoAttempt>(
+            "SsoAttempt",
+            &json!({"url": "https://a", "state": "b", "verifier": "c"}),
+        ),
+        of::<access::SsoCallback>(
+            "SsoCallback",
+            &json!({"issuer": "company", "redirectUri": "https://a", "verifier": "b", "code": "c", "iss": "https://d"}),
         ),
         of::<access::IssuerDefinition>("Issuer", &issuer),
         of::<access::StoredIssuer>("IssuerStatus", &known),

@@ -5,12 +5,14 @@
 //! | this one | keeps the users in memory as they are applied |
 //! | [`baselines`] | tells new requests to disable authentication from old ones |
 //! | [`checks`] | refuses reads and writes |
-//! | [`signing_in`] | verifies credentials, and makes sessions |
+//! | [`signing_in`] | verifies credentials |
+//! | [`sessions`] | starts and ends login sessions |
 //! | [`users`] | shows and changes users and issuers |
 //! | [`upkeep`] | fetches keys, and deletes tokens that have ended |
 
 mod baselines;
 mod checks;
+mod sessions;
 mod signing_in;
 mod upkeep;
 mod users;
@@ -27,7 +29,7 @@ use atoll_node_region::node::LocalRegion;
 use atoll_store::StoreError;
 use atoll_store::access::{self as records, Record};
 
-pub use self::signing_in::SESSION_LASTS;
+pub use self::sessions::SESSION_LASTS;
 pub use self::users::Change as UserChange;
 use super::{Data, DataError};
 

@@ -1,16 +1,11 @@
-//! Verifies credentials by all that the region knows, and makes sessions of them.
+//! Verifies credentials by all that the region knows.
 
 use std::net::IpAddr;
 
-use atoll_api::access::TokenRequest;
 use atoll_api::http::Reason;
-use atoll_api::manifest::TimeSpan;
-use atoll_node_access::{Minting, NoAccess, NotSignedIn, Proof, Shown};
+use atoll_node_access::{NotSignedIn, Shown};
 
-use super::users::Change;
 use crate::{Data, DataError};
-
-pub const SESSION_LASTS: TimeSpan = TimeSpan::from_hours(12);
 
 impl Data {
     /// For somebody who shows nothing.
@@ -61,51 +56,12 @@ impl Data {
         };
         match (verified, current) {
             (Ok(actor), _) => Ok(self.acting_for(actor)),
-            (Err(failed), Err(incomplete)) if failed.refusal.reason == Reason::Unauthorized => {
+            (Err(failed), Err(incomplete))
+                if failed.refusal.reason == Reason::Unauthorized && !failed.is_final =>
+            {
                 Err(incomplete)
             }
             (Err(failed), _) => Err(failed.refusal.into()),
-        }
-    }
-
-    /// What a cookie is to hold for the caller, who has `shown` this. A JWT is its own, and a session is not made longer.
-    pub async fn begin_session(&self, shown: Shown<'_>) -> Result<String, DataError> {
-        let user = match self.actor().proof() {
-            Proof::Token { user, .. } | Proof::Password { user, .. }
-                if self.standing()?.by != "cookie" =>
-            {
-                user
-            }
-            Proof::Jwt(_) | Proof::Token { .. } => return Ok(shown.secret()?),
-            _ => {
-                return Err(NoAccess::unauthorized(
-                    "credentials are required; send a user name and password, a token or a JWT",
-                )
-                .into());
-            }
-        };
-        let minting = Minting {
-            request: TokenRequest {
-                expires_in: Some(SESSION_LASTS),
-                ..TokenRequest::default()
-            },
-            rests_on: Some(self.actor().proof().clone()),
-            ..self.minting()
-        };
-        let (_, session) = self
-            .change_users(Change::default(), |book| book.add_token(user, minting))
-            .await?;
-        Ok(session.token)
-    }
-
-    /// Ends the caller's session, if they have one.
-    pub async fn end_session(&self) -> Result<(), DataError> {
-        match self.actor().proof() {
-            Proof::Token { user, id } if self.standing()?.by == "cookie" => self
-                .revoke_token(user, id, Change::default())
-                .await
-                .map(drop),
-            _ => Ok(()),
         }
     }
 }

@@ -29,7 +29,8 @@ pub(super) struct Fetch {
 
 impl Data {
     pub async fn keep_access(self) {
-        futures_util::future::join(
+        futures_util::future::join3(
+            Box::pin(self.maintain_sessions()),
             Box::pin(self.learn_baselines()),
             Box::pin(self.maintain_access()),
         )

@@ -317,10 +317,16 @@ impl Data {
         let context = node.vector();
         let (edits, answer) = {
             let book = self.access().book();
-            let (edits, answer) = decide(&book)?;
+            let (mut edits, answer) = decide(&book)?;
             // With certificates there is always an administrator.
             if node.host().tls.is_none() && editor.administration == Some(Administration::Grant) {
                 book.check_not_locked_out(&edits, &editor.users, node.host().clock.wall_ms())?;
+            }
+            // The first key is written with the first user, so every region that knows a user can sign cookies.
+            if editor.administration == Some(Administration::Grant)
+                && book.lacks_cookie_key_after(&edits)
+            {
+                edits.extend(self.cookie_key_edits(&book));
             }
             (edits, answer)
         };

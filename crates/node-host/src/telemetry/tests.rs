@@ -349,7 +349,7 @@ fn series_are_bounded() {
     }
     for route in atoll_api::openapi::ROUTES {
         for status in [200, 404, 503] {
-            metrics.http(route.path, "PUT", status, Duration::ZERO);
+            metrics.http(route.label(), "PUT", status, Duration::ZERO);
         }
     }
     metrics.committed(Duration::ZERO);
