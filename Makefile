@@ -4,7 +4,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help setup env print-bin build demo check test test-programs lane-waits lane-computes clients sim torture
 .PHONY: verify fix crds bench image release pictures e2e e2e-chart e2e-kind e2e-short mixed proxies residency telemetry-test
-.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-sim nightly-e2e
+.PHONY: memory-test memory-bench test-tools stress coverage docs nightly nightly-clients nightly-keycloak nightly-sim nightly-e2e
 
 # All targets share one build directory outside the tree, keyed by the compiler. Dev builds link conda-forge's RocksDB and jemalloc
 # if those are the versions of Cargo.lock. That needs linker flags, so such builds have their own directory. The libraries are
@@ -263,7 +263,7 @@ memory-bench: setup ## run memory-test on a release build, to measure peak memor
 	@python3 e2e/memory/run.py "$(CARGO_TARGET_DIR)/release/atoll" $(if $(CGROUP),--cgroup "$(CGROUP)") $(MEMORY_ARGS)
 
 # One target at a time, because each needs the whole machine. A failure does not stop the others.
-NIGHTLY := mixed residency memory-test torture telemetry-test nightly-clients nightly-sim e2e-chart nightly-e2e
+NIGHTLY := mixed residency memory-test torture telemetry-test nightly-clients nightly-keycloak nightly-sim e2e-chart nightly-e2e
 nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests, new simulation seeds, all end-to-end tests; NIGHTLY="target …" CLUSTER=kind
 	@failed=; \
 	for target in $(NIGHTLY); do $(MAKE) --no-print-directory $$target MINUTES=$(or $(MINUTES),15) || failed="$$failed $$target"; done; \
@@ -272,6 +272,10 @@ nightly: ## run the slow tests: upgrades, torture, telemetry, long client tests,
 # `make test` runs only the first part of these generated workloads.
 nightly-clients:
 	HISTORIES=200 REQUESTS=1500 COMMANDS=20000 REMOVALS=100 $(MAKE) --no-print-directory clients ONLY="couchdb yjs redis access"
+
+# Needs Maven, and Java 21 or newer.
+nightly-keycloak: build
+	tests/features/console/keycloak "$(CARGO_TARGET_DIR)/debug/atoll"
 
 # Seeds come from the clock, so each run tries new schedules. A failure prints the command that replays it.
 nightly-sim:

@@ -93,6 +93,11 @@ def create_users(eu: Node, us: Node) -> None:
     require_authentication([eu, us])
 
 
+def log_in(eu: Node, us: Node) -> None:
+    for node in eu, us:
+        node.call("POST", "/v1/access/session", {"user": "ann", "password": PASSWORD})
+
+
 def remove_user(node: Node, number: int) -> None:
     if number == 2:
         node.call("DELETE", "/v1/access/users/removed")
@@ -143,6 +148,7 @@ FEATURES = [
     ),
     Feature(9, connected=create_users, partitioned=remove_user),
     Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
+    Feature(10, connected=log_in),
 ]
 
 
