@@ -1,16 +1,39 @@
-//! The two OAuth 2.0 requests of a login (RFC 6749 and RFC 7636).
+//! The two OAuth 2.0 requests of a login, built by the `oauth2` crate and sent through Atoll's HTTP client.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use std::pin::Pin;
+
 use bytes::Bytes;
-use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
-use ring::digest::{SHA256, digest};
-use serde_json::Value;
-use url::{Url, form_urlencoded};
+use oauth2::basic::{
+    BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse,
+    BasicTokenType,
+};
+use oauth2::{
+    AsyncHttpClient, AuthType, AuthUrl, AuthorizationCode, ClientId, ClientSecret, CsrfToken,
+    ExtraTokenFields, HttpRequest, HttpResponse, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl,
+    RequestTokenError, Scope, StandardRevocableToken, StandardTokenResponse, TokenUrl,
+};
+use serde::{Deserialize, Serialize};
 
 use atoll_api::access::{SsoAttempt, SsoCallback};
+use atoll_client::WebError;
 
 use super::{Provider, nonce};
+
+type Client = oauth2::Client<
+    BasicErrorResponse,
+    StandardTokenResponse<OidcFields, BasicTokenType>,
+    BasicTokenIntrospectionResponse,
+    StandardRevocableToken,
+    BasicRevocationErrorResponse,
+>;
+type Pending<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+#[derive(Debug, Serialize, Deserialize)]
+struct OidcFields {
+    id_token: Option<String>,
+}
+
+impl ExtraTokenFields for OidcFields {}
 
 impl Provider {
     pub(super) fn authorization_url(
@@ -18,68 +41,63 @@ impl Provider {
         redirect_uri: &str,
         attempt: &SsoAttempt,
     ) -> Result<String, String> {
-        let mut url = Url::parse(&self.metadata.authorization_endpoint)
+        let endpoint = AuthUrl::new(self.metadata.authorization_endpoint.clone())
             .map_err(|error| format!("authorization_endpoint: {error}"))?;
-        let challenge = URL_SAFE_NO_PAD.encode(digest(&SHA256, attempt.verifier.as_bytes()));
-        url.query_pairs_mut()
-            .append_pair("response_type", "code")
-            .append_pair("client_id", &self.client.client_id)
-            .append_pair("redirect_uri", redirect_uri)
-            .append_pair("scope", &self.scopes().join(" "))
-            .append_pair("state", &attempt.state)
-            .append_pair("nonce", &nonce(&attempt.verifier))
-            .append_pair("code_challenge", &challenge)
-            .append_pair("code_challenge_method", "S256");
+        let client = self.oauth_client(redirect_uri)?.set_auth_uri(endpoint);
+        let verifier = PkceCodeVerifier::new(attempt.verifier.clone());
+        let (url, _) = client
+            .authorize_url(|| CsrfToken::new(attempt.state.clone()))
+            .add_scopes(self.scopes().into_iter().map(Scope::new))
+            .add_extra_param("nonce", nonce(&attempt.verifier))
+            .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier))
+            .url();
         Ok(url.into())
     }
 
     /// Returns the ID token, if the response has one.
     pub(super) async fn exchange(&self, callback: &SsoCallback) -> Result<Option<String>, String> {
-        let request = self
-            .token_request(callback)
+        let endpoint = TokenUrl::new(self.metadata.token_endpoint.clone())
             .map_err(|error| format!("token_endpoint: {error}"))?;
-        let response = self
-            .web
-            .send(request)
-            .await
-            .map_err(|error| format!("cannot reach the provider: {error}"))?;
-        let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
-        if !response.status().is_success() {
-            let [error, description] =
-                ["error", "error_description"].map(|name| body[name].as_str().unwrap_or_default());
-            return Err(format!(
-                "the provider returned {}: {error} {description}",
-                response.status()
-            ));
+        let client = self
+            .oauth_client(&callback.redirect_uri)?
+            .set_token_uri(endpoint);
+        let response = client
+            .exchange_code(AuthorizationCode::new(callback.code.clone()))
+            .set_pkce_verifier(PkceCodeVerifier::new(callback.verifier.clone()))
+            .request_async(self)
+            .await;
+        match response {
+            Ok(tokens) => Ok(tokens.extra_fields().id_token.clone()),
+            Err(RequestTokenError::Request(error)) => {
+                Err(format!("cannot reach the provider: {error}"))
+            }
+            Err(error) => Err(error.to_string()),
         }
-        Ok(body["id_token"].as_str().map(str::to_owned))
     }
 
-    fn token_request(&self, callback: &SsoCallback) -> http::Result<http::Request<Bytes>> {
-        let mut request = http::Request::post(self.metadata.token_endpoint.as_str())
-            .header(ACCEPT, "application/json")
-            .header(CONTENT_TYPE, "application/x-www-form-urlencoded");
-        let mut form = form_urlencoded::Serializer::new(String::new());
-        form.append_pair("grant_type", "authorization_code")
-            .append_pair("code", &callback.code)
-            .append_pair("code_verifier", &callback.verifier)
-            .append_pair("redirect_uri", &callback.redirect_uri);
-        let id = self.client.client_id.as_str();
-        match self.client.client_secret.as_deref() {
-            Some(secret) if self.accepts_basic_auth() => {
-                let pair = [id, secret].map(|text| {
-                    String::from_iter(form_urlencoded::byte_serialize(text.as_bytes()))
-                });
-                request = request.header(
-                    AUTHORIZATION,
-                    format!("Basic {}", STANDARD.encode(pair.join(":"))),
-                );
-            }
-            secret => {
-                form.append_pair("client_id", id)
-                    .extend_pairs(secret.map(|secret| ("client_secret", secret)));
-            }
+    fn oauth_client(&self, redirect_uri: &str) -> Result<Client, String> {
+        let redirect = RedirectUrl::new(redirect_uri.to_owned())
+            .map_err(|error| format!("redirectUri: {error}"))?;
+        let mut client =
+            Client::new(ClientId::new(self.client.client_id.clone())).set_redirect_uri(redirect);
+        if let Some(secret) = &self.client.client_secret {
+            client = client.set_client_secret(ClientSecret::new(secret.clone()));
         }
-        request.body(Bytes::from(form.finish()))
+        if !self.accepts_basic_auth() {
+            client = client.set_auth_type(AuthType::RequestBody);
+        }
+        Ok(client)
+    }
+}
+
+impl<'c> AsyncHttpClient<'c> for Provider {
+    type Error = WebError;
+    type Future = Pending<'c, Result<HttpResponse, WebError>>;
+
+    fn call(&'c self, request: HttpRequest) -> Self::Future {
+        Box::pin(async move {
+            let response = self.web.send(request.map(Bytes::from)).await;
+            response.map(|response| response.map(Vec::<u8>::from))
+        })
     }
 }
