@@ -203,9 +203,6 @@ pub struct ObjectivesConfig {
     pub max_clock_skew: TimeSpan,
     /// Lag beyond which a link is reported, and a region that joins is not admitted to traffic.
     pub max_lag: TimeSpan,
-    /// Bytes per second of bulk data that this node may send to each other region. Absent: no limit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub bandwidth_limit: Option<manifest::ByteSize>,
 }
 
 /// How long conflicts stay in the ledger.
@@ -296,7 +293,6 @@ impl Default for ObjectivesConfig {
         ObjectivesConfig {
             max_clock_skew: manifest::Objectives::DEFAULT.max_clock_skew,
             max_lag: MAX_LAG_DEFAULT,
-            bandwidth_limit: None,
         }
     }
 }

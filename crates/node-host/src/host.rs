@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio_util::sync::CancellationToken;
 
-use atoll_api::manifest::ByteSize;
 use atoll_client::Dialer;
 use atoll_core::RegionName;
 
@@ -48,7 +47,6 @@ impl Host {
         metrics: Arc<Metrics>,
         memory: MemoryBudget,
     ) -> Arc<Self> {
-        let limit = config.objectives.bandwidth_limit.map(ByteSize::as_bytes);
         Arc::new(Host {
             config,
             surroundings,
@@ -57,7 +55,7 @@ impl Host {
             metrics,
             memory,
             replication_gate: ReplicationGate::default(),
-            traffic: Traffic::new(limit),
+            traffic: Traffic::new(None),
             tasks: Tasks::default(),
             leaving: AtomicBool::new(false),
             draining: AtomicBool::new(false),

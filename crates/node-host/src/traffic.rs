@@ -21,8 +21,8 @@ const ALLOWANCE_MAX: Duration = Duration::from_secs(15);
 const RTT_VALID_FOR: Duration = Duration::from_secs(30);
 /// Unused bandwidth accumulates for at most this long.
 const BURST: Duration = Duration::from_millis(100);
-/// Below this rate, the gaps between pieces would look like a stall.
-const RATE_MIN: u64 = 1 << 10;
+/// The slowest supported link. Less data would look like a stall, or like heartbeats.
+const RATE_MIN: u64 = 4 << 10;
 
 /// What a connection to another region is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,9 +59,23 @@ impl Purpose {
 
 /// The traffic of one node.
 pub struct Traffic {
-    /// Bytes per second to each other region.
-    limit: Option<u64>,
+    pub limit: BandwidthLimit,
     paths: Mutex<BTreeMap<RegionName, Arc<Path>>>,
+}
+
+/// The bytes per second that a node may send to each other region. Clones share the value, so a change reaches running transfers.
+#[derive(Debug, Clone, Default)]
+pub struct BandwidthLimit(Arc<AtomicU64>);
+
+impl BandwidthLimit {
+    pub fn get(&self) -> Option<u64> {
+        Some(self.0.load(Ordering::Relaxed)).filter(|rate| *rate > 0)
+    }
+
+    pub fn set(&self, rate: Option<u64>) {
+        self.0
+            .store(rate.map_or(0, |rate| rate.max(RATE_MIN)), Ordering::Relaxed);
+    }
 }
 
 /// The bytes that have crossed one direction of a path for one purpose.
@@ -74,9 +88,11 @@ pub struct Total {
 }
 
 impl Traffic {
-    pub fn new(limit: Option<u64>) -> Traffic {
+    pub fn new(rate: Option<u64>) -> Traffic {
+        let limit = BandwidthLimit::default();
+        limit.set(rate);
         Traffic {
-            limit: limit.map(|rate| rate.max(RATE_MIN)),
+            limit,
             paths: Mutex::default(),
         }
     }
@@ -85,7 +101,7 @@ impl Traffic {
         let mut paths = self.paths.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(paths.entry(region.clone()).or_insert_with(|| {
             Arc::new(Path {
-                limit: self.limit,
+                limit: self.limit.clone(),
                 ..Path::default()
             })
         }))
@@ -114,7 +130,7 @@ impl Traffic {
 /// The network path between this node and one region. The default has no limit.
 #[derive(Debug, Default)]
 pub struct Path {
-    limit: Option<u64>,
+    limit: BandwidthLimit,
     /// When the bytes that have been sent so far are paid for.
     free_at: Mutex<Option<Instant>>,
     sent: [AtomicU64; Purpose::ALL.len()],
@@ -126,7 +142,7 @@ pub struct Path {
 impl Path {
     /// The bandwidth limit in bytes per second.
     pub fn limit(&self) -> Option<u64> {
-        self.limit
+        self.limit.get()
     }
 
     pub fn received_bytes(&self, purpose: Purpose) -> u64 {
@@ -141,13 +157,15 @@ impl Path {
 
     /// How much bulk data may be sent at once.
     pub fn piece_bytes(&self) -> usize {
-        let bytes = self.limit.and_then(|rate| usize::try_from(rate / 16).ok());
+        let bytes = self
+            .limit()
+            .and_then(|rate| usize::try_from(rate / 16).ok());
         bytes.unwrap_or(usize::MAX).max(512)
     }
 
     /// Charges bulk data to the limit, and returns when that sender may send more. `None` without a limit.
     pub fn charge(&self, bytes: usize) -> Option<Instant> {
-        let cost = Duration::from_secs_f64(bytes as f64 / self.limit? as f64);
+        let cost = Duration::from_secs_f64(bytes as f64 / self.limit()? as f64);
         let now = Instant::now();
         let earliest = now.checked_sub(BURST).unwrap_or(now);
         let mut free_at = self.free_at.lock().unwrap_or_else(PoisonError::into_inner);
@@ -157,9 +175,9 @@ impl Path {
 
     /// Yields `data` in pieces, as fast as the limit allows.
     pub fn pace(self: Arc<Self>, mut data: Bytes) -> impl Stream<Item = Bytes> + Send {
-        let piece_bytes = self.piece_bytes();
+        let path = Arc::clone(&self);
         let pieces = std::iter::from_fn(move || {
-            let length = data.len().min(piece_bytes);
+            let length = data.len().min(path.piece_bytes());
             (length > 0).then(|| data.split_to(length))
         });
         stream::iter(pieces).then(move |piece| {
@@ -228,5 +246,24 @@ mod tests {
         }
         tokio::time::advance(RTT_VALID_FOR).await;
         assert_eq!(flow.allowance(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_running_transfer_follows_a_new_limit() {
+        for (rate, seconds) in [(None, 5), (Some(5_000), 15)] {
+            let (traffic, began) = (Traffic::new(Some(10_000)), Instant::now());
+            let pieces = traffic
+                .path(&"us".parse().unwrap())
+                .pace(vec![1; 105_000].into());
+            let change = async {
+                tokio::time::sleep(Duration::from_secs(5)).await;
+                traffic.limit.set(rate);
+            };
+            let (pieces, ()) = tokio::join!(pieces.collect::<Vec<Bytes>>(), change);
+            assert_eq!(
+                (pieces.concat().len(), began.elapsed().as_secs()),
+                (105_000, seconds)
+            );
+        }
     }
 }

@@ -5,7 +5,7 @@
 //! The record of a restore travels the same way, because a restored store can be at any feature level.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,6 +25,7 @@ use crate::published::Published;
 use crate::write_error::WriteError;
 use atoll_node_host::clock::Clock;
 use atoll_node_host::disk_health::DiskHealth;
+use atoll_node_host::traffic::BandwidthLimit;
 
 /// A node that starts again later than this after it was formed may have run another version in between.
 const NEW_FOR_MS: u64 = 3_600_000;
@@ -76,6 +77,8 @@ struct Settings {
     /// What `backup` was before it was left out, until somebody says what it is to be.
     #[prost(bytes = "bytes", tag = "9")]
     dropped_backup: Bytes,
+    #[prost(uint64, optional, tag = "10")]
+    bandwidth_limit: Option<u64>,
 }
 
 /// Whether settings without an archive are meant to end it.
@@ -112,6 +115,7 @@ pub struct NodeLevels {
     /// Serializes changes. Status requests read `kept`, so that lock is never held during a sync.
     saving: Mutex<()>,
     kept: Mutex<Kept>,
+    bandwidth_limit: OnceLock<BandwidthLimit>,
     answers: Mutex<BTreeMap<u64, Offer>>,
 }
 
@@ -157,6 +161,7 @@ impl NodeLevels {
             disk,
             saving: Mutex::default(),
             kept: Mutex::new(kept),
+            bandwidth_limit: OnceLock::new(),
             answers: Mutex::default(),
         })
     }
@@ -171,10 +176,24 @@ impl NodeLevels {
         settings.changes = set.changes_ms.map(TimeSpan::from_millis);
         settings.max_age = set.max_age_ms.map(TimeSpan::from_millis);
         settings.catch_up_rate = set.catch_up_rate.map(ByteSize::from_bytes);
+        settings.bandwidth_limit = set.bandwidth_limit.map(ByteSize::from_bytes);
         settings.browser_origins = origins(&set);
         settings.backup = serde_json::from_slice(&set.backup).ok();
         settings.backup_policy = serde_json::from_slice(&set.backup_policy).unwrap_or_default();
         settings
+    }
+
+    /// Keeps the node's `limit` equal to the region's setting from now on.
+    pub fn bind_bandwidth_limit(&self, limit: &BandwidthLimit) {
+        self.bandwidth_limit.get_or_init(|| limit.clone());
+        self.update_bandwidth_limit();
+    }
+
+    fn update_bandwidth_limit(&self) {
+        let kept = lock(&self.kept);
+        if let Some(limit) = self.bandwidth_limit.get() {
+            limit.set(kept.settings.as_ref().and_then(|set| set.bandwidth_limit));
+        }
     }
 
     /// The archive that settings have ended without saying so.
@@ -221,6 +240,7 @@ impl NodeLevels {
                     .into(),
                 backup_policy: serde_json::json!(settings.backup_policy).to_string().into(),
                 dropped_backup: dropped.unwrap_or_default(),
+                bandwidth_limit: settings.bandwidth_limit.map(ByteSize::as_bytes),
             });
         })
     }
@@ -318,6 +338,7 @@ impl NodeLevels {
                 let saved = self.log.save_upgrade(&changed.encode_to_vec());
                 saved.map_err(|e| e.to_string())?;
                 *lock(&self.kept) = changed;
+                self.update_bandwidth_limit();
             }
             Ok(())
         })
@@ -397,6 +418,7 @@ mod tests {
                 changes_ms: None,
                 max_age_ms: None,
                 catch_up_rate: None,
+                bandwidth_limit: None,
                 browser_origins: Bytes::new(),
                 backup: Bytes::new(),
                 backup_policy: Bytes::new(),

@@ -75,6 +75,9 @@ pub struct LocalRegion {
 impl LocalRegion {
     /// Builds the components, and starts no task. Fails if the configured topology is invalid.
     pub fn new(host: Arc<Host>, raft: Arc<RaftNode>) -> Result<Arc<Self>, String> {
+        raft.group
+            .levels()
+            .bind_bandwidth_limit(&host.traffic.limit);
         let peers = Arc::new(Peers::new(raft.replica()));
         let max_lag = host.config.objectives.max_lag.as_duration();
         let board = Arc::new(LinkBoard::new(&host.config.region, max_lag));

@@ -11,7 +11,7 @@ use atoll_api::http::{
     ClockState, ClockStatus, CollectionStatus, Convergence, DrainProgress, PeerStatus, Progress,
     Readiness, SlowLink, Status, StatusWithChores,
 };
-use atoll_api::manifest::{ByteSize, ConflictsSpec, DeclaredCollection};
+use atoll_api::manifest::{ConflictsSpec, DeclaredCollection};
 use atoll_core::collection::Regions;
 use atoll_core::view::Verdict;
 use atoll_core::{CollectionSpec, MemberState, Policy, Timestamp, UpdateDelete, VersionVector};
@@ -59,12 +59,7 @@ impl LocalRegion {
         }
         let mut links = self.board.slow_links();
         for link in &mut links {
-            link.bandwidth_limit = self
-                .host
-                .config
-                .objectives
-                .bandwidth_limit
-                .map(ByteSize::as_bytes);
+            link.bandwidth_limit = self.host.traffic.limit.get();
         }
         links
     }

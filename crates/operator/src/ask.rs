@@ -340,12 +340,18 @@ async fn one(
     );
     let said = said(status);
     let has_policy = said.backup.is_some() && said.level >= atoll_api::http::JobOptions::LEVEL;
-    let settings = match has_policy {
+    let knows_limit = said.level >= atoll_api::http::RegionSettings::BANDWIDTH_LIMIT_LEVEL;
+    let settings = match has_policy || knows_limit {
         true => asked.region_settings().await.ok(),
         false => None,
     };
     Ok(NodeReport {
-        backup_policy: settings.map(|settings| settings.backup_policy),
+        bandwidth_limit: settings
+            .as_ref()
+            .and_then(|settings| settings.bandwidth_limit),
+        backup_policy: settings
+            .filter(|_| has_policy)
+            .map(|settings| settings.backup_policy),
         members: members?.members,
         nodes: nodes.map(|list| list.nodes).unwrap_or_default(),
         links: links.map(|list| list.links).unwrap_or_default(),

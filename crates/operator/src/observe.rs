@@ -251,6 +251,9 @@ pub struct NodeReport {
     /// Absent without an archive, and below level 8.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup_policy: Option<atoll_api::manifest::BackupPolicy>,
+    /// Absent without a limit, and below level 10.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bandwidth_limit: Option<atoll_api::manifest::ByteSize>,
     /// How far it is with taking the store's first data from an archive.
     pub restoring: Option<String>,
     /// The completed restore, if this region read the archive.

@@ -69,6 +69,7 @@ const SETTINGS: &[Row] = &[
     (V0_2, ".backup", "to every keep region secret"),
     (V0_3, "", "backupPolicy"),
     (V0_3, ".backupPolicy", "anyRegion encrypted schedule"),
+    (V0_4, "", "bandwidthLimit"),
 ];
 
 #[rustfmt::skip]

@@ -24,6 +24,9 @@ pub struct RegionSettings {
     /// Its `objectives.catchUpRate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub catch_up_rate: Option<ByteSize>,
+    /// Its `objectives.bandwidthLimit`. Absent: no limit.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bandwidth_limit: Option<ByteSize>,
     /// Its `browserOrigins`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub browser_origins: Vec<Origin>,
@@ -48,6 +51,9 @@ pub struct RetentionStatus {
 }
 
 impl RegionSettings {
+    /// From this feature level on, every node accepts `bandwidthLimit`.
+    pub const BANDWIDTH_LIMIT_LEVEL: u8 = 10;
+
     /// The defaults, with this roll-back window.
     #[must_use]
     pub fn with_rollback_window(rollback_window: TimeSpan) -> Self {
@@ -56,6 +62,7 @@ impl RegionSettings {
             changes: None,
             max_age: None,
             catch_up_rate: None,
+            bandwidth_limit: None,
             browser_origins: Vec::new(),
             backup: None,
             backup_policy: BackupPolicy::default(),
@@ -103,6 +110,10 @@ impl RegionSettings {
             ("maxAge", max_age.as_millis()),
             ("changes", changes.as_millis()),
             ("catchUpRate", catch_up_rate.as_bytes()),
+            (
+                "bandwidthLimit",
+                self.bandwidth_limit.map_or(u64::MAX, ByteSize::as_bytes),
+            ),
         ];
         if let Some((field, _)) = numbers.iter().find(|(_, number)| *number == 0) {
             return Err(format!(

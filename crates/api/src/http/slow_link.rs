@@ -16,7 +16,7 @@ pub struct SlowLink {
     /// The estimated time until the backlog is gone; absent unless the backlog is shrinking.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub catch_up_seconds: Option<u64>,
-    /// The node's `objectives.bandwidthLimit`, in bytes per second.
+    /// The receiving region's `objectives.bandwidthLimit`, in bytes per second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bandwidth_limit: Option<u64>,
 }

@@ -79,13 +79,6 @@ impl NodeConfig {
                 ));
             }
         }
-        if self
-            .objectives
-            .bandwidth_limit
-            .is_some_and(|limit| limit.as_bytes() == 0)
-        {
-            return Err("objectives.bandwidthLimit: must be greater than zero, or omitted".into());
-        }
         self.check_tls()?;
         if self.starts_closed() {
             self.check_can_close()

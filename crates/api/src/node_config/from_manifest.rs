@@ -62,7 +62,6 @@ impl NodeConfig {
             objectives: ObjectivesConfig {
                 max_clock_skew: manifest.objectives.max_clock_skew,
                 max_lag: manifest.objectives.max_lag,
-                bandwidth_limit: manifest.objectives.bandwidth_limit,
             },
             conflict_retention: ConflictRetention {
                 max_age: manifest.conflict_retention.max_age,

@@ -22,6 +22,7 @@ pub(crate) fn all() -> Vec<Shape> {
                 ("changes", text()),
                 ("maxAge", text()),
                 ("catchUpRate", text()),
+                ("bandwidthLimit", text()),
                 ("browserOrigins", list(&text())),
                 ("backup", of("BackupSettings")),
                 (

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 const SETTINGS: &str = r#"{"backup":{"to":"s3://backups/shop","region":"eu"},"backupPolicy":{"anyRegion":true,"encrypted":true},"changes": "1h", "maxAge": "72h", "catchUpRate": "50Mi",
-    "browserOrigins": ["https://app.example.org"]}"#;
+    "bandwidthLimit": "10Mi", "browserOrigins": ["https://app.example.org"]}"#;
 
 fn text(word: &str) -> Option<String> {
     Some(word.to_owned())

@@ -277,6 +277,7 @@ async fn start(
         secret: None,
         ..backup
     });
+    settings.bandwidth_limit = manifest.objectives.bandwidth_limit;
     settings.backup_policy = manifest.backup_policy.clone();
     running
         .node()

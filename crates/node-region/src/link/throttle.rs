@@ -25,9 +25,8 @@ impl Throttle {
     pub(super) fn regulate(&mut self, sender: &mut Sender) {
         let sent_bytes = sender.take_sent_batch_bytes();
         if self.path.limit().is_none() {
-            return;
-        }
-        if sent_bytes > 0 {
+            self.resumes_at = None;
+        } else if sent_bytes > 0 {
             self.resumes_at = self.path.charge(sent_bytes);
         }
         self.resumes_at = self.resumes_at.filter(|at| *at > Instant::now());
@@ -77,5 +76,19 @@ mod tests {
             assert!(sender.batch_bytes() > 0);
             assert_eq!(began.elapsed().as_secs(), 20);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn removing_the_limit_releases_a_waiting_link() {
+        let traffic = Traffic::new(Some(10_000));
+        let mut throttle = Throttle::new(traffic.path(&"us".parse().unwrap()));
+        let mut sender = Sender::default();
+        sender.push_batch(vec![0; 5_000].into(), Duration::ZERO);
+        assert!(sender.next_chunk(Duration::ZERO).is_some());
+        throttle.regulate(&mut sender);
+        assert_eq!(sender.batch_bytes(), 0);
+        traffic.limit.set(None);
+        throttle.regulate(&mut sender);
+        assert_eq!(sender.batch_bytes(), Sender::default().batch_bytes());
     }
 }

@@ -222,9 +222,7 @@ impl StateServer {
                 }))
             }
         }?;
-        if self.host.config.objectives.bandwidth_limit.is_none()
-            || region == self.raft.identity.region
-        {
+        if self.host.traffic.limit.get().is_none() || region == self.raft.identity.region {
             return Ok(Response::new(Body::from(sealed)));
         }
         Ok(self.limited(&region, stream::iter([sealed])))

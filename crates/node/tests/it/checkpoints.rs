@@ -21,18 +21,9 @@ const REGIONS: [&str; 2] = ["eu", "us"];
 
 /// Starts one of the regions with an empty disk.
 async fn start(place: usize, at: [SocketAddr; 2], data: &Path) -> (Running, Arc<MemoryEngine>) {
-    start_with("{}", place, at, data).await
-}
-
-async fn start_with(
-    objectives: &str,
-    place: usize,
-    at: [SocketAddr; 2],
-    data: &Path,
-) -> (Running, Arc<MemoryEngine>) {
     let text = format!(
         "store: {{name: shop, id: 00000000000000aa}}\nregion: {}\nlisten: {}\ndata: {}\n\
-         objectives: {objectives}\npeers: [{{region: {}, endpoint: \"http://{}\"}}]\n\
+         peers: [{{region: {}, endpoint: \"http://{}\"}}]\n\
          topology: {{type: AllToAll, regions: [eu, us]}}\ncollections: [{{name: pages, type: Register}}]\n",
         REGIONS[place],
         at[place],
@@ -54,6 +45,13 @@ fn give_at(node: &Node, bytes_a_second: u64) {
     let mut settings = RegionSettings::default();
     settings.changes = Some(TimeSpan::from_secs(1));
     settings.catch_up_rate = Some(ByteSize::from_bytes(bytes_a_second));
+    node.set_settings(&settings).unwrap();
+}
+
+fn limit_to(node: &Node, bytes_per_second: Option<u64>) {
+    let mut settings = RegionSettings::default();
+    settings.changes = Some(TimeSpan::from_secs(1));
+    settings.bandwidth_limit = bytes_per_second.map(ByteSize::from_bytes);
     node.set_settings(&settings).unwrap();
 }
 
@@ -108,13 +106,13 @@ async fn a_copy_under_a_bandwidth_limit_is_complete_compressed_and_counted() {
     let ports = [Port::take(), Port::take()];
     let at = ports.each_ref().map(|port| port.address);
     let data = [(); 3].map(|()| tempfile::tempdir().unwrap());
-    let (eu, _) = start_with("{bandwidthLimit: 16Ki}", 0, at, data[0].path()).await;
+    let (eu, _) = start(0, at, data[0].path()).await;
     let (us, _) = start(1, at, data[1].path()).await;
     until("the level rises", async || {
         eu.node().catalog().level == Level::NEWEST
     })
     .await;
-    give_at(eu.node(), 50 << 20);
+    limit_to(eu.node(), Some(16 << 10));
     let (client, value) = (Client::new(), "x".repeat(100_000));
     let key = |place: usize, n: u8| format!("http://{}/v1/collections/pages/keys/{n}", at[place]);
     for n in 0..30 {

@@ -34,6 +34,10 @@ pub(super) fn declaring(world: &World<'_>, region: &DeclaredRegion) -> Option<Ch
         settings.backup_policy = world.declared.manifest.backup_policy.clone();
         differs |= (said.backup_policy.as_ref()).is_some_and(|has| *has != settings.backup_policy);
     }
+    if said.level >= RegionSettings::BANDWIDTH_LIMIT_LEVEL {
+        settings.bandwidth_limit = world.declared.manifest.objectives.bandwidth_limit;
+        differs |= said.bandwidth_limit != settings.bandwidth_limit;
+    }
     differs.then(|| Chore::PutSettings {
         region: region.name.clone(),
         settings,
@@ -94,5 +98,28 @@ mod tests {
         assert_eq!(sent("rollbackWindow: 24h", "1h"), ["eu 24h"]);
         assert_eq!(sent("", "24h"), ["eu 1h"]);
         assert!(sent("rollbackWindow: 60m", "1h").is_empty());
+    }
+
+    #[test]
+    fn the_bandwidth_limit_is_set_and_removed_once_no_node_is_older() {
+        for (objectives, level, reported, expected) in [
+            ("bandwidthLimit: 1Mi", 9, "null", None),
+            ("bandwidthLimit: 1Mi", 10, "null", Some(true)),
+            ("bandwidthLimit: 1Mi", 10, "1Mi", None),
+            ("", 10, "1Mi", Some(false)),
+        ] {
+            let spec = format!("  objectives: {{ {objectives} }}\n  template:");
+            let store = STORE.replace("  template:", &spec);
+            let report = format!(
+                "isConverged: true\n      rollbackWindow: 1h\n      level: {level}\n      bandwidthLimit: {reported}"
+            );
+            let seen = at_rest().replacen("isConverged: true", &report, 1);
+            let mut chores = plan(&declared(&store), &world(&seen)).chores.into_iter();
+            let sends_limit = chores.find_map(|chore| match chore {
+                Chore::PutSettings { settings, .. } => Some(settings.bandwidth_limit.is_some()),
+                _ => None,
+            });
+            assert_eq!(sends_limit, expected, "{objectives} {level} {reported}");
+        }
     }
 }

@@ -290,6 +290,7 @@ async fn a_retention_that_keeps_nothing_or_contradicts_itself_is_refused() {
     let store = Store::start().await;
     for settings in [
         json!({"catchUpRate": "0"}),
+        json!({"bandwidthLimit": "0"}),
         json!({"changes": "0s"}),
         json!({"changes": "2h", "maxAge": "1h"}),
     ] {
