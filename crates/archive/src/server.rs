@@ -115,7 +115,9 @@ impl Connector {
             .transpose()
             .map_err(|error| ArchiveError::Unusable(format!("invalid bucket timeout: {error}")))?
             .map_or(ANSWER_WITHIN, TimeSpan::as_duration);
-        let mut web = Web::new(timeout, OBJECT_BYTES_MAX).trusting(variables.cas()?);
+        let mut web = Web::new(timeout, OBJECT_BYTES_MAX)
+            .extending_on_progress()
+            .trusting(variables.cas()?);
         if let Some(proxy) = variables.option(&PROXY) {
             web = web.through(proxy, variables.option(&NO_PROXY).unwrap_or_default());
         }

@@ -1,18 +1,21 @@
 //! Calls of servers that are not nodes: plainly, or by TLS, which may go through a proxy.
 
+mod transfer;
+
 use std::io;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderValue, Request, Response, Uri, header};
-use http_body_util::{BodyExt as _, Full, Limited};
+use http_body_util::{BodyExt as _, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use tower::Service as _;
 
+use self::transfer::{Progress, Upload};
 use crate::dialer::{Connector, Dialer};
 use crate::error::innermost;
 use crate::network::{Dial, Dialing, Duplex, Network};
@@ -20,7 +23,7 @@ use crate::tls::{Credentials, Expected, Protocols, TlsPem, system_cas};
 
 const CONNECTS_WITHIN: Duration = Duration::from_secs(5);
 
-type Pool = Client<Connector, Full<Bytes>>;
+type Pool = Client<Connector, Upload>;
 
 /// Sends a request once, and brings the whole answer.
 #[derive(Debug)]
@@ -28,6 +31,7 @@ pub struct Web {
     plain: Pool,
     tls: OnceLock<Result<Pool, String>>,
     timeout: Duration,
+    extends_on_progress: bool,
     answer_bytes_max: usize,
     cas: Vec<u8>,
     network: Network,
@@ -58,9 +62,19 @@ impl Web {
             plain: pool(Dialer::default()),
             tls: OnceLock::new(),
             timeout,
+            extends_on_progress: false,
             answer_bytes_max,
             cas: Vec::new(),
             network: Network::Tcp,
+        }
+    }
+
+    /// The same, with a timeout that limits only the time without progress.
+    #[must_use]
+    pub fn extending_on_progress(self) -> Web {
+        Web {
+            extends_on_progress: true,
+            ..self
         }
     }
 
@@ -98,24 +112,30 @@ impl Web {
             header::USER_AGENT,
             HeaderValue::from_static(crate::USER_AGENT),
         );
+        let progress = Progress::default();
         let answering = async {
-            let response =
-                pool.request(request.map(Full::new))
-                    .await
-                    .map_err(|error| match error.is_connect() {
-                        true => WebError::Unreached(innermost(&error)),
-                        false => WebError::Broken(innermost(&error)),
-                    })?;
-            let (head, body) = response.into_parts();
-            let body = Limited::new(body, self.answer_bytes_max)
-                .collect()
+            let response = pool
+                .request(request.map(|body| Upload::new(body, &progress)))
                 .await
-                .map_err(|error| WebError::Broken(innermost(&*error)))?;
-            Ok(Response::from_parts(head, body.to_bytes()))
+                .map_err(|error| match error.is_connect() {
+                    true => WebError::Unreached(innermost(&error)),
+                    false => WebError::Broken(innermost(&error)),
+                })?;
+            let (head, body) = response.into_parts();
+            let (mut body, mut bytes) = (Limited::new(body, self.answer_bytes_max), Vec::new());
+            while let Some(frame) = body.frame().await {
+                let frame = frame.map_err(|error| WebError::Broken(innermost(&*error)))?;
+                bytes.extend_from_slice(&frame.into_data().unwrap_or_default());
+                progress.received(bytes.len());
+            }
+            Ok(Response::from_parts(head, Bytes::from(bytes)))
         };
-        tokio::time::timeout(self.timeout, answering)
-            .await
-            .unwrap_or(Err(WebError::Late(self.timeout)))
+        tokio::select! {
+            biased;
+            response = answering => response,
+            () = tokio::time::sleep(self.timeout), if !self.extends_on_progress => Err(WebError::Late(self.timeout)),
+            waited = progress.stalled(self.timeout) => Err(WebError::Late(waited)),
+        }
     }
 
     fn pool_of_tls(&self) -> Result<Pool, String> {
@@ -168,5 +188,6 @@ fn connector(dialer: Dialer) -> Connector {
 fn pool(dialer: Dialer) -> Pool {
     Client::builder(TokioExecutor::new())
         .pool_timer(TokioTimer::new())
+        .http1_max_buf_size(transfer::BUFFER_BYTES)
         .build(connector(dialer))
 }

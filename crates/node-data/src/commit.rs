@@ -23,6 +23,8 @@ pub struct Write {
     pub concern: WriteConcern,
     /// The timeout of each wait: for a vector, and for the concern.
     pub within: Duration,
+    /// The client has set no timeout, so a transfer to another region may continue while it makes progress.
+    pub extends_on_progress: bool,
     /// Another region has sent it here, so it is sent to no third one.
     pub is_at_home: bool,
     /// It writes nothing, and its concern is that of this earlier entry.
@@ -53,10 +55,24 @@ impl Write {
             seen: Vec::new(),
             concern: WriteConcern::Region,
             within: Duration::from_secs(5),
+            extends_on_progress: true,
             is_at_home: false,
             confirms: None,
             script: None,
             by: Writer::default(),
+        }
+    }
+
+    /// Waits for a call to another region: for `limit` in total if the client has set a timeout, and otherwise for `limit` without progress.
+    pub(super) async fn await_call<F: Future>(
+        &self,
+        limit: Duration,
+        call: F,
+    ) -> Option<F::Output> {
+        if self.extends_on_progress {
+            atoll_client::progress::timeout(limit, call).await.ok()
+        } else {
+            tokio::time::timeout(limit, call).await.ok()
         }
     }
 
@@ -136,6 +152,7 @@ impl Data {
             seen,
             concern,
             mut within,
+            extends_on_progress: _,
             is_at_home: _,
             confirms,
             script,

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use tokio::time::Instant;
 
-use atoll_core::intent::{Refusal, Rejection};
+use atoll_core::intent::{Intent, Refusal, Rejection};
 use atoll_core::{CollectionName, Key, RegionName};
 use atoll_store::placement::Placement;
 use atoll_store::{Request, query};
@@ -25,6 +25,8 @@ use atoll_node_raft::write_error::WriteError;
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// A short timeout alone must not make a working home count as away.
 const HOME_ROUTE_WAIT_MIN: Duration = Duration::from_secs(2);
+/// Takes two seconds on the slowest supported link.
+const LARGE_WRITE_BYTES: usize = 8 << 10;
 
 /// How a write that was sent to another region has ended.
 pub(super) struct Sent {
@@ -187,9 +189,10 @@ impl Data {
             if node.members().is_away(&home) {
                 return Err(away(&home));
             }
-            let vector = self
-                .vector_at(&home, within)
+            let vector = tokio::time::timeout(within, self.vector_at(&home, within))
                 .await
+                .ok()
+                .flatten()
                 .ok_or_else(|| away(&home))?;
             self.reach(&vector, within).await.map_err(|_| away(&home))
         });
@@ -278,6 +281,17 @@ impl Data {
             Err(_) => ("away", Err(away(home))),
         };
         if let Ok(receipt) = &mut result {
+            // A large entry can take as long to come back as to upload. That wait must not make a known outcome unknown.
+            if write
+                .request
+                .intents
+                .iter()
+                .map(Intent::size)
+                .sum::<usize>()
+                > LARGE_WRITE_BYTES
+            {
+                atoll_client::progress::report();
+            }
             // So that a read here sees it without a session. The write stands in any case.
             let _ = self.reach(&receipt.written.session, write.within).await;
             receipt.home = Some(home.clone());

@@ -29,10 +29,13 @@ impl Data {
             .node()
             .relay()
             .write(home, encoded, write.within, within);
-        let answer = sent.await.map_err(|failure| match failure {
-            Failure::NotDelivered => CallError::NotTaken,
-            Failure::OutcomeUnknown => CallError::Unanswered,
-        })?;
+        let sent = write.await_call(within, Box::pin(sent)).await;
+        let answer = sent
+            .ok_or(CallError::Unanswered)?
+            .map_err(|failure| match failure {
+                Failure::NotDelivered => CallError::NotTaken,
+                Failure::OutcomeUnknown => CallError::Unanswered,
+            })?;
         Ok(message::decode_outcome(answer, write)
             .ok_or(CallError::Unanswered)?
             .result)

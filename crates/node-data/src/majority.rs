@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use atoll_api::http::{RequestTimeout, WriteConcern};
-use atoll_client::progress;
 use atoll_core::intent::{Action, Intent, Refusal, Rejection};
 use atoll_core::{CollectionName, RegionName};
 use atoll_node_region::majority::timed_out;
@@ -72,8 +71,8 @@ impl Data {
         };
         tokio::select! {
             biased;
-            decided = progress::timeout(write.within, self.commit_there(leader, write)) => {
-                decided.unwrap_or_else(|_| Err(WriteError::Undecided.into()))
+            decided = write.await_call(write.within, Box::pin(self.commit_there(leader, write))) => {
+                decided.unwrap_or_else(|| Err(WriteError::Undecided.into()))
             }
             () = replaced, if write.can_be_repeated() => Err(DataError::Unanswered),
         }
@@ -102,6 +101,7 @@ impl Data {
         let check = Intent::for_collection(collection.clone(), Action::Check);
         let question = Write {
             within,
+            extends_on_progress: false,
             ..Write::of(vec![check])
         };
         match self.as_node().write(question).await.result {

@@ -46,6 +46,8 @@ struct WritePb {
     /// See [`ScriptStep::Run`]. Sent from feature level 10.
     #[prost(bytes = "bytes", optional, tag = "12")]
     scripts: Option<Bytes>,
+    #[prost(bool, tag = "15")]
+    extends_on_progress: bool,
 }
 
 /// Has a receipt or an error.
@@ -137,6 +139,7 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         seen,
         concern,
         within,
+        extends_on_progress,
         is_at_home,
         confirms,
         script,
@@ -151,6 +154,7 @@ pub(super) fn encode_write(write: &Write) -> Bytes {
         seen: seen.iter().map(Into::into).collect(),
         concern: concern.to_string(),
         within_ns: nanoseconds(*within),
+        extends_on_progress: *extends_on_progress,
         is_at_home: *is_at_home,
         confirms: confirms.map(|dot| pb::Dot {
             replica: dot.replica.0,
@@ -179,6 +183,7 @@ pub(super) fn decode_write(bytes: Bytes) -> Option<Write> {
         seen: seen.collect::<Option<_>>()?,
         concern: message.concern.parse().ok()?,
         within: Duration::from_nanos(message.within_ns).min(RequestTimeout::MAX.as_duration()),
+        extends_on_progress: message.extends_on_progress,
         is_at_home: message.is_at_home,
         confirms: message.confirms.map(|it| dot(it.replica, it.seq)),
         script: message.scripts.map(ScriptStep::Run),

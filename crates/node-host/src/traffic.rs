@@ -155,6 +155,17 @@ impl Path {
         *rtts = Some(([previous, rtt], Instant::now()));
     }
 
+    /// How much longer than usual a call may take because of queues on the path.
+    /// TCP, TLS and the request each take a round trip. A single long sample is a pause, and not a queue.
+    pub fn allowance(&self) -> Duration {
+        let rtts = *self.rtts.lock().unwrap_or_else(PoisonError::into_inner);
+        let recent = rtts.filter(|(_, at)| at.elapsed() < RTT_VALID_FOR);
+        let rtt = recent.map_or(Duration::ZERO, |([previous, last], _)| previous.min(last));
+        rtt.saturating_sub(USUAL_RTT)
+            .saturating_mul(3)
+            .min(ALLOWANCE_MAX)
+    }
+
     /// How much bulk data may be sent at once.
     pub fn piece_bytes(&self) -> usize {
         let bytes = self
@@ -205,14 +216,8 @@ impl WideAreaPath for Flow {
         self.0.received[self.1 as usize].fetch_add(bytes, Ordering::Relaxed);
     }
 
-    /// TCP, TLS and the request each take a round trip. A single long sample is a pause, and not a queue.
     fn allowance(&self) -> Duration {
-        let rtts = *self.0.rtts.lock().unwrap_or_else(PoisonError::into_inner);
-        let recent = rtts.filter(|(_, at)| at.elapsed() < RTT_VALID_FOR);
-        let rtt = recent.map_or(Duration::ZERO, |([previous, last], _)| previous.min(last));
-        rtt.saturating_sub(USUAL_RTT)
-            .saturating_mul(3)
-            .min(ALLOWANCE_MAX)
+        self.0.allowance()
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use atoll_api::http::{Reason, Status};
+use atoll_client::progress;
 use atoll_core::{Level, RegionName};
 use atoll_node_raft::group::NotCurrent;
 
@@ -26,9 +27,10 @@ impl LocalRegion {
         if !self.vector().is_empty() {
             return Ok(false);
         }
-        let asked = self.host.configured_peers().map(|region| {
-            tokio::time::timeout(FOUNDERS_HEARD_WITHIN, self.allows_the_newest(region))
-        });
+        let asked = self
+            .host
+            .configured_peers()
+            .map(|region| progress::timeout(FOUNDERS_HEARD_WITHIN, self.allows_the_newest(region)));
         let all_allow = join_all(asked)
             .await
             .into_iter()
@@ -42,10 +44,11 @@ impl LocalRegion {
         Ok(group.offer().is_new && group.follower_below(Level::NEWEST).is_none())
     }
 
-    /// Asks until a node of the region answers.
+    /// Asks until a node of the region answers. Retries have a total deadline, because even a failing handshake reports progress.
     async fn allows_the_newest(&self, region: RegionName) -> bool {
         let client = self.client_to(&region);
-        loop {
+        let began = tokio::time::Instant::now();
+        while began.elapsed() < FOUNDERS_HEARD_WITHIN {
             for address in self.members.addresses_of(&region) {
                 let fetch =
                     async |path: &str| client.fetch(&address, path, FOUNDERS_HEARD_WITHIN).await;
@@ -62,6 +65,7 @@ impl LocalRegion {
             }
             tokio::time::sleep(ASKED_AGAIN_AFTER).await;
         }
+        true
     }
 }
 

@@ -248,6 +248,10 @@ impl Relay {
         relays.retain(|region| region != target);
         let regions = relays.iter().chain([target]);
         let hops = BTreeMap::from_iter(regions.map(|region| (region.clone(), self.hop(region))));
+        let allowances = hops
+            .keys()
+            .map(|region| self.host.traffic.path(region).allowance());
+        let within = SEARCH_TIMEOUT + 2 * allowances.max().unwrap_or_default();
         let (target, tasks) = (target.clone(), self.host.tasks.clone());
         let probe = move |region: &RegionName, route: &Route| {
             let call = CallPb::new(region, route, Payload::Vector);
@@ -263,7 +267,7 @@ impl Relay {
         self.host.tasks.spawn_until_stopped(async move {
             let previous = remote.state.borrow().route().clone();
             let search = search::find(&target, &relays, &previous, probe);
-            let found = timeout(SEARCH_TIMEOUT, search).await.ok().flatten();
+            let found = timeout(within, search).await.ok().flatten();
             if let Some(relays) = found.as_ref().filter(|route| **route != previous) {
                 tracing::info!(to = %target, ?relays, "requests to a region use a new route");
             }

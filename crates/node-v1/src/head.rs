@@ -140,6 +140,7 @@ impl Head {
     pub(crate) fn write(self, intents: Vec<Intent>) -> Write {
         Write {
             within: self.timeout(),
+            extends_on_progress: self.timeout.is_none(),
             concern: self.concern.unwrap_or_default(),
             request: Request {
                 trace: otlp::current(),

@@ -33,6 +33,7 @@ fn write() -> Write {
         within: Duration::from_millis(250),
         by: crate::Writer::default(),
         is_at_home: false,
+        extends_on_progress: false,
         confirms: None,
         script: None,
     }
@@ -174,4 +175,24 @@ fn a_forwarded_rejection_keeps_its_unique_field() {
         decode_rejection(&ErrorPb::decode(&bytes[..]).unwrap()),
         Some(rejection)
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn progress_extends_a_forwarded_write_only_without_an_explicit_timeout() {
+    let second = Duration::from_secs(1);
+    for extends_on_progress in [false, true] {
+        let sent = Write {
+            extends_on_progress,
+            ..write()
+        };
+        let received = decode_write(encode_write(&sent)).unwrap();
+        let upload = async {
+            for _ in 0..10 {
+                atoll_client::progress::report();
+                tokio::time::sleep(second).await;
+            }
+        };
+        let finished = received.await_call(3 * second, upload).await;
+        assert_eq!(finished.is_some(), extends_on_progress);
+    }
 }
