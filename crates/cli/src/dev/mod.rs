@@ -76,9 +76,9 @@ async fn serve(settings: &Settings, instances: &mut Vec<Instance>) -> Result<(),
             .iter()
             .all(|one| one.region(region.as_str()).is_none())
         {
-            return Err(Failure::usage(format!(
-                "--wan-rate: the manifests have no region {region}"
-            )));
+            output::note(&format!(
+                "--wan-rate: the manifests have no region {region}. The limit applies if a reload adds that region."
+            ));
         }
     }
     let mut signals = Signals::new()?;

@@ -101,12 +101,8 @@ impl Running<'_> {
                     .push(address);
             }
         }
-        let mut ways = BTreeMap::<String, Vec<SocketAddr>>::new();
-        for (name, nodes) in &listeners {
-            ways.insert(name.clone(), self.store.wan.routes(None, name, nodes)?);
-        }
         let endpoint = |name: &str| {
-            let ways = ways.get(name).into_iter().flatten();
+            let ways = listeners.get(name).into_iter().flatten();
             ways.map(|address| format!("http://{address}"))
                 .collect::<Vec<_>>()
         };
@@ -118,16 +114,10 @@ impl Running<'_> {
         let stay = |region: &&DevRegion| !removed.iter().any(|gone| gone.as_str() == region.name);
         for (name, nodes) in added.iter().zip(&addresses) {
             let others = new.regions.iter().map(|region| &region.name);
-            let mut peers = Vec::new();
-            for peer in others.filter(|peer| *peer != name) {
-                if let Some(theirs) = listeners.get(peer.as_str()) {
-                    let wan = &mut self.store.wan;
-                    peers.push((
-                        peer,
-                        wan.routes(Some(name.as_str()), peer.as_str(), theirs)?,
-                    ));
-                }
-            }
+            let peers = others.filter(|peer| *peer != name);
+            let peers =
+                peers.filter_map(|peer| Some((peer, listeners.get(peer.as_str())?.clone())));
+            let peers: Vec<_> = peers.collect();
             self.store.add(new, self.data, name, nodes, &peers).await?;
             let region = DevRegion::new(name, nodes);
             let client = self.entry.client(&region.server)?;

@@ -7,7 +7,8 @@ use std::time::Duration;
 use atoll_api::http::{MemberState, RegionSettings, Status};
 use atoll_api::manifest::{BackupSettings, Origin, RegionName, StoreManifest, TimeSpan};
 use atoll_api::node_config::{AccessConfig, OwnArchive};
-use atoll_node::{Node, NodeConfig, Running};
+use atoll_client::Network;
+use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use futures_util::future;
 
 use super::data::Data;
@@ -25,7 +26,7 @@ const LOOKED_AT_EVERY: Duration = Duration::from_millis(20);
 /// All nodes of all regions; the delays between regions end with them.
 pub(crate) struct LocalStore {
     nodes: Vec<(RegionName, Running)>,
-    pub(super) wan: Wan,
+    wan: Wan,
 }
 
 impl LocalStore {
@@ -35,18 +36,18 @@ impl LocalStore {
         manifest: &StoreManifest,
         data: &Data,
         addresses: &[Vec<SocketAddr>],
-        mut wan: Wan,
+        wan: Wan,
     ) -> Result<Self, Failure> {
         let names = manifest.regions.iter().map(|region| &region.name);
         let regions: Vec<(&RegionName, &[SocketAddr])> =
             names.zip(addresses.iter().map(Vec::as_slice)).collect();
         let mut starting = Vec::new();
         for (region, nodes) in &regions {
+            wan.add(region, nodes);
             for (place, listen) in nodes.iter().enumerate() {
                 let mut peers = Vec::new();
                 for (peer, theirs) in regions.iter().filter(|(peer, _)| peer != region) {
-                    let reached_at = wan.routes(Some(region.as_str()), peer.as_str(), theirs)?;
-                    peers.push((*peer, reached_at));
+                    peers.push((*peer, theirs.to_vec()));
                 }
                 let plan = NodePlan {
                     manifest,
@@ -63,7 +64,7 @@ impl LocalStore {
                     archive: OwnArchive::of(manifest).filter(|_| data.goes_on()),
                     ..plan.config()
                 };
-                starting.push(start(manifest, region, place, config));
+                starting.push(start(manifest, region, place, config, wan.network(region)));
             }
         }
         let mut nodes = Vec::new();
@@ -210,6 +211,8 @@ impl LocalStore {
         nodes: &[SocketAddr],
         peers: &[(&RegionName, Vec<SocketAddr>)],
     ) -> Result<(), Failure> {
+        self.wan.add(region, nodes);
+        let network = self.wan.network(region);
         let starting = nodes.iter().enumerate().map(|(place, listen)| {
             let plan = NodePlan {
                 manifest,
@@ -222,7 +225,7 @@ impl LocalStore {
                 place,
                 nodes,
             };
-            start(manifest, region, place, plan.config())
+            start(manifest, region, place, plan.config(), network.clone())
         });
         for started in future::join_all(starting).await {
             self.nodes.push(started?);
@@ -254,6 +257,7 @@ async fn start(
     region: &RegionName,
     place: usize,
     config: NodeConfig,
+    network: Network,
 ) -> Result<(RegionName, Running), Failure> {
     let name = node_name(region, place);
     let config = NodeConfig {
@@ -261,7 +265,11 @@ async fn start(
         ..config
     };
     let failed = |why: String| Failure::new(why).during(format!("node {name}"));
-    let running = Box::pin(Node::start(config))
+    let surroundings = Surroundings {
+        network,
+        ..Surroundings::default()
+    };
+    let running = Box::pin(Node::start_in(config, surroundings))
         .await
         .map_err(|error| failed(error.to_string()))?;
     let mut settings =
