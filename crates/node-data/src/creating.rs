@@ -85,6 +85,7 @@ impl Data {
         others.remove(&self.node().identity().region);
         let mut question = Write {
             within: write.within,
+            extends_on_progress: write.extends_on_progress,
             ..Write::of(asked)
         };
         question.by.proof = self.access().node.carried();

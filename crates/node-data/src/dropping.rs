@@ -19,6 +19,7 @@ impl Data {
         let intent = Intent::for_collection(collection.clone(), Action::Drop { stays_declared });
         let mut write = Write {
             within,
+            extends_on_progress: false,
             ..Write::of(vec![intent])
         };
         write.request.idempotency = idempotency;
