@@ -159,6 +159,7 @@ impl Inbound {
             origins: origins.collect(),
             queue_entries: queued as u64,
             queue_bytes: queued_bytes as u64,
+            credit_bytes: self.credit_bytes(),
             received_bytes: self
                 .node
                 .host

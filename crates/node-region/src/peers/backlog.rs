@@ -11,8 +11,6 @@ const WINDOW: Duration = Duration::from_secs(60);
 const WINDOW_MIN: Duration = Duration::from_secs(5);
 /// More bytes per second than heartbeats take.
 const DATA_RATE_MIN: u64 = 1_500;
-/// With a longer apply queue, the receiver is the bottleneck.
-const QUEUE_BYTES_MAX: u64 = 1 << 20;
 
 /// The recent measurements of a link, since it began to lag.
 #[derive(Default)]
@@ -38,7 +36,8 @@ impl Backlog {
             at: now,
             entries: gauge.lag_entries,
             received_bytes: gauge.received_bytes,
-            awaits_network: gauge.queue_bytes < QUEUE_BYTES_MAX
+            // With a longer apply queue, the receiver is the bottleneck.
+            awaits_network: gauge.queue_bytes < gauge.credit_bytes / 4
                 && 2 * gauge.queue_entries < gauge.lag_entries,
         });
     }
@@ -85,6 +84,7 @@ mod tests {
                 lag_seconds: Some(9.0),
                 lag_entries: 1000 - 20 * second,
                 received_bytes: 8000 * second,
+                credit_bytes: 512 << 10,
                 ..Gauge::default()
             };
             change(&mut gauge, second);
@@ -108,7 +108,7 @@ mod tests {
     fn a_partition_a_slow_receiver_and_distance_are_not_slow_links() {
         assert_eq!(after_ten_seconds(|gauge, _| gauge.received_bytes = 7), None);
         assert_eq!(
-            after_ten_seconds(|gauge, _| gauge.queue_bytes = 4 << 20),
+            after_ten_seconds(|gauge, _| gauge.queue_bytes = 400 << 10),
             None
         );
         assert_eq!(

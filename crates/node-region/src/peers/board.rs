@@ -60,6 +60,8 @@ pub(crate) struct Gauge {
     pub(crate) origins: Vec<OriginLag>,
     pub(crate) queue_entries: u64,
     pub(crate) queue_bytes: u64,
+    /// The most that the source may have in flight or queued.
+    pub(crate) credit_bytes: u64,
     pub(crate) rtt_seconds: Option<f64>,
     /// All replication bytes that this node has received from the source.
     pub(crate) received_bytes: u64,
