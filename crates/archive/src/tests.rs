@@ -455,3 +455,38 @@ async fn google_is_asked_to_create_only() {
         "{head}"
     );
 }
+
+#[tokio::test]
+async fn keys_written_after_a_time_survive_a_restore_into_the_same_engine() {
+    let mut shop = Shop::new(None);
+    shop.catch_up().await;
+    let (wanted, expected) = shop.put("a");
+    let after = shop.now();
+    for key in ["ab", "b"] {
+        shop.put(key);
+        shop.catch_up().await;
+    }
+    let archive = Archive::open(&shop.url, &shop.variables).await.unwrap();
+    let (mut scratch, collections) = (region(2), ["pages".parse().unwrap()]);
+    let written = archive
+        .written_after(after, &collections, scratch.engine())
+        .await
+        .unwrap();
+    let mut replay = archive.replay(&wanted).await.unwrap();
+    let mut next = Some(Step::Begin(()));
+    while let Some(step) = next {
+        let command = Command::Upkeep(Upkeep::Restore { attempt: 1, step });
+        scratch.apply(&[command], Bytes::new()).unwrap();
+        next = replay.next().await.unwrap();
+    }
+    assert_eq!(digest(&scratch), expected);
+    let contains = |key: &str| {
+        written
+            .contains(&collections[0], &key.parse().unwrap())
+            .unwrap()
+    };
+    assert_eq!(
+        ["a", "ab", "b", "bc"].map(contains),
+        [false, true, true, false]
+    );
+}

@@ -37,7 +37,7 @@ pub enum Purpose {
 }
 
 impl Purpose {
-    const ALL: [Purpose; 5] = [
+    pub(crate) const ALL: [Purpose; 5] = [
         Purpose::Replication,
         Purpose::StateCopy,
         Purpose::Requests,

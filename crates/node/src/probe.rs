@@ -119,6 +119,16 @@ impl<'a> Probe<'a> {
         self.0.raft().published.incarnation().is_copying
     }
 
+    /// Where the region's state copy continues.
+    pub fn copy_position(self) -> Option<atoll_store::copy::Position> {
+        self.0.raft().published.recovery().copying.clone()
+    }
+
+    /// The limit that the node's transfers keep to, in bytes per second.
+    pub fn bandwidth_limit(self) -> Option<u64> {
+        self.0.host().traffic.limit.get()
+    }
+
     /// Serves the node a second time, within other bounds, until `stop` is cancelled.
     pub fn serve_within(
         self,

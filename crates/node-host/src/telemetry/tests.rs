@@ -3,12 +3,14 @@
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 use std::collections::{BTreeMap, BTreeSet};
 
+use atoll_client::WideAreaPath as _;
 use atoll_store::engine::Figures;
 
 use super::*;
+use crate::traffic::{Flow, Purpose, Traffic};
 
 /// Of one node, at ten regions and twenty collections.
-const SERIES_MAX: usize = 5500;
+const SERIES_MAX: usize = 5250;
 
 fn whose() -> Whose {
     Whose {
@@ -311,7 +313,16 @@ fn series_are_bounded() {
         ..LinkGauge::default()
     };
     let by_peer: Vec<(String, f64)> = others.iter().map(|other| (other.clone(), 0.0)).collect();
+    let traffic = Traffic::new(None);
+    for other in &others {
+        for purpose in Purpose::ALL {
+            let flow = Flow(traffic.path(&other.parse().unwrap()), purpose);
+            flow.sent(1);
+            flow.received(1);
+        }
+    }
     let full = Gauges {
+        traffic: traffic.totals("eu"),
         links: others.iter().map(link).collect(),
         clock_offsets: by_peer.clone(),
         converged_ages: by_peer,

@@ -4,6 +4,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use reqwest::{Client, StatusCode};
 
@@ -14,6 +15,7 @@ use atoll_node::probe::Probe;
 use atoll_node::{Node, NodeConfig, Running, Surroundings};
 use atoll_store::engine::MemoryEngine;
 use atoll_testkit::Port;
+use atoll_testkit::proxy::Proxy;
 
 use crate::support::until;
 
@@ -113,6 +115,7 @@ async fn a_copy_under_a_bandwidth_limit_is_complete_compressed_and_counted() {
     })
     .await;
     limit_to(eu.node(), Some(16 << 10));
+    assert_eq!(Probe(eu.node()).bandwidth_limit(), Some(16 << 10));
     let (client, value) = (Client::new(), "x".repeat(100_000));
     let key = |place: usize, n: u8| format!("http://{}/v1/collections/pages/keys/{n}", at[place]);
     for n in 0..30 {
@@ -145,6 +148,62 @@ async fn a_copy_under_a_bandwidth_limit_is_complete_compressed_and_counted() {
         .unwrap();
     let bytes: u64 = line.rsplit_once(' ').unwrap().1.parse().unwrap();
     assert!(bytes < 300_000, "{line}");
+    eu.stop().await;
+    us.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_copy_resumes_in_the_same_checkpoint_after_its_connection_breaks() {
+    let ports = [Port::take(), Port::take()];
+    let at = ports.each_ref().map(|port| port.address);
+    let data = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let (eu, _) = start(0, at, data[0].path()).await;
+    let (us, _) = start(1, at, data[1].path()).await;
+    until("the level rises", async || {
+        eu.node().catalog().level == Level::NEWEST
+    })
+    .await;
+    give_at(eu.node(), 4 << 10);
+    let (client, value) = (Client::new(), |n: u8| format!("{n:01000}"));
+    let key = |place: usize, n: u8| format!("http://{}/v1/collections/pages/keys/{n}", at[place]);
+    for n in 0..200 {
+        let response = client.put(key(0, n)).json(&value(n)).send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::OK);
+    }
+    let written = eu.node().vector();
+    until("the log is truncated", async || {
+        Probe(eu.node()).has_truncated(&written)
+    })
+    .await;
+
+    us.stop().await;
+    let proxy = Proxy::before(at[0], Duration::ZERO).await;
+    let (us, _) = start(1, [proxy.address(), at[1]], data[2].path()).await;
+    let position = || Probe(us.node()).copy_position();
+    until("the copy starts", async || position().is_some()).await;
+    let mut last = position().unwrap();
+    // More chunks follow the break than can be in flight. Positions in another checkpoint are never `is_after`.
+    for chunk in 0..6 {
+        if chunk == 2 {
+            proxy.reset();
+        }
+        until("the copy advances", async || {
+            position().unwrap().is_after(&last)
+        })
+        .await;
+        last = position().unwrap();
+    }
+
+    give_at(eu.node(), 50 << 20);
+    until("the copy is complete", async || {
+        let response = client.get(key(1, 0)).send().await.unwrap();
+        response.status() == StatusCode::OK && us.node().vector().covers_all(&written)
+    })
+    .await;
+    for n in 0..200 {
+        let response = client.get(key(1, n)).send().await.unwrap();
+        assert!(response.json::<String>().await.unwrap() == value(n), "{n}");
+    }
     eu.stop().await;
     us.stop().await;
 }
