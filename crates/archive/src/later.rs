@@ -90,7 +90,7 @@ impl Archive {
             let scratch = Arc::clone(scratch);
             aside(move || {
                 scratch.writable()?;
-                Ok(scratch.commit(&batch)?)
+                Ok(scratch.append(&batch, false)?)
             })
             .await?;
             following = Some(rest);

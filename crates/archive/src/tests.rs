@@ -459,8 +459,8 @@ async fn google_is_asked_to_create_only() {
 #[tokio::test]
 async fn keys_written_after_a_time_survive_a_restore_into_the_same_engine() {
     let mut shop = Shop::new(None);
-    shop.catch_up().await;
     let (wanted, expected) = shop.put("a");
+    shop.catch_up().await;
     let after = shop.now();
     for key in ["ab", "b"] {
         shop.put(key);
