@@ -65,12 +65,7 @@ fn leaving(world: &World<'_>, status: &Status) -> Option<Found> {
             wait.region, wait.missing
         )
     });
-    let found = away.found(
-        Kind::CannotLeave,
-        name,
-        summary,
-        &format!(" --region {name}"),
-    );
+    let found = away.found(Kind::CannotLeave, name, summary);
     let found = found.seen(lacks);
     Some(found.remedy(format!(
         "to cancel the drain: `atoll region drain {name} --cancel`"
@@ -100,7 +95,7 @@ fn joining(world: &World<'_>, status: &Status) -> Option<Found> {
     let summary =
         format!("{name} cannot join: the join has not been acknowledged by {who} (unreachable)");
     let has = format!("{name} has {} of {} entries", join.applied, join.known);
-    Some(away.found(Kind::JoinWaits, name, summary, "").seen([has]))
+    Some(away.found(Kind::JoinWaits, name, summary).seen([has]))
 }
 
 /// Regions that are waited for, and are away.
@@ -120,13 +115,13 @@ impl Away {
         (!regions.is_empty()).then_some(Away { regions, who })
     }
 
-    /// A region that goes on when they are back, or are given up by a command with these further `flags`.
-    fn found(&self, kind: Kind, name: &str, summary: String, flags: &str) -> Found {
-        let (who, first) = (&self.who, &self.regions[0]);
+    /// A region that waits for them. They may be in a crash loop, so no remedy is a command that discards writes.
+    fn found(&self, kind: Kind, name: &str, summary: String) -> Found {
+        let who = &self.who;
         let mut found = Found::new(kind, Subject::Regions(vec![name.to_owned()]), summary)
             .remedy(format!("bring {who} back online"))
             .remedy(format!(
-                "if you cannot recover {who}: `atoll region remove {first} --force{flags}`"
+                "if the disks of {who} are permanently lost, see `atoll doctor explain {kind:?}`"
             ));
         found.waits_for.clone_from(&self.regions);
         found

@@ -88,11 +88,10 @@ fn silent(world: &World<'_>, region: &RegionOverview) -> Option<Found> {
     let seconds = world.silent_seconds(name)?;
     let summary = format!("{name} is unreachable, both from here and from the other regions");
     let found = Found::new(Kind::RegionSilent, of(name), summary).lasting(Some(seconds));
-    let other = world.statuses().map(|status| &status.region).next();
-    let at = other.map_or_else(String::new, |other| format!(" --region {other}"));
     let found = found
         .seen(region.error.clone())
-        .remedy(format!("restart the region's nodes: {}", region.server));
+        .remedy(format!("restart the region's nodes: {}", region.server))
+.remedy("if they die after each start, keep their data and see `atoll doctor explain CrashLoop`");
     if world
         .links()
         .any(|link| link.from == *name && members::is_from_removed(link))
@@ -106,9 +105,10 @@ fn silent(world: &World<'_>, region: &RegionOverview) -> Option<Found> {
              regions from their own networks before you remove any",
         ));
     }
-    Some(found.remedy(format!(
-        "if the region is permanently lost: `atoll region remove {name} --force{at}`"
-    )))
+    // A crash loop looks the same from outside, so no remedy is a command that discards writes.
+    Some(found.remedy(
+        "if the region's disks are permanently lost, see `atoll doctor explain RegionSilent`",
+    ))
 }
 
 /// Whether a region has no majority of nodes any more that have its data: then it never has a leader again.

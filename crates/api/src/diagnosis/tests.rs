@@ -289,6 +289,11 @@ fn a_dead_region_is_one_finding_that_explains_the_rest() {
     kill(&mut dead, "ap", 240.0);
     let found = check(&dead, &["RegionSilent ap"]);
     assert_eq!(found[0].seconds, Some(240.0));
+    let remedies = found[0].remedies.join("; ");
+    assert!(
+        remedies.contains("CrashLoop") && !remedies.contains("--force"),
+        "{remedies}"
+    );
     let explained = found[0].explains.iter().map(|e| e.subject.as_str());
     assert_eq!(explained.collect::<Vec<_>>(), ["ap:eu", "ap:us"]);
 }
@@ -400,6 +405,7 @@ fn who_waits_for_a_dead_region_is_told_before_it() {
     status_of(&mut leaving, "us").drain = serde_json::from_value(drain).unwrap();
     let found = check(&leaving, &["CannotLeave us"]);
     assert_eq!(found[0].explains[0].name, "RegionSilent");
+    assert!(!format!("{found:?}").contains("--force"), "{found:?}");
     let mut joining = store();
     kill(&mut joining, "ap", 60.0);
     let join = json!({"applied": 0, "known": 7, "waitingFor": ["ap"]});

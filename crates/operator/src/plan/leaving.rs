@@ -52,8 +52,8 @@ fn of_region(world: &World<'_>, by: Option<&RegionName>, region: &RegionName) ->
             Next::blocked(
                 ConditionReason::RegionHoldsData,
                 format!(
-                    "region {region} cannot be drained: it is unreachable and may have unreplicated writes. Bring it back online, or run `atoll \
-                     region remove {region} --force`, which reports the known loss (writes that the region never reported cannot be counted)"
+                    "region {region} cannot be drained: it is unreachable and may have unreplicated writes. Bring it back online. If its \
+                     disks are permanently lost, see `atoll doctor explain RegionSilent`"
                 ),
             )
         }
