@@ -1,4 +1,4 @@
-"""Regions of one process each, on loopback and under a memory limit."""
+"""The nodes of a store, on loopback and each under a memory limit."""
 
 import contextlib
 import json
@@ -6,21 +6,26 @@ import os
 import re
 import socket
 import subprocess
+import time
 from pathlib import Path
 
 LIMITS_MIB = {"eu": 512, "us": 512, "ap": 512, "small": 256}
 TYPES = ["Register", "Document", "Set", "Mixed", "Revisions", "Text"]
+COLLECTIONS = [{"name": name.lower(), "type": name} for name in TYPES] + [{"name": "probe", "type": "Register"}]
+# The first node gets the requests. Its region has followers, so that large writes also become Raft messages.
+NAMES = ["eu-0", "us-0", "ap-0", "small-0", "eu-1", "eu-2"]
 
 
 class Node:
     """With a parent control group, the kernel enforces the limit. Otherwise the node is only told about it."""
 
-    def __init__(self, region: str, ports: list[int], directory: Path, parent_group: Path | None) -> None:
-        self.region, self.limit_mib = region, LIMITS_MIB[region]
+    def __init__(self, name: str, ports: list[int], directory: Path, parent_group: Path | None) -> None:
+        self.name, self.region = name, name.split("-")[0]
+        self.limit_mib = LIMITS_MIB[self.region]
         self.port, self.redis_port = ports
         self.url = f"http://127.0.0.1:{self.port}"
-        self.config = directory / f"{region}.yaml"
-        self.group = parent_group / f"atoll-{os.getpid()}-{region}" if parent_group else None
+        self.config = directory / f"{name}.yaml"
+        self.group = parent_group / f"atoll-{os.getpid()}-{name}" if parent_group else None
 
     def start(self, program: str) -> None:
         command = [program, "node", "--config", str(self.config)]
@@ -41,11 +46,19 @@ class Node:
         self.process.kill()
         self.process.wait()
         if self.group and self.group.exists():
+            # Worker processes outlive their node briefly.
+            for _ in range(600):
+                if not (self.group / "cgroup.procs").read_text():
+                    break
+                time.sleep(0.05)
             self.group.rmdir()
 
     def take_peak_mib(self) -> int:
         """Peak resident memory since the previous call."""
-        assert self.process.poll() is None, f"{self.region} died with status {self.process.returncode}"
+        assert self.process.poll() is None, f"{self.name} died with status {self.process.returncode}"
+        if self.group:
+            events = next(file for name in ("memory.events", "memory.oom_control") if (file := self.group / name).exists())
+            assert "oom_kill 0" in events.read_text().splitlines(), f"the kernel killed a worker of {self.name}"
         process = Path(f"/proc/{self.process.pid}")
         peak = int(re.findall(r"VmHWM:\s+(\d+)", (process / "status").read_text())[0]) >> 10
         (process / "clear_refs").write_text("5")
@@ -57,16 +70,19 @@ def configure(directory: Path, parent_group: Path | None) -> list[Node]:
         def free_port() -> int:
             return int(held.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1])
 
-        nodes = [Node(region, [free_port(), free_port()], directory, parent_group) for region in LIMITS_MIB]
+        nodes = [Node(name, [free_port(), free_port()], directory, parent_group) for name in NAMES]
     for node in nodes:
         node.config.write_text(json.dumps({
             "store": {"name": "memory", "id": "00000000000000aa"},
             "region": node.region,
             "listen": f"127.0.0.1:{node.port}",
-            "data": str(directory / node.region),
-            "peers": [{"region": peer.region, "endpoint": peer.url} for peer in nodes if peer is not node],
+            "data": str(directory / node.name),
+            "node": {"name": node.name, "address": node.url},
+            "nodes": [{"name": other.name, "address": other.url} for other in nodes if other.region == node.region],
+            "peers": [{"region": region, "endpoints": [peer.url for peer in nodes if peer.region == region]}
+                      for region in LIMITS_MIB if region != node.region],
             "topology": {"type": "AllToAll", "regions": list(LIMITS_MIB)},
-            "collections": [{"name": name.lower(), "type": name} for name in TYPES] + [{"name": "probe", "type": "Register"}],
+            "collections": COLLECTIONS,
             "redis": {"listen": f"127.0.0.1:{node.redis_port}", "databases": ["mixed"]},
         }))
     return nodes

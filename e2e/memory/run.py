@@ -19,8 +19,9 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
+import control
 import workloads
-from nodes import Node, configure
+from nodes import LIMITS_MIB, Node, configure
 from protocols import TIMEOUT_SECONDS, Request, web
 
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
@@ -53,9 +54,10 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str) -> None:
     wait_for_replication(nodes)
     routes = workloads.routes_of(fetch(nodes[0], "/v1/openapi.json"))
     planned = [*workloads.conflicts(make_conflicts(nodes, routes, options.shrink)), *workloads.everything(routes, options.shrink, archive)]
+    planned += control.everything(routes, options.shrink, nodes)
     missing = workloads.required(routes) - {name.split()[0] for name, _ in planned}
     assert not missing, f"add workloads for {sorted(missing)}"
-    columns = ["Request", "Served", "Health check, ms", "Small write, ms", *(f"{node.region}, MiB" for node in nodes)]
+    columns = ["Request", "Served", "Health check, ms", "Small write, ms", *(f"{node.name}, MiB" for node in nodes)]
     print_row(*columns)
     print_row(*["---"] * len(columns))
     for name, request in planned:
@@ -72,8 +74,8 @@ def check(options: argparse.Namespace, nodes: list[Node], archive: str) -> None:
 def make_conflicts(nodes: list[Node], routes: workloads.Routes, shrink: int) -> str:
     """Writes large values concurrently in two regions, and returns the ID of a conflict."""
     def switch_links(operation: str) -> None:
-        for peer in nodes[1:]:
-            assert web("POST", routes[operation][1].replace("{name}", f"{peer.region}:{nodes[0].region}"))(nodes[0])
+        for peer in LIMITS_MIB.keys() - {nodes[0].region}:
+            assert web("POST", routes[operation][1].replace("{name}", f"{peer}:{nodes[0].region}"))(nodes[0])
 
     switch_links("pauseLink")
     for node in nodes[1::-1]:
@@ -110,7 +112,7 @@ def checked_peaks(nodes: list[Node]) -> list[int]:
     peaks = [node.take_peak_mib() for node in nodes]
     for node, peak in zip(nodes, peaks, strict=True):
         # Resident memory includes shared pages of the binary, so the kernel's verdict takes precedence.
-        assert node.group or peak <= node.limit_mib, f"{node.region} used {peak} MiB of {node.limit_mib}"
+        assert node.group or peak <= node.limit_mib, f"{node.name} used {peak} MiB of {node.limit_mib}"
     return peaks
 
 
@@ -131,8 +133,8 @@ def wait_for_replication(nodes: list[Node]) -> None:
 def wait_until(holds: Callable[[], bool], node: Node) -> None:
     deadline = time.monotonic() + TIMEOUT_SECONDS
     while not holds():
-        assert node.process.poll() is None, f"{node.region} died with status {node.process.returncode}"
-        assert time.monotonic() < deadline, f"{node.region} makes no progress"
+        assert node.process.poll() is None, f"{node.name} died with status {node.process.returncode}"
+        assert time.monotonic() < deadline, f"{node.name} makes no progress"
         time.sleep(0.02)
 
 

@@ -4,27 +4,18 @@ A workload's name starts with the route or family that it covers. Later workload
 Every size is divided by `shrink`.
 """
 
+import itertools
 import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from protocols import BYTES, Request, compact, finished_job, redis, web, websocket
+from protocols import BYTES, Request, finished_job, redis, web, websocket
 
 Workloads = Iterator[tuple[str, Request]]
 Routes = dict[str, tuple[str, str]]
 CRATES = Path(__file__).parents[2] / "crates"
 MIB = 1 << 20
-
-# The cost of these routes does not depend on stored values. They get the longest body and name no existing object,
-# so that the store keeps its members and stays open.
-CONTROL = [
-    "status", "overview", "listLinks", "pauseLink", "resumeLink", "listNodes", "addNode", "removeNode", "listRegions", "drainRegion",
-    "cancelDrain", "removeRegion", "getTopology", "planTopology", "putTopology", "putCollections", "getSettings", "putSettings",
-    "patchSettings", "listBackups", "listRestores", "listDifferences", "getAccess", "putAccess", "listUsers", "getUser", "putUser",
-    "removeUser", "createToken", "revokeToken", "putPassword", "me", "signIn", "signOut", "listIssuers", "getIssuer", "putIssuer",
-    "removeIssuer", "openapi", "health", "ready", "metrics",
-]
 
 
 def routes_of(openapi: bytes) -> Routes:
@@ -52,13 +43,10 @@ def everything(routes: Routes, shrink: int, archive: str) -> Workloads:
     job = {"name": "all", "archive": archive}
     yield "createBackup", finished_job(*routes["createBackup"], job)
     yield "verifyBackups", finished_job(*routes["verifyBackups"], job)
+    yield "listBackups", web("GET", f"/v1/admin/backups?archive={archive}")
     yield "deleteKeys", web("DELETE", "/v1/collections/document/keys?prefix=wide&limit=10000")
     yield "restore", finished_job(*routes["restore"], {**job, "backup": "all", "collections": ["document"]})
     yield "dropCollection", web("DELETE", routes["dropCollection"][1].replace("{collection}", "set") + "?keepDeclared=true")
-    body = compact([0] * (8 * MIB // shrink - 1))
-    for name in CONTROL:
-        method, path = routes[name]
-        yield name, web(method, re.sub(r"\{\w+\}", "absent", path), None if method in ("GET", "DELETE") else body, also=range(400, 500))
 
 
 def keys(shrink: int) -> Workloads:
@@ -98,6 +86,8 @@ def commands(shrink: int) -> Workloads:
     yield "redis:strings SET", redis(["SET", "string", value])
     yield "redis:strings GET", redis(["GET", "string"])
     yield "redis:bits", redis(["SETBIT", "bits", 8 * len(value) - 1, 1], ["BITOP", "NOT", "bits", "bits"])
+    bitmaps = itertools.count()
+    yield "redis:bits in a key for each client", lambda node: redis(["SETBIT", f"bits{next(bitmaps)}", 8 * len(value) - 1, 1])(node)
     yield "redis:common_part", redis(["MSET", "a", "a" * (2000 // shrink), "b", "ab" * (1000 // shrink)], ["LCS", "a", "b", "IDX"])
     yield "redis:hashes", redis(["HSET", "hash", *members], ["HGETALL", "hash"])
     yield "redis:sets", redis(["SADD", "set", *members], ["SMEMBERS", "set"])
@@ -140,6 +130,11 @@ def databases(shrink: int) -> Workloads:
     yield "couch:_changes", web("POST", f"{base}/_changes?filter=_selector&include_docs=true", {"selector": {"kind": 1}})
     yield "couch:_design", web("PUT", f"{base}/_design/d", {"views": {"v": {"map": "function (d) { emit(d._id, d.text) }"}}}, also=[409])
     yield "couch:_design view", web("GET", f"{base}/_design/d/_view/v?include_docs=true")
+    sums = {"map": f"function (d) {{ if (/^d.$/.test(d._id)) emit(d._id, Array({50_000 // shrink}).fill(1)) }}", "reduce": "_stats"}
+    design = {"views": {"v": sums}, "unused": "x" * (7_990_000 // shrink)}
+    yield "couch:_design of the largest size", web("PUT", f"{base}/_design/large", design, also=[409])
+    yield "couch:_design reduce", web("GET", f"{base}/_design/large/_view/v")
+    yield "couch:_design beyond the node's memory", web("PUT", f"{base}/_design/dense", large, also=[409, 413])
     yield "couch:_db_updates", web("GET", "/couch/revisions/_db_updates")
 
 
