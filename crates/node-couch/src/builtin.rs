@@ -47,6 +47,16 @@ impl Builtin {
         })
     }
 
+    /// How many times the parsed size of its values [`Builtin::reduce`] can need.
+    pub(super) fn expansion(self) -> usize {
+        match self {
+            Builtin::Count | Builtin::Distinct => 0,
+            Builtin::Sum => 2,
+            // Each number becomes an object of five members.
+            Builtin::Stats => 16,
+        }
+    }
+
     /// Of one row at least.
     pub(super) fn reduce(self, rows: &[Row]) -> Result<String> {
         match self {

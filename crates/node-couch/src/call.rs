@@ -20,8 +20,6 @@ use atoll_node_http::{self as v1, Http};
 pub(super) const REQUEST_BYTES_MAX: usize = 64 << 20;
 /// Of a body without documents.
 pub(super) const QUERY_BYTES_MAX: usize = 4 << 20;
-/// A selector keeps its arguments both as given and sorted.
-const QUERY_COPIES: usize = 2;
 const QUERIES_MAX: usize = 1000;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
@@ -87,7 +85,7 @@ impl Call {
 
     pub(super) async fn members(&self, body: Body) -> Result<Params> {
         let (members, memory) = members(&self.http, body).await?;
-        self.retained.replace(memory);
+        self.retained.replace(Some(memory));
         Ok(members)
     }
 
@@ -153,11 +151,9 @@ impl Call {
 }
 
 /// Of a body that is empty or an object. A long body comes with the memory to parse the members' values.
-pub(super) async fn members(http: &Http, body: Body) -> Result<(Params, Option<Reservation>)> {
+pub(super) async fn members(http: &Http, body: Body) -> Result<(Params, Reservation)> {
     let held = v1::body::read(http, body, QUERY_BYTES_MAX).await?;
-    let memory = (held.len() > v1::UNCOUNTED_BYTES)
-        .then(|| http.body_share(QUERY_COPIES * v1::depth::tree_bytes(&held)))
-        .transpose()?;
+    let memory = http.tree_share(&held)?;
     let bytes = Bytes::clone(&held);
     let is_short = bytes.len() <= PARSED_AT_ONCE_BYTES;
     let parse = move || match str::from_utf8(&v1::json::text(bytes, json::DEPTH_MAX)?)

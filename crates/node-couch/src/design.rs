@@ -8,30 +8,54 @@ use atoll_core::lenient;
 use atoll_core::revisions::{Rev, keys};
 use atoll_functions::Failure;
 use atoll_functions::design::{Outcome, Role, Source};
-use atoll_store::StoreError;
 use atoll_store::revisions::{Document, Reader, Span};
 
 use super::error::Error;
-use super::{Result, builtin, route};
-use atoll_node_data::{DataError, Database};
+use super::{Result, builtin, memory, route};
+use atoll_node_data::memory::Reservation;
+use atoll_node_data::{Data, DataError, Database};
+use atoll_node_http::depth;
 
 /// The winner of a design document.
-#[derive(Clone)]
 pub(super) struct Design {
     pub(super) id: String,
     pub(super) rev: Option<Rev>,
     /// With `_id`.
     pub(super) json: Json,
+    _memory: Reservation,
 }
 
 impl Design {
+    /// `total_bytes` sums up the design documents that the request holds together.
+    pub(super) fn parse(
+        data: &Data,
+        id: &str,
+        text: &[u8],
+        total_bytes: &mut usize,
+    ) -> Result<Design, DataError> {
+        data.work().run_sized(text.len(), || {
+            // The source of a function includes the text again.
+            let bytes = depth::tree_bytes(text) + text.len();
+            let held = memory::hold(data, bytes + memory::UNCOUNTED_BYTES.min(*total_bytes))?;
+            *total_bytes += bytes;
+            Ok(Design {
+                id: id.into(),
+                rev: None,
+                json: lenient::parse(text).unwrap_or_default(),
+                _memory: held,
+            })
+        })
+    }
+
     pub(super) async fn read(database: &Database, id: &str) -> Result<Design> {
-        let key = database.name.document(id);
+        let (key, data) = (database.name.document(id), database.data.clone());
         let read = database.read(move |reader| {
             Ok(match reader.document(key.clone())? {
                 None => Err(Error::missing()),
                 Some(document) if document.winner.is_deleted => Err(Error::not_found("deleted")),
-                Some(document) => Design::of(reader, &document, "")?.ok_or_else(Error::missing),
+                Some(document) => {
+                    Design::of(&data, reader, &document, "", &mut 0)?.ok_or_else(Error::missing)
+                }
             })
         });
         read.await?
@@ -39,6 +63,7 @@ impl Design {
 
     /// Those that have a word somewhere, in order of their ids.
     pub(super) async fn all_with(database: &Database, word: &'static str) -> Result<Vec<Design>> {
+        let data = database.data.clone();
         let read = database.read(move |reader| {
             let limit = if reader.totals.counts.designs == 0 {
                 0
@@ -47,30 +72,34 @@ impl Design {
             };
             let rows = reader.list(None, &Span::of_prefix(keys::DESIGN.as_bytes()), limit)?;
             let documents = rows.into_iter().filter_map(|row| row.1);
-            let all =
-                documents.filter_map(|document| Design::of(reader, &document, word).transpose());
-            Ok(all.collect::<Result<_, _>>()?)
+            let mut total_bytes = 0;
+            let all = documents.filter_map(|document| {
+                Design::of(&data, reader, &document, word, &mut total_bytes).transpose()
+            });
+            all.collect::<Result<Vec<Design>, DataError>>()
         });
         Ok(read.await?)
     }
 
     fn of(
+        data: &Data,
         reader: &Reader<'_>,
         document: &Document,
         word: &str,
-    ) -> Result<Option<Design>, StoreError> {
+        total_bytes: &mut usize,
+    ) -> Result<Option<Design>, DataError> {
         let body = reader.body(&document.key, &document.winner)?;
         let body = body.filter(|body| String::from_utf8_lossy(&body.json).contains(word));
-        Ok(body.and_then(|body| {
-            let mut json = lenient::parse(&body.json)?;
-            json.as_object_mut()?
-                .insert("_id".into(), document.id().into());
-            Some(Design {
-                id: document.id().into(),
-                rev: Some(document.winner.rev.clone()),
-                json,
-            })
-        }))
+        let Some(body) = body else {
+            return Ok(None);
+        };
+        let mut design = Design::parse(data, document.id(), &body.json, total_bytes)?;
+        let Some(members) = design.json.as_object_mut() else {
+            return Ok(None);
+        };
+        members.insert("_id".into(), document.id().into());
+        design.rev = Some(document.winner.rev.clone());
+        Ok(Some(design))
     }
 
     /// The document of `design/name`, and the name.
@@ -157,13 +186,13 @@ impl Design {
             let map = view["map"]
                 .as_str()
                 .ok_or_else(|| invalid(format!("View `{name:.100}` must contain map function")))?;
-            functions.push((name.clone(), source(Role::Map, map, &self.json, &[])));
+            functions.push((name, Role::Map, map));
             match view
                 .get("reduce")
                 .map(|reduce| reduce.as_str().map(str::trim).ok_or(reduce))
             {
                 Some(Ok(text)) if !text.starts_with('_') => {
-                    functions.push((name.clone(), source(Role::Reduce, text, &self.json, &[])));
+                    functions.push((name, Role::Reduce, text));
                 }
                 Some(Ok(text)) => builtin::Builtin::named(text).map(drop)?,
                 Some(Err(_)) => {
@@ -174,8 +203,9 @@ impl Design {
                 None => {}
             }
         }
-        for (name, source) in functions {
-            let role = source.role;
+        for (name, role, text) in functions {
+            // Each source has a copy of the whole document.
+            let source = source(role, text, &self.json, &[]);
             match database.data.run_design(&source, &[]).await {
                 Ok(Err(Failure::Thrown(why))) => {
                     let reason = format!(
@@ -198,7 +228,7 @@ pub(super) fn user(database: &Database) -> Json {
     json!({"db": database.name.as_str(), "name": user["name"], "roles": user["roles"]})
 }
 
-pub(super) fn source(role: Role, text: &str, design: &Json, last: &[Json]) -> Arc<Source> {
+pub(super) fn source(role: Role, text: &str, design: &impl ToString, last: &[Json]) -> Arc<Source> {
     Arc::new(Source {
         role,
         text: text.into(),
@@ -214,7 +244,10 @@ pub(super) async fn run(
     calls: Vec<String>,
 ) -> Result<Vec<Outcome>> {
     let mut outcomes = Vec::new();
+    // The arguments are copied for the worker.
+    let mut bytes = 2 * calls.iter().map(String::len).sum::<usize>();
     while outcomes.len() < calls.len() {
+        let _memory = memory::hold(&database.data, bytes)?;
         let ran = database
             .data
             .run_design(source, &calls[outcomes.len()..])
@@ -229,6 +262,7 @@ pub(super) async fn run(
                 {
                     Box::pin(check_own_fault(database, source, why)).await?;
                 }
+                bytes += more.iter().flatten().map(String::len).sum::<usize>();
                 outcomes.extend(more);
             }
             Err(why) => {

@@ -14,15 +14,20 @@ use super::changes::Row;
 use super::design::{self, Design};
 use super::error::Error;
 use super::mango::{Projection, Selector};
+use super::memory;
 use super::shown::Shown;
 use atoll_node_data::Database;
+use atoll_node_data::memory::Reservation;
 
 pub(super) enum Filter {
     None,
     Ids(HashSet<String>),
     Design,
     Selector(Selector),
-    Function(Arc<Source>),
+    Function {
+        source: Arc<Source>,
+        _memory: Reservation,
+    },
 }
 
 impl Filter {
@@ -50,18 +55,31 @@ impl Filter {
             Some("_view") => {
                 let named = params.text("view").ok_or_else(|| lacks("view"))?;
                 let (design, name) = Design::named(database, named).await?;
-                Filter::Function(design.function(Role::Emits, &["views", name, "map"], &[])?)
+                Filter::calling(
+                    database,
+                    design.function(Role::Emits, &["views", name, "map"], &[])?,
+                )?
             }
             Some(named) => {
                 let request = json!({"query": params.to_json(), "userCtx": design::user(database)});
                 let (design, name) = Design::named(database, named).await?;
-                Filter::Function(design.function(Role::Filter, &["filters", name], &[request])?)
+                Filter::calling(
+                    database,
+                    design.function(Role::Filter, &["filters", name], &[request])?,
+                )?
             }
         })
     }
 
+    fn calling(database: &Database, source: Arc<Source>) -> Result<Filter> {
+        Ok(Filter::Function {
+            _memory: memory::hold(&database.data, source.design.len() + source.text.len())?,
+            source,
+        })
+    }
+
     pub(super) fn needs_documents(&self) -> bool {
-        matches!(self, Filter::Selector(_) | Filter::Function(..))
+        matches!(self, Filter::Selector(_) | Filter::Function { .. })
     }
 
     /// Takes out the leaves and rows that do not pass, or that make the function fail.
@@ -84,7 +102,7 @@ impl Filter {
                     json.is_some_and(|json| selector.matches(&json))
                 })
             }
-            Filter::Function(source) => {
+            Filter::Function { source, .. } => {
                 let outcomes = design::run(database, source, documents().collect()).await?;
                 outcomes
                     .iter()

@@ -30,6 +30,7 @@ mod incoming;
 mod index;
 mod json;
 mod mango;
+mod memory;
 mod multipart;
 mod out;
 mod params;

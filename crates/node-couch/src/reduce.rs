@@ -7,14 +7,18 @@ use serde_json::Value as Json;
 use atoll_core::lenient;
 use atoll_functions::Failure;
 use atoll_functions::design::{Role, Source};
+use atoll_node_data::memory::Pool;
 use atoll_store::revisions::Span;
 
 use super::builtin::Builtin;
 use super::index::{Index, Row, Stretch};
-use super::{Result, design};
+use super::shown::PAGE_BYTES;
+use super::{Result, design, memory};
 
 /// So many results of one group are made one.
 const PARTS_MAX: usize = 64;
+/// A result up to this size is cached without a reservation.
+const SHORT_BYTES: usize = 256;
 
 pub(super) struct Reduction<'a> {
     index: &'a Index,
@@ -31,15 +35,30 @@ enum Reducer {
 }
 
 struct Group {
-    key: Json,
+    key: String,
     /// What the places of its rows begin with.
     prefix: Vec<u8>,
     parts: Vec<String>,
 }
 
 pub(super) struct Reduced {
-    pub(super) key: Json,
+    pub(super) key: String,
     pub(super) value: String,
+}
+
+impl Group {
+    /// Combining only when the new parts outweigh the first keeps the work linear for a result that grows.
+    fn should_combine(&self) -> bool {
+        let mut sizes = self.parts.iter().map(String::len);
+        let first = sizes.next().unwrap_or(0);
+        self.parts.len() > PARTS_MAX || sizes.sum::<usize>() > first.max(PAGE_BYTES)
+    }
+}
+
+impl Reduced {
+    pub(super) fn bytes(&self) -> usize {
+        self.key.len() + self.value.len()
+    }
 }
 
 impl<'a> Reduction<'a> {
@@ -61,6 +80,12 @@ impl<'a> Reduction<'a> {
 
     /// The groups that the next step completes; `None` at the end.
     pub(super) async fn next(&mut self) -> Result<Option<Vec<Reduced>>> {
+        let data = &self.index.database.data;
+        let part_bytes = self
+            .open
+            .as_ref()
+            .map_or(0, |open| open.parts.iter().map(String::len).sum());
+        let _parts = memory::hold(data, part_bytes)?;
         let (mut span, prefix) = (
             self.span.clone(),
             self.open.as_ref().map(|open| open.prefix.clone()),
@@ -79,9 +104,11 @@ impl<'a> Reduction<'a> {
                 }
             }
             Some(Stretch::Rows(rows, cache)) => {
+                let _rows = memory::hold(data, rows.iter().map(Row::bytes).sum())?;
                 let (mut groups, mut runs, mut rest) = (Vec::new(), Vec::new(), &rows[..]);
                 while let Some(first) = rest.first() {
-                    let (group, run) = (self.group(first), rest);
+                    let (run, bytes) = (rest, memory::tree_bytes([&first.key]));
+                    let group = memory::compute(data, bytes, || self.group(first)).await?;
                     let length = run
                         .partition_point(|row| row.place.starts_with(&group.prefix))
                         .max(1);
@@ -91,7 +118,10 @@ impl<'a> Reduction<'a> {
                 }
                 let results = self.reduce(&runs).await?;
                 if let (Some(cache), [result]) = (cache, &results[..]) {
-                    cache.get_or_init(|| result.clone());
+                    let mut held = data.memory().empty(Pool::Caches);
+                    if held.try_resize(result.len().saturating_sub(SHORT_BYTES)) {
+                        cache.get_or_init(|| (result.clone(), Some(held)));
+                    }
                 }
                 for (group, result) in groups.into_iter().zip(results) {
                     complete.extend(self.open.take_if(|open| open.prefix != group.prefix));
@@ -99,7 +129,7 @@ impl<'a> Reduction<'a> {
                 }
             }
         }
-        if let Some(mut open) = self.open.take_if(|open| open.parts.len() > PARTS_MAX) {
+        if let Some(mut open) = self.open.take_if(|open| open.should_combine()) {
             open.parts = vec![self.combine(open.parts).await?];
             self.open = Some(open);
         }
@@ -125,7 +155,7 @@ impl<'a> Reduction<'a> {
             key => (key, row.key_bytes().to_vec()),
         };
         Group {
-            key,
+            key: key.to_string(),
             prefix,
             parts: Vec::new(),
         }
@@ -133,7 +163,24 @@ impl<'a> Reduction<'a> {
 
     async fn reduce(&self, runs: &[&[Row]]) -> Result<Vec<String>> {
         match &self.reducer {
-            Reducer::Builtin(builtin) => runs.iter().map(|rows| builtin.reduce(rows)).collect(),
+            Reducer::Builtin(builtin) => {
+                let sizes = runs
+                    .iter()
+                    .copied()
+                    .flatten()
+                    .map(|row| memory::tree_bytes([&row.value]));
+                let (sum, most) = sizes.fold((0_usize, 0_usize), |(sum, most), bytes| {
+                    (sum + bytes, most.max(bytes))
+                });
+                // A sum of objects can have the members of all values.
+                let bytes = builtin.expansion() * most + (sum - most);
+                let reduce = || {
+                    runs.iter()
+                        .map(|rows| builtin.reduce(rows))
+                        .collect::<Result<Vec<_>>>()
+                };
+                memory::compute(&self.index.database.data, bytes, reduce).await?
+            }
             Reducer::Function(source) => {
                 let call = |rows: &&[Row]| {
                     let keys = rows
@@ -154,7 +201,10 @@ impl<'a> Reduction<'a> {
     async fn combine(&self, mut parts: Vec<String>) -> Result<String> {
         match &self.reducer {
             _ if parts.len() == 1 => Ok(parts.remove(0)),
-            Reducer::Builtin(builtin) => builtin.combine(parts.iter()),
+            Reducer::Builtin(builtin) => {
+                let (data, bytes) = (&self.index.database.data, 2 * memory::tree_bytes(&parts));
+                memory::compute(data, bytes, || builtin.combine(parts.iter())).await?
+            }
             Reducer::Function(source) => {
                 let call = format!("null,[{}],true", parts.join(","));
                 Ok(self.call(source, vec![call]).await?.remove(0))

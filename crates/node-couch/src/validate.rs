@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use serde_json::{Value as Json, json};
 
-use atoll_core::lenient;
 use atoll_core::revisions::{Rev, keys};
 use atoll_functions::design::{self as functions, Role, Source};
 use atoll_store::StoreError;
@@ -40,11 +39,7 @@ pub(super) async fn validate(
             && !edit.is_deleted
             && outcome.is_none()
         {
-            let design = Design {
-                id: id.clone(),
-                rev: None,
-                json: lenient::parse(&edit.body.json).unwrap_or_default(),
-            };
+            let design = Design::parse(&database.data, id, &edit.body.json, &mut 0)?;
             *outcome = Box::pin(design.check(database)).await.err().map(Err);
         }
     }
@@ -52,7 +47,18 @@ pub(super) async fn validate(
     if documents.iter().all(|one| one.id.starts_with(keys::LOCAL)) {
         return Ok(());
     }
-    let designs = validators(database).await?;
+    let needs_no_validators = || {
+        documents.iter().all(|one| one.id.starts_with('_'))
+            && database
+                .data
+                .check_is_above_validators("change a validate_doc_update")
+                .is_ok()
+    };
+    let designs = match validators(database).await {
+        // A design document that exceeds this node's memory can still be replaced or deleted.
+        Err(_) if needs_no_validators() => Vec::new(),
+        designs => designs?,
+    };
     guard(database, &designs, documents, outcomes);
     let function = |design: &Design| {
         design.function(
@@ -94,10 +100,12 @@ fn guard(
         .filter(|(one, _)| one.id.starts_with(keys::DESIGN))
     {
         let has_one = || {
-            lenient::parse(&edit.body.json)
-                .unwrap_or_default()
-                .get(FUNCTION)
-                .is_some()
+            let (text, mut is_found) = (String::from_utf8_lossy(&edit.body.json), false);
+            let visited = super::json::members(&text, "Document", |name, _| {
+                is_found |= name == FUNCTION;
+                Ok(())
+            });
+            visited.is_ok() && is_found
         };
         if let Err(refusal) = database
             .data

@@ -20,7 +20,7 @@ use super::params::Params;
 use super::range::{self, Range};
 use super::reduce::{Reduced, Reduction};
 use super::shown::{Extras, Opened, Shown};
-use super::{Result, server};
+use super::{Result, memory, server};
 
 const PAGE: usize = 1000;
 
@@ -127,6 +127,8 @@ impl Query {
             while out.rows < limit
                 && let Some(groups) = reduction.next().await?
             {
+                let bytes = groups.iter().map(Reduced::bytes).sum();
+                let _memory = memory::hold(&index.database.data, bytes)?;
                 for Reduced { key, value } in groups {
                     if skip.next().is_none() && out.rows < limit {
                         out.row(",\n").await;
@@ -155,15 +157,8 @@ impl Query {
             let mut is_over = false;
             while !is_over && out.rows < limit {
                 let wanted = skip.saturating_add(limit - out.rows).min(PAGE);
-                let read = index.read(move |rows| Ok((rows.read(&mut span, wanted)?, span)));
-                let rows;
-                (
-                    Page {
-                        rows,
-                        is_last: is_over,
-                    },
-                    span,
-                ) = read.await?;
+                let (Page { rows, is_last }, rest, _memory) = index.page(span, wanted).await?;
+                (is_over, span) = (is_last, rest);
                 for row in rows.iter().skip(skip) {
                     self.row(out, index, row).await?;
                 }

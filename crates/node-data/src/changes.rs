@@ -135,7 +135,7 @@ impl Changes {
             return Ok(read?);
         }
         Box::pin(data.long_read(
-            crate::Retains::Response,
+            crate::Retains::PAGE,
             move |data, state| feed.clone().read(data.node(), state, write),
             |_, read, _| read.ok_or(DataError::CursorExpired),
         ))

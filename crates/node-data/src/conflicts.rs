@@ -322,7 +322,7 @@ impl Data {
         let (declared, listed) = (catalog.clone(), wanted.clone());
         let (ConflictPage { mut rows, next }, vector) = self
             .long_read(
-                crate::Retains::Response,
+                crate::Retains::PAGE,
                 move |_, read| listed.list(read, &declared),
                 |_, page, vector| Ok((page, vector)),
             )

@@ -21,8 +21,10 @@ const STEP_BYTES: usize = 256 << 10;
 const RECORD_BYTES: usize = 256;
 /// A record without a value, such as an index row.
 const ROW_BYTES: usize = 32;
-/// A value is held as stored, as rendered, and in the response.
-const VALUE_COPIES: usize = 3;
+/// A value is held as stored, as rendered, and in the response, whose buffer is copied when it grows.
+const VALUE_COPIES: usize = 4;
+/// The memory for a full page of results.
+const RESPONSE_BYTES: usize = 48 << 20;
 
 /// How much of what a read has loaded stays in memory.
 #[derive(Clone, Copy)]
@@ -34,11 +36,13 @@ pub(crate) enum Retains {
 }
 
 impl Retains {
+    /// For a read that may skip or count any number of records, but keeps one page.
+    pub(crate) const PAGE: Retains = Retains::UpTo(RESPONSE_BYTES);
+
     fn bytes(self, current_bytes: usize, total_bytes: usize) -> usize {
-        const RESPONSE_BYTES: usize = VALUE_COPIES * (16 << 20);
         match self {
             Retains::Response => current_bytes.max(total_bytes.min(RESPONSE_BYTES)),
-            Retains::UpTo(bytes) => total_bytes.min(bytes),
+            Retains::UpTo(bytes) => total_bytes.max(current_bytes).min(bytes),
         }
     }
 }
@@ -54,7 +58,11 @@ impl Data {
         let capacity = self.memory().capacity(Pool::Reads);
         let (mut steps, mut bytes) = ((read, show), 0);
         loop {
-            let meter = Meter::new(self.memory().admit(Pool::Reads, bytes).await?, retains);
+            let meter = Meter::new(
+                self.memory().admit(Pool::Reads, bytes).await?,
+                retains,
+                false,
+            );
             let (read, show) = steps;
             let attempt = self.run(move |data| {
                 let found = data.snapshot(|state| read(data, &Metered(state, &meter)));
@@ -77,13 +85,13 @@ impl Data {
         }
     }
 
-    /// Like [`Data::long_read`], for a read that cannot be repeated. It fails with a retryable error instead of queuing.
+    /// Like [`Data::long_read`], for a read that cannot be repeated. It borrows memory instead of queuing.
     pub(crate) async fn long_read_once<T: Send + 'static>(
         &self,
         retains: Retains,
         read: impl FnOnce(&Data, &dyn Read) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
-        let meter = Meter::new(self.memory().empty(Pool::Reads), retains);
+        let meter = Meter::new(self.memory().empty(Pool::Reads), retains, true);
         self.run(move |data| {
             let found = data.snapshot(|state| read(data, &Metered(state, &meter)));
             match meter.shortage() {
@@ -100,16 +108,18 @@ struct Meter(Mutex<Usage>);
 struct Usage {
     reservation: Reservation,
     retains: Retains,
+    may_borrow: bool,
     total_bytes: usize,
     /// Why the reservation could not grow, and to how many bytes. The read's own result is void then.
     shortage: Option<(MemoryError, usize)>,
 }
 
 impl Meter {
-    fn new(reservation: Reservation, retains: Retains) -> Meter {
+    fn new(reservation: Reservation, retains: Retains, may_borrow: bool) -> Meter {
         Meter(Mutex::new(Usage {
             reservation,
             retains,
+            may_borrow,
             total_bytes: 0,
             shortage: None,
         }))
@@ -130,7 +140,8 @@ impl Meter {
         let wanted =
             usage.retains.bytes(current_bytes, usage.total_bytes) / STEP_BYTES * STEP_BYTES;
         if usage.shortage.is_none() && wanted > usage.reservation.bytes() {
-            let resized = usage.reservation.resize_within_limit(wanted);
+            let may_borrow = usage.may_borrow;
+            let resized = usage.reservation.resize_within_limit(wanted, may_borrow);
             usage.shortage = resized.err().map(|error| (error, wanted));
         }
         match usage.shortage {
@@ -211,9 +222,16 @@ mod tests {
     const MIB: usize = 1 << 20;
 
     #[test]
+    fn a_paged_read_may_scan_more_than_the_nodes_memory() {
+        let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
+        let meter = Meter::new(budget.empty(Pool::Reads), Retains::PAGE, false);
+        assert!((1..1000).all(|scanned| meter.charge(MIB, scanned * MIB).is_ok()));
+    }
+
+    #[test]
     fn many_small_results_fit_where_one_large_result_does_not() {
         let budget = MemoryBudget::new(Plan::new(None, Some(256 * MIB)));
-        let meter = Meter::new(budget.empty(Pool::Reads), Retains::Response);
+        let meter = Meter::new(budget.empty(Pool::Reads), Retains::Response, false);
         assert!((0..1000).all(|_| meter.charge(MIB, MIB).is_ok()));
         assert_eq!(budget.reserved_bytes(Pool::Reads), 48 * MIB);
         assert!(meter.charge(MIB, 200 * MIB).is_err());

@@ -93,7 +93,7 @@ impl Database {
             Some((Ok(Some(answer)), _)) => answer?,
             _ => {
                 Box::pin(self.data.long_read(
-                    Retains::Response,
+                    Retains::PAGE,
                     move |_, state| read(state),
                     |_, answer, _| answer,
                 ))

@@ -24,6 +24,7 @@ use super::leader::{
     ANSWER_WITHIN, CallError, LEADER_WITHIN, WAITS, WRITE_PATH, pause_before_retry,
 };
 use super::{Data, DataError, lens, message};
+use atoll_node_host::memory;
 use atoll_node_raft::group::Leader;
 use atoll_node_raft::write_error::WriteError;
 use atoll_node_raft::write_stream::Fate;
@@ -123,6 +124,21 @@ impl Data {
 
     /// The leader's answer to a write that a follower sent; `None` when the message cannot be read.
     pub async fn serve_write(&self, message: Bytes) -> Option<Bytes> {
+        // Each follower admits as much as the leader has memory for.
+        let bytes = memory::WRITE_COPIES * message.len();
+        let _memory = if bytes > memory::SMALL_BYTES {
+            match Box::pin(self.memory().admit(memory::Pool::Requests, bytes)).await {
+                Ok(reservation) => Some(reservation),
+                Err(error) => {
+                    return Some(message::encode_outcome(
+                        &Err(error.into()),
+                        &self.node().vector(),
+                    ));
+                }
+            }
+        } else {
+            None
+        };
         let write = message::decode_write(message)?;
         let data = self.acting_for_writer(&write);
         let result =

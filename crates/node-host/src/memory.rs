@@ -1,10 +1,12 @@
 //! The node's memory budget, from which everything that holds much memory reserves it first.
 //!
-//! - The budget is divided into [`Pool`]s, so clients can never use the memory of apply or replication.
+//! - The budget is divided into [`Pool`]s, so apply and replication never wait for clients.
 //! - A task waits for a pool only while it holds reservations of earlier pools, in the order of [`Pool::ALL`]. Growing a reservation
 //!   never waits. Together, these rules exclude deadlock.
 //! - Waiting is first come, first served. Part of each pool is kept for small reservations, which never queue behind large ones.
 //! - A reservation that exceeds its pool excludes all other large ones, so a committed or replicated entry of any size makes progress.
+//! - A request that cannot wait borrows from a shared overflow when its pool is full, so one slow client excludes nobody.
+//! - Memory that a peer or a long job holds is [charged](MemoryBudget::charge). Nothing waits for it, but fewer large requests are admitted.
 //! - The budget decides when work runs, and whether a request is accepted. It never affects the result of apply.
 
 mod plan;
@@ -16,6 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 pub use self::plan::{Plan, Pool, STANDARD_BYTES};
@@ -37,6 +40,7 @@ pub struct MemoryBudget(Arc<Shared>);
 struct Shared {
     plan: Plan,
     pools: [PoolState; Pool::ALL.len()],
+    overflow: Lane,
 }
 
 #[derive(Debug)]
@@ -94,7 +98,12 @@ impl MemoryBudget {
                 rejections: AtomicU64::new(0),
             }
         });
-        MemoryBudget(Arc::new(Shared { plan, pools }))
+        let overflow = Lane::new(plan.overflow_bytes());
+        MemoryBudget(Arc::new(Shared {
+            plan,
+            pools,
+            overflow,
+        }))
     }
 
     pub fn plan(&self) -> &Plan {
@@ -134,6 +143,13 @@ impl MemoryBudget {
         }
     }
 
+    /// Counts memory whose holder must neither wait nor fail. The holder bounds it.
+    pub fn charge(&self, pool: Pool, bytes: usize) -> Reservation {
+        let mut reservation = self.empty(pool);
+        reservation.record(bytes);
+        reservation
+    }
+
     /// Waits for memory without a deadline, for work that cannot be rejected. Cancel-safe.
     pub async fn reserve(&self, pool: Pool, bytes: usize) -> Reservation {
         let mut reservation = self.empty(pool);
@@ -152,9 +168,23 @@ impl MemoryBudget {
     /// # Errors
     /// If the node is too small for the request, or the memory stays in use.
     pub async fn admit(&self, pool: Pool, bytes: usize) -> Result<Reservation, MemoryError> {
+        self.admit_replacing(pool, bytes, None).await
+    }
+
+    /// Like [`MemoryBudget::admit`], where `bytes` includes what an `earlier` reservation covers during the wait.
+    ///
+    /// # Errors
+    /// If the node is too small for the request, or the memory stays in use.
+    pub async fn admit_replacing(
+        &self,
+        pool: Pool,
+        bytes: usize,
+        earlier: Option<Reservation>,
+    ) -> Result<Reservation, MemoryError> {
         self.check(pool, bytes)?;
         let reserved = tokio::time::timeout(WAIT, self.reserve(pool, bytes)).await;
-        let reserved = reserved.ok().filter(|_| !self.is_overdrawn(pool, bytes, 0));
+        drop(earlier);
+        let reserved = reserved.ok().filter(|_| !self.is_overdrawn(bytes, 0));
         reserved.ok_or_else(|| self.reject(pool, MemoryError::Busy))
     }
 
@@ -177,13 +207,18 @@ impl MemoryBudget {
         checked.map_err(|error| self.reject(pool, error))
     }
 
-    /// Whether a request that exceeds its pool would, together with those of other pools, leave too little for apply.
-    fn is_overdrawn(&self, pool: Pool, bytes: usize, unrecorded_bytes: usize) -> bool {
-        bytes > self.capacity(pool) && {
-            let pools = [Pool::Clients, Pool::Requests, Pool::Scripts, Pool::Reads];
+    /// Whether a large request would, together with all other work, leave too little for apply.
+    fn is_overdrawn(&self, bytes: usize, unrecorded_bytes: usize) -> bool {
+        bytes > SMALL_BYTES && {
+            let pools = [
+                Pool::Clients,
+                Pool::Requests,
+                Pool::Scripts,
+                Pool::Reads,
+                Pool::Replication,
+            ];
             let reserved: usize = pools.map(|pool| self.reserved_bytes(pool)).iter().sum();
-            let most = self.0.plan.request_bytes_max();
-            reserved + unrecorded_bytes > most.saturating_add(most / 3)
+            reserved + unrecorded_bytes > self.0.plan.request_bytes_max()
         }
     }
 
@@ -210,14 +245,28 @@ impl Reservation {
         self.bytes
     }
 
+    /// Keeps the reservation until the last clone or slice of `bytes` is dropped.
+    pub fn attach(self, bytes: Bytes) -> Bytes {
+        Bytes::from_owner(Attached {
+            bytes,
+            _memory: self,
+        })
+    }
+
     /// Changes the size without waiting. Returns `false`, and changes nothing, if the memory is in use. Shrinking always succeeds.
     pub fn try_resize(&mut self, bytes: usize) -> bool {
+        self.resize(bytes, false)
+    }
+
+    fn resize(&mut self, bytes: usize, may_borrow: bool) -> bool {
         if bytes == self.bytes {
             return true;
         }
         let (state, permit) = (self.budget.state(self.pool), &mut self.permit);
-        let is_resized =
-            state.lane_for(bytes).try_hold(permit, bytes) || state.large.try_hold(permit, bytes);
+        let is_resized = state.lane_for(bytes).try_hold(permit, bytes)
+            || state.large.try_hold(permit, bytes)
+            || ((may_borrow || bytes < self.bytes)
+                && self.budget.0.overflow.try_hold(permit, bytes));
         if is_resized {
             self.record(bytes);
         }
@@ -229,25 +278,26 @@ impl Reservation {
     /// # Errors
     /// If the node is too small for the request, or the memory is in use.
     pub fn resize_or_reject(&mut self, bytes: usize) -> Result<(), MemoryError> {
-        let resized = self.resize_within_limit(bytes);
+        let resized = self.resize_within_limit(bytes, true);
         resized.map_err(|error| self.budget.reject(self.pool, error))
     }
 
-    /// Like [`Reservation::resize_or_reject`], but counts no rejection, because the caller may start again.
+    /// Like [`Reservation::resize_or_reject`], but counts no rejection. A caller that can queue instead does not borrow.
     ///
     /// # Errors
     /// If the node is too small for the request, or the memory is in use.
-    pub fn resize_within_limit(&mut self, bytes: usize) -> Result<(), MemoryError> {
+    pub fn resize_within_limit(
+        &mut self,
+        bytes: usize,
+        may_borrow: bool,
+    ) -> Result<(), MemoryError> {
         if bytes > self.bytes {
             self.budget.0.plan.check(bytes)?;
-            if self
-                .budget
-                .is_overdrawn(self.pool, bytes, bytes - self.bytes)
-            {
+            if self.budget.is_overdrawn(bytes, bytes - self.bytes) {
                 return Err(MemoryError::Busy);
             }
         }
-        self.try_resize(bytes)
+        self.resize(bytes, may_borrow)
             .then_some(())
             .ok_or(MemoryError::Busy)
     }
@@ -264,6 +314,17 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         self.record(0);
+    }
+}
+
+struct Attached {
+    bytes: Bytes,
+    _memory: Reservation,
+}
+
+impl AsRef<[u8]> for Attached {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
     }
 }
 
@@ -291,7 +352,7 @@ impl Lane {
         units.unwrap_or(u32::MAX).min(self.units)
     }
 
-    /// Makes `permit` cover `bytes` in this lane. A permit of the other lane is released on success.
+    /// Makes `permit` cover `bytes` in this lane. A permit of another lane is released on success.
     fn try_hold(&self, permit: &mut Option<OwnedSemaphorePermit>, bytes: usize) -> bool {
         let wanted = self.units_for(bytes);
         let acquire = |units| Arc::clone(&self.free).try_acquire_many_owned(units);

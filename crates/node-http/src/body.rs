@@ -19,6 +19,9 @@ pub const UNCOUNTED_BYTES: usize = 64 << 10;
 /// The values of a request are parsed one at a time. This is the parsed size of the largest one.
 const TREE_BYTES_MAX: usize = 48 << 20;
 
+/// An upload reserves this much beyond what has arrived, so a slow client holds little more than it has sent.
+const AHEAD_BYTES: usize = 1 << 20;
+
 /// A body, and its share of the memory while it is held.
 pub struct Held {
     bytes: Bytes,
@@ -48,7 +51,10 @@ pub async fn read(http: &Http, body: Body, bytes_max: usize) -> Result<Held, Ref
             let tree_bytes = data.work().run_here(|| depth::tree_bytes(&held.bytes));
             bytes = tree_bytes.clamp(bytes, TREE_BYTES_MAX);
         }
-        held.share = Some(Box::pin(data.memory().admit(Pool::Requests, bytes)).await?);
+        let admitted = data
+            .memory()
+            .admit_replacing(Pool::Requests, bytes, held.share.take());
+        held.share = Some(Box::pin(admitted).await?);
     }
     Ok(held)
 }
@@ -90,6 +96,14 @@ pub fn as_json(media: &Media, body: Bytes, depth_max: usize) -> Result<Bytes, Re
 }
 
 impl Http {
+    /// The memory to keep a JSON text parsed twice: as a tree, and as what the handler derives from the tree.
+    pub fn tree_share(&self, json: &[u8]) -> Result<Reservation, Refused> {
+        if json.len() <= UNCOUNTED_BYTES {
+            return self.body_share(0);
+        }
+        self.body_share(2 * self.data().work().run_here(|| depth::tree_bytes(json)))
+    }
+
     /// A share of the same memory, for what is held of a body that is streamed.
     pub fn body_share(&self, bytes: usize) -> Result<Reservation, Refused> {
         Ok(self.data().memory().admit_now(Pool::Clients, bytes)?)
@@ -98,6 +112,7 @@ impl Http {
 
 struct Reading<'a> {
     body: Body,
+    announced_bytes: usize,
     bytes_max: usize,
     http: &'a Http,
     share: Option<Reservation>,
@@ -106,6 +121,7 @@ struct Reading<'a> {
 impl<'a> Reading<'a> {
     fn new(http: &'a Http, body: Body, bytes_max: usize) -> Reading<'a> {
         Reading {
+            announced_bytes: usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX),
             body,
             bytes_max,
             http,
@@ -114,8 +130,8 @@ impl<'a> Reading<'a> {
     }
 
     async fn run(&mut self) -> Result<Held, Refused> {
-        let expected = usize::try_from(self.body.size_hint().lower()).unwrap_or(usize::MAX);
-        self.take_share(expected)?;
+        let expected = self.announced_bytes;
+        self.take_share(0)?;
         let first = self.next().await?.unwrap_or_default();
         let Some(second) = self.next_after(&first, expected).await? else {
             return Ok(self.held(first));
@@ -166,9 +182,12 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// Makes sure that `bytes` may be held.
-    fn take_share(&mut self, bytes: usize) -> Result<(), Refused> {
-        if bytes > self.bytes_max {
+    /// Reserves the bytes that have arrived, and the next ones.
+    fn take_share(&mut self, arrived_bytes: usize) -> Result<(), Refused> {
+        let bytes = self
+            .announced_bytes
+            .clamp(arrived_bytes, arrived_bytes + AHEAD_BYTES);
+        if bytes.max(self.announced_bytes) > self.bytes_max {
             let detail = format!("the body is longer than {} bytes", self.bytes_max);
             return Err(Refused::new(Reason::TooLarge, detail).limit(self.bytes_max));
         }

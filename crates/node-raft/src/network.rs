@@ -39,6 +39,7 @@ use super::staleness::Staleness;
 use super::vote_sync::VoteSync;
 use super::{TypeConfig, message, piggyback};
 use atoll_node_host::disk_health::DiskHealth;
+use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
 use atoll_node_host::tls::{NodeTls, Side};
 
 /// Where the nodes of a region take each other's messages.
@@ -74,6 +75,7 @@ pub struct Network {
     pub(super) vote_sync: VoteSync,
     pub(super) staleness: Arc<Staleness>,
     pub(super) levels: Arc<NodeLevels>,
+    memory: MemoryBudget,
 }
 
 type Called<T> = Result<T, RPCError<TypeConfig>>;
@@ -87,6 +89,7 @@ impl Network {
         tls: Option<NodeTls>,
         levels: NodeLevels,
         own_disk: DiskHealth,
+        memory: MemoryBudget,
     ) -> Network {
         Network {
             peers,
@@ -100,7 +103,13 @@ impl Network {
             vote_sync: VoteSync::default(),
             staleness: Arc::new(Staleness::new()),
             levels: Arc::new(levels),
+            memory,
         }
+    }
+
+    /// Counts an append and its entries. Each follower has one append in flight, which must not wait for a slower follower's.
+    pub(super) fn charge(&self, append: &[u8]) -> Reservation {
+        self.memory.charge(Pool::Replication, 2 * append.len())
     }
 
     /// From now on, nodes are called where the region's log says that they are.
@@ -310,6 +319,7 @@ impl RaftNetworkV2<TypeConfig> for Neighbour {
         if !request.entries.is_empty() {
             within += self.network.sync_allowance();
         }
+        let _memory = self.network.charge(&body);
         let answer = self.append(body, within).await?;
         let (answer, full, level) =
             message::read_appended(answer, &request).map_err(|e| unreadable(&e))?;

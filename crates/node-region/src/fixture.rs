@@ -117,7 +117,15 @@ async fn start_raft(host: &Arc<Host>, engine: Arc<dyn Engine>) -> Arc<RaftNode> 
     let levels = NodeLevels::open(&engine, clock, Arc::clone(&published), disk.clone()).unwrap();
     let client = NodeClient::new(Dialer::default(), Duration::from_secs(1));
     let (me, reach) = (RegionNode::default(), BTreeMap::new());
-    let network = Network::new(client.clone(), identity.clone(), reach, None, levels, disk);
+    let network = Network::new(
+        client.clone(),
+        identity.clone(),
+        reach,
+        None,
+        levels,
+        disk,
+        host.memory.clone(),
+    );
     let founders = BTreeMap::from([(1, me.clone())]);
     let group = Group::start(region, published.clone(), 1, founders, network, None, work);
     let group = group.await.unwrap();

@@ -3,6 +3,7 @@
 mod backlog;
 pub mod board;
 pub mod declared;
+mod large_frames;
 mod last_batch;
 
 use std::collections::BTreeMap;

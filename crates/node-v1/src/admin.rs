@@ -102,6 +102,7 @@ pub(super) async fn document_of(
     let release = compat::release(request.headers());
     let body: Box<RawValue> = body_of(http, request).await?;
     let body = Bytes::copy_from_slice(body.get().as_bytes());
+    let body = http.tree_share(&body)?.attach(body);
     Ok((Program::new(document, release, &json::shape(&body)?), body))
 }
 
@@ -123,6 +124,7 @@ pub(super) async fn body_beside_query<T: DeserializeOwned>(
     let head = Head::read(http.node().identity().store, &parts.headers)?;
     head.media.json_only()?;
     let body = body::read_json(http, &head.media, body, REQUEST_BYTES_MAX, JSON_DEPTH_MAX).await?;
+    let _tree = http.tree_share(&body)?;
     json::shape(&body)
 }
 

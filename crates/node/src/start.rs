@@ -309,6 +309,7 @@ impl Node {
                 tls.clone(),
                 levels,
                 disk,
+                memory.clone(),
             ),
             config
                 .testing

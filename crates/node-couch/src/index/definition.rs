@@ -1,18 +1,20 @@
 //! What a view or a Mango index is, and the rows that it gives a document.
 
 use serde_json::value::RawValue;
-use serde_json::{Map, Value as Json, json};
+use serde_json::{Map, Value as Json};
 
 use atoll_core::lenient;
 use atoll_functions::design::Role;
-use atoll_node_data::{DataError, Database};
+use atoll_node_data::Database;
+use atoll_node_data::memory::{Reservation, WRITE_COPIES};
+use atoll_node_http::depth;
 
 use super::Row;
-use crate::Result;
 use crate::collation::Collation;
 use crate::design::{self, Design};
 use crate::error::Error;
 use crate::mango::{Path, Projection, Selector};
+use crate::{Result, memory};
 
 /// A Mango index has documents up to this size as its values, which spares a query two lookups for each.
 const KEPT_BYTES_MAX: usize = 1024;
@@ -34,7 +36,7 @@ pub(crate) enum Mapper {
     /// With the part of the design document that it may `require`.
     Function {
         text: String,
-        modules: Json,
+        modules: String,
     },
     Fields(Fields),
 }
@@ -60,7 +62,7 @@ impl Definition {
         let mapper = match &view["map"] {
             Json::String(text) if design.check_language().map(|()| true)? => Mapper::Function {
                 text: text.clone(),
-                modules: json!({"views": {"lib": design.json["views"]["lib"]}}),
+                modules: format!(r#"{{"views":{{"lib":{}}}}}"#, design.json["views"]["lib"]),
             },
             map => {
                 let directions = map["fields"].as_object().filter(|_| design.is_mango());
@@ -106,30 +108,52 @@ impl Definition {
         }
     }
 
-    /// The rows of each document. One that makes the function fail has none.
+    /// Estimates its memory.
+    pub(crate) fn bytes(&self) -> usize {
+        let mapper_bytes = match &self.mapper {
+            Mapper::Function { text, modules } => text.len() + modules.len(),
+            Mapper::Fields(Fields { directions, filter }) => {
+                let text = serde_json::to_vec(&(directions, filter)).unwrap_or_default();
+                depth::tree_bytes(&text)
+            }
+        };
+        mapper_bytes + self.name.len() + self.reduce.as_ref().map_or(0, String::len)
+    }
+
+    /// The rows of each document, and the memory to store them. One that makes the function fail has none.
     pub(crate) async fn rows(
         &self,
         database: &Database,
         documents: Vec<Mapped>,
-    ) -> Result<Vec<Vec<Row>>> {
+    ) -> Result<(Vec<Vec<Row>>, Reservation)> {
         let (ids, texts): (Vec<_>, Vec<_>) =
             documents.into_iter().map(|one| (one.id, one.json)).unzip();
-        let (collation, work) = (self.collation, database.data.work());
+        let (collation, data) = (self.collation, &database.data);
         let is_plain = !self.has_local_seq;
-        let rows = match &self.mapper {
+        match &self.mapper {
             Mapper::Function { text, modules } => {
                 let source = design::source(Role::Map, text, modules, &[]);
                 let emitted = design::run(database, &source, texts).await?;
-                work.run(move || {
+                let (mut row_bytes, mut tree_bytes) = (0, 0_usize);
+                data.work().run_here(|| {
+                    for (id, emitted) in ids.iter().zip(&emitted) {
+                        let [rows, tree] =
+                            emitted_bytes(id, emitted.as_deref().unwrap_or_default());
+                        (row_bytes, tree_bytes) = (row_bytes + rows, tree_bytes.max(tree));
+                    }
+                });
+                let held = memory::hold(data, row_bytes)?;
+                let convert = move || {
                     let rows = ids.iter().zip(emitted).map(|(id, emitted)| {
                         let emitted = emitted.inspect_err(
                             |why| tracing::debug!(?id, %why, "view skipped a document"),
                         );
                         emitted_rows(collation, id, &emitted.ok()?)
                     });
-                    rows.map(Option::unwrap_or_default).collect()
-                })
-                .await
+                    rows.map(Option::unwrap_or_default).collect::<Vec<_>>()
+                };
+                let rows = memory::compute(data, tree_bytes, || data.work().run_here(convert));
+                Ok((rows.await?, held))
             }
             Mapper::Fields(fields) => {
                 let (paths, filter) = (
@@ -163,10 +187,11 @@ impl Definition {
                         },
                     })
                 });
-                Ok(rows.into_iter().map(Vec::from_iter).collect())
+                let bytes: usize = rows.iter().flatten().map(Row::bytes).sum();
+                let held = memory::hold(data, WRITE_COPIES * bytes)?;
+                Ok((rows.into_iter().map(Vec::from_iter).collect(), held))
             }
-        };
-        Ok(rows.map_err(|_| DataError::EndedEarly)?)
+        }
     }
 }
 
@@ -177,6 +202,21 @@ impl Fields {
             .map(|name| Path::parse(name))
             .collect()
     }
+}
+
+/// Estimates the memory of [`emitted_rows`]: of the rows until they are stored, and of the largest JSON tree.
+fn emitted_bytes(id: &str, emitted: &str) -> [usize; 2] {
+    let pairs: Vec<[&RawValue; 2]> = serde_json::from_str(emitted).unwrap_or_default();
+    // The value of an only row is never parsed.
+    let parsed = pairs.iter().flat_map(|pair| pair.iter().take(pairs.len()));
+    let tree_bytes = parsed
+        .map(|raw| depth::tree_bytes(raw.get().as_bytes()))
+        .max();
+    let text_bytes = emitted.len() + pairs.len() * 2 * id.len();
+    [
+        WRITE_COPIES * text_bytes + pairs.len() * size_of::<Row>(),
+        tree_bytes.unwrap_or(0),
+    ]
 }
 
 /// Rows of one key are in the order of their values.
@@ -197,4 +237,16 @@ fn emitted_rows(collation: Collation, id: &str, emitted: &str) -> Option<Vec<Row
         })
     };
     (0..).zip(pairs).map(row).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_estimate_covers_the_id_in_every_row() {
+        let (id, emitted) = ("i".repeat(7000), format!("{:?}", vec![[0, 0]; 100]));
+        let rows = emitted_rows(Collation::Unicode, &id, &emitted).unwrap();
+        assert!(emitted_bytes(&id, &emitted)[0] > rows.iter().map(Row::bytes).sum::<usize>());
+    }
 }

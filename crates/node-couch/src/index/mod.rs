@@ -55,6 +55,7 @@ struct Name {
 struct Kept {
     index: Arc<Index>,
     last_use: u64,
+    definition_bytes: usize,
     /// Its task ends when this is dropped.
     _follows: oneshot::Sender<()>,
 }
@@ -107,10 +108,15 @@ impl Indexes {
             Kept {
                 index: Arc::clone(&index),
                 last_use,
+                definition_bytes: definition.bytes(),
                 _follows: follows,
             },
         );
-        if kept.len() > INDEXES_MAX {
+        let bytes_max = database.data.memory().plan().request_bytes_max() / 8;
+        while kept.len() > INDEXES_MAX
+            || (kept.len() > 1
+                && kept.values().map(|one| one.definition_bytes).sum::<usize>() > bytes_max)
+        {
             let oldest = kept.values().map(|one| one.last_use).min();
             kept.retain(|_, one| Some(one.last_use) != oldest);
         }

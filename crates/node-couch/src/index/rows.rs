@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Bound, ControlFlow};
 use std::sync::{Arc, OnceLock};
 
+use atoll_node_data::memory::Reservation;
 use atoll_store::engine::{Batch, Direction, Engine, EngineError, Family, prefix_end};
 use atoll_store::revisions::Span;
 use serde_json::Value as Json;
@@ -22,7 +23,7 @@ const PLACES: u8 = 1;
 
 type Result<T> = std::result::Result<T, EngineError>;
 /// What a block reduces to. A block that changes gets a new one.
-pub(crate) type Cache = Arc<OnceLock<String>>;
+pub(crate) type Cache = Arc<OnceLock<(String, Option<Reservation>)>>;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Row {
@@ -53,6 +54,8 @@ pub(crate) struct Rows {
     number: u64,
     /// Never empty; the first begins before all rows.
     blocks: Vec<Block>,
+    /// The size of the largest row that was ever stored.
+    pub(super) row_bytes_max: usize,
 }
 
 #[derive(Default)]
@@ -70,6 +73,10 @@ impl Row {
         place
     }
 
+    pub(crate) fn bytes(&self) -> usize {
+        self.place.len() + self.id.len() + self.key.len() + self.value.len()
+    }
+
     /// The part of its place that is its key.
     pub(crate) fn key_bytes(&self) -> &[u8] {
         &self.place[..self.place.len() - self.id.len() - 1 - size_of::<u32>()]
@@ -82,6 +89,7 @@ impl Rows {
             engine,
             number,
             blocks: vec![Block::default()],
+            row_bytes_max: 0,
         }
     }
 
@@ -93,6 +101,7 @@ impl Rows {
             let listed = self.engine.get(FAMILY, &key)?.unwrap_or_default();
             let mut old = BTreeSet::from_iter(parts(&listed));
             for row in rows {
+                self.row_bytes_max = self.row_bytes_max.max(row.bytes());
                 let value = joined([&row.id, &row.key, &row.value].map(String::as_bytes));
                 batch.put(FAMILY, &self.key(ROWS, &row.place), &value);
                 counted.push((
@@ -195,8 +204,8 @@ impl Rows {
 
     /// Takes the next stretch off a span. `group` is what the places of the group that is being reduced begin with.
     pub(crate) fn stretch(&self, span: &mut Span, group: Option<&[u8]>) -> Result<Option<Stretch>> {
-        let mut reduced = Vec::new();
-        while !is_empty(span) && reduced.len() < BLOCK_ROWS {
+        let (mut reduced, mut bytes) = (Vec::new(), 0);
+        while !is_empty(span) && reduced.len() < BLOCK_ROWS && bytes < PAGE_BYTES {
             let n = match (&span.to, span.is_descending) {
                 (_, false) => self.block_of(&span.from),
                 (Some(to), true) => self.blocks.partition_point(|block| block.start < *to) - 1,
@@ -206,7 +215,10 @@ impl Rows {
             let is_whole = contains(span, &block);
             let is_in_group = group.is_some_and(|group| contains(&Span::of_prefix(group), &block));
             match cache.get().filter(|_| is_whole && is_in_group) {
-                Some(value) => reduced.push(value.clone()),
+                Some((value, _)) => {
+                    bytes += value.len();
+                    reduced.push(value.clone());
+                }
                 None if !reduced.is_empty() => break,
                 None => {
                     let mut part = span.clone();
@@ -352,7 +364,7 @@ mod tests {
             Stretch::Reduced(values) => sum(&values),
             Stretch::Rows(rows, cache) => {
                 let part = sum(rows.iter().map(|row| &row.value));
-                cache.inspect(|cache| drop(cache.set(part.to_string())));
+                cache.inspect(|cache| drop(cache.set((part.to_string(), None))));
                 part
             }
         };

@@ -7,15 +7,16 @@ use tokio::sync::{Mutex, RwLock};
 
 use atoll_core::revisions::{Sequence, keys};
 use atoll_core::{ReplicaId, VersionVector};
+use atoll_node_data::memory::{Pool, Reservation};
 use atoll_node_data::{DataError, Database};
 use atoll_store::StoreError;
 use atoll_store::engine::EngineError;
-use atoll_store::revisions::{Reader, Totals};
+use atoll_store::revisions::{Reader, Span, Totals};
 
 use super::definition::Mapped;
-use super::{Definition, Rows, Scratch};
+use super::{Definition, Page, Row, Rows, Scratch};
 use crate::shown::{Extras, Opened, PAGE_BYTES};
-use crate::{Result, server};
+use crate::{Result, memory, server};
 
 const PAGE: usize = 200;
 
@@ -78,8 +79,25 @@ impl Index {
         read: impl FnOnce(&Rows) -> Result<T, EngineError> + Send + 'static,
     ) -> Result<T> {
         let state = Arc::clone(&self.state).read_owned().await;
+        // The last row of a page can have any size.
+        let bytes = (2 * state.rows.row_bytes_max).saturating_sub(memory::UNCOUNTED_BYTES);
+        let admitted = self.database.data.memory().admit(Pool::Reads, bytes).await;
+        let _memory = admitted.map_err(DataError::from)?;
         let read = self.database.data.work().run(move || read(&state.rows));
         Ok(read.await.map_err(|_| DataError::EndedEarly)??)
+    }
+
+    /// The first rows of a span, the rest of the span, and the memory of the rows.
+    pub(crate) async fn page(
+        &self,
+        mut span: Span,
+        limit: usize,
+    ) -> Result<(Page, Span, Reservation)> {
+        let (page, rest) = self
+            .read(move |rows| Ok((rows.read(&mut span, limit)?, span)))
+            .await?;
+        let held = memory::hold(&self.database.data, page.rows.iter().map(Row::bytes).sum())?;
+        Ok((page, rest, held))
     }
 
     /// That of the last change that it has read.
@@ -123,15 +141,13 @@ impl Index {
             }
             let ids = Vec::from_iter(documents.iter().map(|document| document.id.clone()));
             let mut new = BTreeMap::from_iter(deleted.into_iter().map(|id| (id, Vec::new())));
-            new.extend(
-                ids.into_iter()
-                    .zip(self.definition.rows(&self.database, documents).await?),
-            );
+            let (rows, held) = self.definition.rows(&self.database, documents).await?;
+            new.extend(ids.into_iter().zip(rows));
             let fresh = (reached.era != progress.era).then(|| self.scratch.rows());
             let mut state = Arc::clone(&self.state).write_owned().await;
             // It runs to its end also if the client goes away.
             let stored = self.database.data.work().run(move || {
-                let _turn = turn;
+                let _guards = (turn, held);
                 state.progress = Progress::default();
                 fresh.into_iter().for_each(|fresh| state.rows = fresh);
                 state.rows.replace(&new).map(|()| state.progress = reached)

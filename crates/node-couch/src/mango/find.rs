@@ -232,8 +232,8 @@ impl Search {
                 .filter_map(candidate)
                 .collect());
         };
-        let (mut span, mut page, mut bytes) = (self.walk.span.clone(), Vec::new(), 0);
-        let Page { rows, is_last } = index.read(move |rows| rows.read(&mut span, size)).await?;
+        let (span, mut page, mut bytes) = (self.walk.span.clone(), Vec::new(), 0);
+        let (Page { rows, is_last }, _, _memory) = index.page(span, size).await?;
         for Row {
             place, id, value, ..
         } in rows

@@ -233,11 +233,9 @@ async fn change(database: &Database, id: &str, edit: impl Fn(&mut Json) -> bool)
     server::totals(database).await?;
     for _ in 0..ATTEMPTS {
         let mut design = match Design::read(database, id).await {
-            Err(error) if error.name == "not_found" => Design {
-                id: id.into(),
-                rev: None,
-                json: json!({"language": "query"}),
-            },
+            Err(error) if error.name == "not_found" => {
+                Design::parse(&database.data, id, br#"{"language":"query"}"#, &mut 0)?
+            }
             read => read?,
         };
         if !design.is_mango() {

@@ -12,16 +12,20 @@ use atoll_store::engine::{Engine, Memory, RocksEngine, Settings};
 use atoll_store::restore::Step;
 use atoll_store::{Command, Identity, Outcome, Region, StoreError, Upkeep};
 
+use atoll_node_host::memory::{Pool, Reservation};
 use atoll_node_region::backup::jobs::Failure;
 use atoll_node_region::node::LocalRegion;
 
 const FOLDER: &str = "scratch";
-const MEMORY_BYTES: usize = 16 << 20;
+/// The cache, the write buffers and apply share the memory equally.
+const MEMORY_PARTS: usize = 3;
+const MEMORY_BYTES_MAX: usize = 48 << 20;
 
 /// The folder goes with it.
 pub(super) struct Scratch {
     region: Region,
     _folder: Folder,
+    _memory: Reservation,
 }
 
 struct Folder(PathBuf);
@@ -47,7 +51,10 @@ impl Scratch {
             replica: ReplicaId(0),
             ..inner.raft().identity.clone()
         };
-        work.run(move || Scratch::open(Folder(path), &identity))
+        let budget = &inner.host().memory;
+        let bytes = MEMORY_BYTES_MAX.min(budget.capacity(Pool::Requests));
+        let memory = budget.charge(Pool::Requests, bytes);
+        work.run(move || Scratch::open(Folder(path), &identity, memory))
             .await
             .map_err(failed)?
     }
@@ -78,18 +85,21 @@ impl Scratch {
         &self.region
     }
 
-    fn open(folder: Folder, identity: &Identity) -> Result<Scratch, Failure> {
+    fn open(folder: Folder, identity: &Identity, memory: Reservation) -> Result<Scratch, Failure> {
+        let part_bytes = memory.bytes() / MEMORY_PARTS;
         let settings = Settings {
-            memory: Memory::new(MEMORY_BYTES, MEMORY_BYTES),
+            memory: Memory::new(part_bytes, part_bytes),
             ..Settings::default()
         };
         let engine: Arc<dyn Engine> =
             Arc::new(RocksEngine::open(&folder.0, &settings).map_err(failed)?);
         Region::form(&*engine, identity)?;
-        let region = Region::open(engine)?.ok_or(StoreError::BeingReplaced)?;
+        let mut region = Region::open(engine)?.ok_or(StoreError::BeingReplaced)?;
+        region.set_memory(part_bytes);
         Ok(Scratch {
             region,
             _folder: folder,
+            _memory: memory,
         })
     }
 

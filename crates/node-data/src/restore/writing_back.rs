@@ -13,6 +13,7 @@ use atoll_core::{CollectionName, Key, Level};
 
 use super::reverting::Change;
 use crate::{Data, DataError, Write};
+use atoll_node_host::memory::{Pool, Reservation};
 use atoll_node_raft::write_error::WriteError;
 use atoll_node_region::backup::jobs::Failure;
 
@@ -38,7 +39,7 @@ pub(super) struct KeyWrite {
 pub(super) struct WritingBack {
     data: Data,
     waiting: Vec<(KeyWrite, Rejection)>,
-    waiting_bytes: usize,
+    waiting_memory: Reservation,
     pub(super) restored: BTreeMap<CollectionName, Restored>,
 }
 
@@ -52,9 +53,9 @@ impl WritingBack {
             (name.clone(), restored)
         });
         WritingBack {
+            waiting_memory: data.memory().empty(Pool::Requests),
             data,
             waiting: Vec::new(),
-            waiting_bytes: 0,
             restored: restored.collect(),
         }
     }
@@ -124,7 +125,8 @@ impl WritingBack {
         for _ in 0..PASSES_MAX {
             let waiting = std::mem::take(&mut self.waiting);
             let before = waiting.len();
-            self.waiting_bytes = 0;
+            let none = self.data.memory().empty(Pool::Requests);
+            let _retried = std::mem::replace(&mut self.waiting_memory, none);
             let writes = waiting.into_iter().rev().map(|(write, _)| write);
             self.write_all(writes.collect()).await?;
             if self.waiting.len() == before {
@@ -163,8 +165,11 @@ impl WritingBack {
         let outcome = match sent {
             Sent::Done | Sent::Repeated => Ok(write.change),
             Sent::Refused(Rejection::PreconditionFailed(_)) => Ok(Change::Keep),
-            Sent::Refused(why) if may_wait(&why) && self.waiting_bytes < WAITING_BYTES_MAX => {
-                self.waiting_bytes += write.bytes();
+            Sent::Refused(why)
+                if may_wait(&why) && self.waiting_memory.bytes() < WAITING_BYTES_MAX =>
+            {
+                let bytes = self.waiting_memory.bytes() + write.bytes();
+                self.waiting_memory = self.data.memory().charge(Pool::Requests, bytes);
                 return self.waiting.push((write, why));
             }
             Sent::Refused(why) => Err(why.to_string()),

@@ -9,6 +9,9 @@ const BASE_BYTES: usize = 64 << 20;
 /// A flush of the write buffers, and the compaction that follows, must fit into the reserve of a full disk.
 const BUFFER_BYTES_MAX: usize = 64 << 20;
 
+/// Version 0.3.0 let the clients of any node buffer this much.
+const OVERFLOW_BYTES_MAX: usize = 512 << 20;
+
 /// A part of the memory budget.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Pool {
@@ -100,11 +103,16 @@ impl Plan {
         pooled.max(self.total_bytes / 4) / 24 * pool.twenty_fourths()
     }
 
-    /// The most that one request may use: two thirds of what the limit leaves. The rest serves apply and replication.
+    /// The most that large requests may use, alone or together: seven eighths of what the limit leaves.
     pub fn request_bytes_max(&self) -> usize {
         self.limit_bytes.map_or(usize::MAX, |limit| {
-            limit.saturating_sub(self.fixed_bytes()).max(limit / 4) / 3 * 2
+            limit.saturating_sub(self.fixed_bytes()).max(limit / 4) / 8 * 7
         })
+    }
+
+    /// What requests that cannot wait may borrow when their own pool is full.
+    pub(super) fn overflow_bytes(&self) -> usize {
+        OVERFLOW_BYTES_MAX.min(self.request_bytes_max() / 4)
     }
 
     pub(super) fn check(&self, bytes: usize) -> Result<(), MemoryError> {

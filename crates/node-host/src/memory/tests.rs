@@ -53,7 +53,7 @@ fn a_failed_resize_changes_nothing_and_shrinking_frees_memory() {
 
 #[test]
 fn a_rejection_names_a_limit_that_suffices() {
-    for bytes in [120 * MIB, 256 * MIB, 3000 * MIB] {
+    for bytes in [150 * MIB, 256 * MIB, 3000 * MIB] {
         let checked = limited(256).check(Pool::Requests, bytes);
         let Err(MemoryError::NodeTooSmall { needed_bytes, .. }) = checked else {
             panic!("{checked:?}");
@@ -74,4 +74,35 @@ fn requests_that_exceed_different_pools_do_not_run_together() {
     assert_eq!(read(), Err(MemoryError::Busy));
     drop(write);
     assert_eq!(read(), Ok(()));
+}
+
+#[tokio::test]
+async fn the_largest_upload_succeeds_beside_a_stalled_one() {
+    let budget = limited(512);
+    let upload = || budget.admit_now(Pool::Clients, 64 * MIB);
+    let (_stalled, mut second) = (upload().unwrap(), upload().unwrap());
+    assert_eq!(upload().unwrap_err(), MemoryError::Busy);
+    assert!(second.try_resize(63 * MIB));
+    let write = budget.admit_replacing(Pool::Requests, WRITE_COPIES * 63 * MIB, Some(second));
+    assert!(write.await.is_ok());
+}
+
+#[test]
+fn clients_of_a_node_without_a_limit_can_buffer_512_mib() {
+    let budget = MemoryBudget::default();
+    let buffers = (0..100).map_while(|_| budget.admit_now(Pool::Clients, 16 * MIB).ok());
+    let _held = Vec::from_iter(buffers);
+    assert!((512..=576).contains(&(budget.reserved_bytes(Pool::Clients) / MIB)));
+}
+
+#[test]
+fn a_charge_holds_back_only_large_requests_until_its_bytes_are_dropped() {
+    let budget = limited(512);
+    let charged = budget.charge(Pool::Replication, 400 * MIB);
+    let slice = charged.attach(Bytes::from("frame")).slice(1..);
+    assert!(budget.empty(Pool::Replication).try_resize(40 * MIB));
+    assert!(budget.admit_now(Pool::Clients, MIB).is_ok());
+    assert!(budget.admit_now(Pool::Clients, 8 * MIB).is_err());
+    drop(slice);
+    assert!(budget.admit_now(Pool::Clients, 8 * MIB).is_ok());
 }

@@ -142,7 +142,10 @@ async fn converse(
                 let Some(message) = next.map_err(|e| e.to_string())? else {
                     break;
                 };
-                let frame = node.peers.last_batch.encode(&mut encoder, &message);
+                let frame = node
+                    .peers
+                    .last_batch
+                    .encode(&node.host.memory, &mut encoder, &message);
                 if let Downstream::Batch(batch) = &message {
                     sender.push_batch(frame, now.elapsed);
                     shipped.tell(node, &source, batch, began);

@@ -4,22 +4,35 @@ use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 
+use atoll_node_host::memory::MemoryBudget;
 use atoll_replication::frame::{COMPRESS_FROM_BYTES, Encoder};
 use atoll_replication::message::Downstream;
 
-/// A larger batch is not kept.
+use super::large_frames::LargeFrames;
+
+/// A larger batch is kept only while a link is sending it.
 const BYTES_MAX: usize = 1 << 20;
 
 /// Its entries, and its frame.
 #[derive(Default)]
-pub(crate) struct LastBatch(Mutex<(Bytes, Bytes)>);
+pub(crate) struct LastBatch(Mutex<(Bytes, Bytes)>, LargeFrames);
 
 impl LastBatch {
     /// The frame of a message. A batch's frame depends on its entries alone.
-    pub(crate) fn encode(&self, encoder: &mut Encoder, message: &Downstream) -> Bytes {
+    pub(crate) fn encode(
+        &self,
+        memory: &MemoryBudget,
+        encoder: &mut Encoder,
+        message: &Downstream,
+    ) -> Bytes {
         let shared = COMPRESS_FROM_BYTES..=BYTES_MAX;
         let entries = match message {
             Downstream::Batch(batch) if shared.contains(&batch.entries.len()) => &batch.entries,
+            Downstream::Batch(batch) if batch.entries.len() > BYTES_MAX => {
+                return self
+                    .1
+                    .get_or_encode(memory, &batch.entries, || encoder.encode(message));
+            }
             _ => return encoder.encode(message),
         };
         let last = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -49,7 +62,7 @@ mod tests {
                 count: 1,
                 entries,
             });
-            let frame = last.encode(&mut encoder, &batch);
+            let frame = last.encode(&MemoryBudget::default(), &mut encoder, &batch);
             assert_eq!(frame, encoder.encode(&batch));
             frame
         });

@@ -262,6 +262,19 @@ async fn bodies_take_no_more_memory_than_they_may() {
     store.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stalled_upload_does_not_reserve_its_announced_length() {
+    let store = Store::start(|_| ()).await;
+    let head = "POST /v1/batch HTTP/1.1\r\nhost: a\r\ncontent-type: application/json\r\n\
+                content-length: 16000000\r\nexpect: 100-continue\r\n\r\n";
+    let mut stalled = store.send(head).await;
+    until_body_is_wanted(&mut stalled).await;
+    let budget = store.running.node().host().memory.clone();
+    assert_eq!(budget.reserved_bytes(Pool::Clients), 1 << 20);
+    drop(stalled);
+    store.stop().await;
+}
+
 /// Caught: answers that nobody counted once their heads were sent. One connection could hold 512 of 16 MiB.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn answers_that_are_not_taken_hold_no_more_memory_than_they_may() {
