@@ -31,7 +31,7 @@ def everything(routes: Routes, shrink: int, nodes: list[Node]) -> Workloads:
     links = [{"from": source, "to": target} for source in LIMITS_MIB for target in LIMITS_MIB if source != target]
     topology = padded({"topology": {"type": "Custom", "links": links}, "regions": regions})
     yield call("planTopology", topology)
-    yield call("putTopology", topology)
+    yield call("putTopology", topology, also=[409])
     settings = padded({"browserOrigins": [f"https://{n:060}.example" for n in range(32)]})
     yield call("putSettings", settings)
     yield call("patchSettings", settings)

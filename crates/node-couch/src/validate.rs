@@ -56,7 +56,7 @@ pub(super) async fn validate(
     };
     let designs = match validators(database).await {
         // A design document that exceeds this node's memory can still be replaced or deleted.
-        Err(_) if needs_no_validators() => Vec::new(),
+        Err(error) if error.status == 413 && needs_no_validators() => Vec::new(),
         designs => designs?,
     };
     guard(database, &designs, documents, outcomes);
