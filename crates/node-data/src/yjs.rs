@@ -7,7 +7,8 @@
 //! | [`merged`], [`garbage`] | many updates as one, without what was deleted. Content is copied, and never interpreted |
 //! | [`updates`], [`folding`] | check and merge updates, and store few in place of many |
 //! | [`document`], [`shown`], [`undo`] | load them into `yrs`, to show a text or to take it back to what it was |
-//! | [`isolated`], [`repair`] | run `yrs` in a worker process, on consistent input |
+//! | [`hazards`], [`repair`] | reject or neutralize items that would make a text unreadable |
+//! | [`isolated`] | runs `yrs` in a worker process |
 
 mod clocks;
 mod decode;
@@ -15,6 +16,7 @@ mod document;
 mod encode;
 pub mod folding;
 mod garbage;
+mod hazards;
 mod isolated;
 pub mod lib0;
 mod merged;

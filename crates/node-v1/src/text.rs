@@ -177,7 +177,7 @@ fn content(
             "the text has no version at or before that time; ?versions=true lists the versions",
         )));
     }
-    updates::merge(&parts).map(Ok)
+    updates::for_editors(&parts).map(Ok)
 }
 
 async fn render(text: &Text, update: Bytes, root: Option<(RootKind, String)>) -> Answer {

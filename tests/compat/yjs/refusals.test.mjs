@@ -54,6 +54,9 @@ const UPDATES = [
   ["with an empty string", item(4, [0]), /empty/],
   ["with an item of an unknown kind", item(15, [0]), /unknown kind/],
   ["with a format that is no JSON", item(6, encoded("bold", "{")), /not valid JSON/],
+  ["with a subdocument whose options are null", item(9, encoded("id"), [126]), /not an object/],
+  ["with a subdocument whose guid is null", item(9, encoded("id", 118, 1, "guid", 126)), /guid/],
+  ["with bytes as a prototype", item(8, encoded(1, 118, 1, "__proto__", 116, "a")), /__proto__/],
   ["with a client id of 70 bits", bytes([1, 1], Buffer.alloc(9, 0xff), [1, 0, 0, 1, 0]), /53 bits/],
   ["with a clock that overflows", encoded(1, 1, 9, 2 ** 32 - 1, 0, 5, 0), /too high/],
   ["that rests on itself", bytes(encoded(1, 1, 9, 0), [0x84], encoded(9, 0, "a", 0)), /itself/],
@@ -204,6 +207,27 @@ describe("answered", () => {
     reader.leave();
     socket.close();
     await folded(eu, "flood");
+  });
+
+  test("items that contradict a text cost its editors nothing", async () => {
+    /** @type {(update: Uint8Array) => Promise<unknown>} */
+    const post = (update) => call("POST", `${keyAt(eu, "contradicted")}/ops`, update, { "content-type": "application/octet-stream" });
+    // "ab" in the text, and in `list` a map with one key.
+    await post(encoded(1, 3, 5, 0, 4, 1, "quill", "ab", 7, 1, "list", 1, 0x28, 0, 5, 2, "k", 1, 120, 0));
+    // "?" between "b" and that key's value.
+    await post(bytes(encoded(1, 1, 8, 0), [0xc4], encoded(5, 1, 5, 3, "?", 0)));
+    // Two values of one key, of which the last is deleted.
+    await post(encoded(1, 1, 9, 0, 0x28, 0, 5, 2, "j", 2, 120, 121, 1, 9, 1, 1, 1));
+
+    const first = await open("Hocuspocus", eu, "contradicted");
+    first.text.insert(3, "c");
+    first.doc.getArray("list").delete(0);
+    await first.synced();
+    first.leave();
+    await folded(eu, "contradicted");
+    const second = await open("y-websocket", eu, "contradicted");
+    assert.deepEqual([second.text.toString(), await textAt(eu, "contradicted")], ["ab?c", "ab?c"]);
+    second.leave();
   });
 
   test("types that are nested 100,000 levels deep are shown and folded", async () => {

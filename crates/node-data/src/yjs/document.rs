@@ -31,7 +31,8 @@ impl Readable {
     pub(crate) fn of(update: &[u8], roots: Roots) -> Result<Readable, DataError> {
         let updates = [update];
         let mut merged = Merged::of(&updates).map_err(|_| DataError::NotMerged)?;
-        let in_list = repair::structure(&mut merged, roots);
+        repair::structure(&mut merged);
+        let in_list = repair::in_lists(&merged, roots);
         let runs = merged.runs.iter().zip(in_list);
         let replacements =
             Vec::from_iter(runs.map(|(run, is_in_list)| replacement(run, is_in_list)));

@@ -1,8 +1,12 @@
-//! Neutralizes items that contradict the rest of a text, before `yrs` loads the text. Stored updates never change.
+//! Neutralizes items that contradict the rest of a text, before the text is loaded by an editor or `yrs`, or compacted.
 //!
 //! A write cannot reject such items, because the items that they refer to may arrive later, or from another region.
 
-use super::clocks::Id;
+use std::collections::BTreeMap;
+
+use super::clocks::{Clocks, Id, Stretch};
+use super::hazards;
+use super::lib0::Reader;
 use super::merged::Merged;
 use super::run::{Run, kind};
 
@@ -16,8 +20,12 @@ pub(crate) enum Roots {
     Other,
 }
 
-/// Repairs parents and neighbors. Returns, for each run, whether the run is in a list.
-pub(super) fn structure(merged: &mut Merged<'_>, roots: Roots) -> Vec<bool> {
+/// A parent, as a shared type or the name of a root, and the key if the parent is a map.
+type Container<'a> = (Option<Id>, &'a [u8], Option<&'a [u8]>);
+
+/// Returns whether anything has changed, which never happens to a text that Yjs has written.
+pub(super) fn structure(merged: &mut Merged<'_>) -> bool {
+    let (mut is_changed, mut deleted) = (false, Clocks::default());
     for index in 0..merged.runs.len() {
         // Yjs discards an item whose parent is not a shared type, whereas `yrs` rejects the whole text.
         let parent = merged.runs[index]
@@ -28,20 +36,39 @@ pub(super) fn structure(merged: &mut Merged<'_>, roots: Roots) -> Vec<bool> {
             .is_some_and(|run| run.kind != kind::TYPE && !run.is_hollow())
         {
             merged.runs[index].hollow(kind::GARBAGE);
+            is_changed = true;
+        } else if hazards::is_invalid_subdocument(&merged.runs[index]) {
+            merged.runs[index].hollow(kind::DELETED);
+            deleted.add(merged.runs[index].stretch());
+            is_changed = true;
         }
     }
     let anchors = anchors(merged);
-    for index in 0..merged.runs.len() {
-        let container = |id: Option<Id>| Some(merged.runs[anchors[merged.find(id?)?]?].parent);
-        let Run { left, right, .. } = merged.runs[index];
-        // `yrs` would combine the parent of one neighbor with the map key of the other, and delete the first.
-        if container(left)
-            .zip(container(right))
-            .is_some_and(|(a, b)| a != b)
-        {
+    for (index, anchor) in anchors.iter().enumerate() {
+        let run = merged.runs[index];
+        let [left, right] = [run.left, run.right].map(|id| anchors[merged.find(id?)?]);
+        // `yrs` would combine the parent of one neighbor with the map key of the other, and delete the first. Yjs would discard
+        // the item, and all later edits next to it, once the right neighbor's parent is deleted.
+        if left.zip(right).is_some_and(|(a, b)| a != b) {
             merged.runs[index].right = None;
+            is_changed = true;
+        }
+        // A key has one value. Yjs throws if it finds more while it collects the map.
+        if run.length > 1 && !run.is_hollow() && anchor.is_some_and(|at| merged.runs[at].has_key) {
+            deleted.add(Stretch {
+                first: run.id,
+                end: run.end() - 1,
+            });
         }
     }
+    is_changed |= !merged.deleted.covers(&deleted);
+    merged.deleted.0.extend(deleted.0);
+    merged.deleted.settle();
+    is_changed
+}
+
+/// For each run, whether the run is in a list.
+pub(super) fn in_lists(merged: &Merged<'_>, roots: Roots) -> Vec<bool> {
     let is_list = |anchor: usize| match merged.runs[anchor].parent_id() {
         None => roots == Roots::Lists,
         Some(id) => merged
@@ -49,7 +76,7 @@ pub(super) fn structure(merged: &mut Merged<'_>, roots: Roots) -> Vec<bool> {
             .and_then(|at| merged.runs[at].content.first())
             .is_some_and(|first| LIST_TYPES.contains(first)),
     };
-    anchors
+    anchors(merged)
         .iter()
         .map(|anchor| anchor.is_some_and(is_list))
         .collect()
@@ -62,11 +89,11 @@ pub(super) fn split_surrogate_pairs(text: &[u8]) -> Vec<u8> {
         .into_bytes()
 }
 
-/// For each run, the run from which it inherits its parent through a chain of neighbors. Visits each run once.
+/// For each run, a run that names its container. All runs of a container get the same one. Visits each run once.
 fn anchors(merged: &Merged<'_>) -> Vec<Option<usize>> {
     let count = merged.runs.len();
     let (mut anchors, mut is_visited) = (vec![None; count], vec![false; count]);
-    let mut chain = Vec::new();
+    let (mut chain, mut containers) = (Vec::new(), BTreeMap::new());
     for first in 0..count {
         let mut index = first;
         while !std::mem::replace(&mut is_visited[index], true) {
@@ -79,7 +106,10 @@ fn anchors(merged: &Merged<'_>) -> Vec<Option<usize>> {
                 .filter_map(|id| merged.find(id));
             match neighbors.find(|at| merged.runs[*at].kind != kind::GARBAGE) {
                 Some(next) => index = next,
-                None => anchors[index] = (!run.parent.is_empty()).then_some(index),
+                None => {
+                    anchors[index] =
+                        container(run).map(|name| *containers.entry(name).or_insert(index));
+                }
             }
         }
         let anchor = anchors[index];
@@ -88,6 +118,20 @@ fn anchors(merged: &Merged<'_>) -> Vec<Option<usize>> {
         }
     }
     anchors
+}
+
+/// `None` if the run inherits its container from a neighbor.
+fn container<'a>(run: &Run<'a>) -> Option<Container<'a>> {
+    let mut reader = Reader(run.parent);
+    let root: &[u8] = if reader.number().ok()? == 0 {
+        // Skips the client and the clock.
+        reader.number().ok()?;
+        reader.number().ok()?;
+        &[]
+    } else {
+        reader.bytes().ok()?
+    };
+    Some((run.parent_id(), root, reader.bytes().ok()))
 }
 
 #[cfg(test)]
@@ -132,6 +176,26 @@ mod tests {
                 "{head:?}"
             );
         }
+    }
+
+    #[test]
+    fn an_update_that_reuses_clocks_hides_nothing() {
+        // "abc", of which "a" is deleted, and then the same clocks after an item that does not exist.
+        let good = Bytes::from_static(b"\x01\x02\x05\x00\x01\x01\x01t\x01\x84\x05\x00\x02bc\x00");
+        let reused = Bytes::from_static(b"\x01\x01\x05\x00\x84\x07\x00\x03xyz\x00");
+        let text = updates::merge(&[good, reused]).unwrap();
+        assert_eq!(shown::root(&text, RootKind::Text, "t").unwrap(), "bc");
+    }
+
+    #[test]
+    fn a_stored_subdocument_without_options_is_served_as_deleted() {
+        let stored = Bytes::from_static(b"\x01\x01\x05\x00\x09\x01\x01t\x01g\x7e\x00");
+        let deleted = b"\x01\x01\x05\x00\x01\x01\x01t\x01\x01\x05\x01\x00\x01";
+        assert_eq!(updates::for_editors(&[stored]).unwrap(), deleted[..]);
+        assert_eq!(
+            updates::for_editors(&[Bytes::from_static(GOOD)]).unwrap(),
+            GOOD
+        );
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::lib0::Malformed;
 use super::merged::Merged;
 use super::run::{Run, kind};
 use super::shape::{Shape, Typed};
-use super::{decode, document, garbage};
+use super::{decode, document, garbage, hazards, repair};
 use crate::{Data, DataError};
 
 /// An update that has nothing.
@@ -49,13 +49,16 @@ impl Checked {
 
     fn at_once(bytes: Bytes, level: Level) -> Result<Checked, Malformed> {
         let (mut inserts, mut first, mut is_json, mut has_hook) = (false, None, true, false);
+        let mut is_safe: Result<(), Malformed> = Ok(());
         decode::update(&bytes, &mut Clocks::default(), |run| {
             inserts = true;
             first = first.or_else(|| Typed::of(&run));
             is_json &= document::json_of(&run)
                 .is_none_or(|json| serde_json::from_slice::<IgnoredAny>(json).is_ok());
             has_hook |= document::is_hook(&run);
+            is_safe = is_safe.and_then(|()| hazards::check(&run));
         })?;
+        is_safe?;
         if !is_json {
             return Err(Malformed(
                 "a format attribute or an embedded object is not valid JSON",
@@ -92,7 +95,19 @@ pub fn merge(updates: &[Bytes]) -> Result<Bytes, DataError> {
     }
 }
 
-/// The same for updates that it is to replace: it is seen to have each of their clocks.
+/// Like [`merge`], for all updates of a text that an editor will load.
+pub fn for_editors(updates: &[Bytes]) -> Result<Bytes, DataError> {
+    // A single update is served as it is stored, even if it cannot be decoded.
+    let Ok(mut all) = Merged::of(updates) else {
+        return merge(updates);
+    };
+    match (repair::structure(&mut all), updates) {
+        (false, [one]) => Ok(one.clone()),
+        _ => Ok(all.encode()),
+    }
+}
+
+/// Like [`merge`], for updates that it is to replace: it is seen to have each of their clocks.
 pub fn bundle(updates: &[Bytes]) -> Result<Bytes, DataError> {
     let bundle = merge(updates)?;
     covers(std::slice::from_ref(&bundle), updates)
@@ -102,8 +117,8 @@ pub fn bundle(updates: &[Bytes]) -> Result<Bytes, DataError> {
 
 /// A bundle without what was deleted in it. It is read again, and seen to have all other content byte for byte.
 pub(crate) fn whole(updates: &[Bytes], keeps_deleted: bool) -> Result<Bytes, DataError> {
-    let whole = [garbage::collect(merged(updates)?, keeps_deleted)];
-    let (before, after) = (merged(updates)?, merged(&whole)?);
+    let whole = [garbage::collect(repaired(updates)?, keeps_deleted)];
+    let (before, after) = (repaired(updates)?, merged(&whole)?);
     let orphans = after.runs.iter().filter(|run| run.kind == kind::GARBAGE);
     let deleted = before.deleted.0.iter().copied();
     let gone = Clocks::of(orphans.map(Run::stretch).chain(deleted));
@@ -128,13 +143,19 @@ pub fn state_vector(updates: &[Bytes]) -> Result<Vec<u8>, DataError> {
 /// What a client lacks that has a [checked](super::shape::check_state_vector) state vector.
 pub fn difference(updates: &[Bytes], state_vector: &[u8]) -> Result<Bytes, DataError> {
     match decode::state_vector(state_vector) {
-        Ok(known) if !known.is_empty() => Ok(merged(updates)?.beyond(&known).encode()),
-        _ => merge(updates),
+        Ok(known) if !known.is_empty() => Ok(repaired(updates)?.beyond(&known).encode()),
+        _ => for_editors(updates),
     }
 }
 
 fn merged(updates: &[Bytes]) -> Result<Merged<'_>, DataError> {
     Merged::of(updates).map_err(|_| DataError::NotMerged)
+}
+
+fn repaired(updates: &[Bytes]) -> Result<Merged<'_>, DataError> {
+    let mut all = merged(updates)?;
+    repair::structure(&mut all);
+    Ok(all)
 }
 
 /// The bytes of all runs, however those are cut.
@@ -206,6 +227,7 @@ mod tests {
         fn folds_of_any_updates_that_overlap_merge_to_the_same_text(steps in steps(), picks in any::<[u64; 2]>()) {
             let (updates, text) = typed(&steps);
             let picked = |mask: u64| Vec::from_iter((0..).zip(&updates).filter(|(n, _)| mask >> n & 1 == 1).map(|(_, one)| one.clone()));
+            prop_assert!(!repair::structure(&mut merged(&picked(picks[0])).unwrap()));
             let mut parts = vec![whole(&picked(picks[0]), false).unwrap(), bundle(&picked(picks[1])).unwrap(), whole(&updates[..updates.len() / 2], false).unwrap()];
             parts.extend(picked(!(picks[0] | picks[1])));
             prop_assert_eq!(&with_document(&merge(&parts).unwrap(), text_of).unwrap(), &text);
