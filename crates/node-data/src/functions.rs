@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use atoll_api::node_config::Functions as Setting;
 use atoll_core::intent::Rejection;
@@ -23,6 +24,8 @@ use super::{Data, DataError};
 
 const ENGINES: usize = 2;
 const ENGINE_WITHIN: Duration = Duration::from_secs(10);
+/// A call that has timed out is not repeated for this long, so its readers cannot occupy the engines.
+const TIMEOUT_BACKOFF: Duration = Duration::from_secs(60);
 /// Of each of the cache's two generations.
 const GENERATION_BYTES: usize = 2 << 20;
 /// What a result takes beside its value, also for a failure.
@@ -45,6 +48,7 @@ struct Cache {
     young: HashMap<Call, Merged>,
     old: HashMap<Call, Merged>,
     young_bytes: usize,
+    timeouts: HashMap<Call, Instant>,
 }
 
 impl Default for Functions {
@@ -70,12 +74,14 @@ impl Cache {
         self.young.get(&call).cloned()
     }
 
+    fn has_timed_out(&mut self, call: Call) -> bool {
+        self.timeouts.retain(|_, at| at.elapsed() < TIMEOUT_BACKOFF);
+        self.timeouts.contains_key(&call)
+    }
+
     fn insert(&mut self, call: Call, merged: Merged) {
         if self.young_bytes > GENERATION_BYTES {
-            *self = Cache {
-                old: std::mem::take(&mut self.young),
-                ..Cache::default()
-            };
+            (self.old, self.young_bytes) = (std::mem::take(&mut self.young), 0);
         }
         self.young_bytes += RESULT_BYTES
             + merged
@@ -143,15 +149,19 @@ impl Data {
             return Ok(Ok(None));
         };
         let arguments = plan.map(|plan| plan.arguments(lens, &at.key, &at.path));
-        let merged = match (&arguments, self.node().config().functions) {
-            (_, Setting::Off) => Err("this node's configuration file sets `functions: Off`".into()),
-            (None, _) => Err("the common ancestor of the versions is no longer available".into()),
-            (Some(None), _) => Err("a version is not JSON".into()),
+        let merged: Option<Merged> = match (&arguments, self.node().config().functions) {
+            (_, Setting::Off) => Some(Err(
+                "this node's configuration file sets `functions: Off`".into()
+            )),
+            (None, _) => Some(Err(
+                "the common ancestor of the versions is no longer available".into(),
+            )),
+            (Some(None), _) => Some(Err("a version is not JSON".into())),
             (Some(Some(arguments)), _) => {
                 let call = (digest(source), digest(arguments));
                 let known = self.0.functions.cache().get(call);
                 match known {
-                    Some(merged) => merged,
+                    Some(_) => known,
                     None => self.run_function(call, source, arguments).await?,
                 }
             }
@@ -166,10 +176,10 @@ impl Data {
                 .get(collection)
                 .is_some_and(|spec| spec.rules.merge.as_ref() == Some(source))
         };
-        if merged.is_err() && is_declared() {
+        if !matches!(merged, Some(Ok(_))) && is_declared() {
             self.node().metrics().merge_failed(collection.as_str());
         }
-        Ok(merged)
+        merged.ok_or_else(|| DataError::MergeTimeout(at.key.as_str().to_owned()))
     }
 
     /// Calls a design document's function for the first few of `calls`, and for at least one.
@@ -194,29 +204,49 @@ impl Data {
         Job::result(output).ok_or(DataError::FunctionsBusy)
     }
 
+    /// `None` after a timeout.
     async fn run_function(
         &self,
         call: Call,
         source: &str,
         arguments: &str,
-    ) -> Result<Merged, DataError> {
+    ) -> Result<Option<Merged>, DataError> {
         let waiting = tokio::time::timeout(ENGINE_WITHIN, self.0.functions.engines.acquire());
         let _engine = waiting.await.map_err(|_| DataError::FunctionsBusy)?;
         if let Some(merged) = self.0.functions.cache().get(call) {
-            return Ok(merged);
+            return Ok(Some(merged));
+        }
+        if self.0.functions.cache().has_timed_out(call) {
+            return Ok(None);
         }
         let input = Job::Merge(source.into(), arguments.into()).encode();
         let result = self
             .run_javascript::<Option<String>>(Queue::Merges, input)
             .await?;
-        let is_final = result != Err(Failure::Time);
+        if result == Err(Failure::Time) {
+            self.0
+                .functions
+                .cache()
+                .timeouts
+                .insert(call, Instant::now());
+            return Ok(None);
+        }
         let merged = result
             .map(|json| json.map(Value::json))
             .map_err(|why| why.to_string());
-        if is_final {
-            self.0.functions.cache().insert(call, merged.clone());
-        }
-        Ok(merged)
+        self.0.functions.cache().insert(call, merged.clone());
+        Ok(Some(merged))
+    }
+}
+
+/// Treats a timeout like any other failure of the function, for the requests that diagnose or replace such a key.
+pub(crate) fn timeout_as_failure<T>(
+    result: Result<T, DataError>,
+    failure: fn(String) -> T,
+) -> Result<T, DataError> {
+    match result {
+        Err(DataError::MergeTimeout(_)) => Ok(failure(Failure::Time.to_string())),
+        other => other,
     }
 }
 
