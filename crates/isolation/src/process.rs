@@ -66,11 +66,7 @@ impl Process {
 
     /// Excludes the executable's pages, which the parent shares.
     pub(crate) fn resident_bytes(&self) -> Option<usize> {
-        let mut buffer = [0_u8; 4096];
-        let length = self.status.as_ref()?.read_at(&mut buffer, 0).ok()?;
-        let status = std::str::from_utf8(&buffer[..length]).ok()?;
-        let (_, rest) = status.split_once("RssAnon:")?;
-        Some(rest.split_whitespace().next()?.parse::<usize>().ok()? << 10)
+        private_bytes(self.status.as_ref()?)
     }
 
     pub(crate) fn cpu_time(&self) -> Option<Duration> {
@@ -88,6 +84,20 @@ impl Drop for Process {
         let _ = self.child.kill();
         let _ = self.child.wait();
     }
+}
+
+/// The private memory of the calling process, without its workers. `None` on a system without `/proc`.
+#[must_use]
+pub fn own_resident_bytes() -> Option<usize> {
+    private_bytes(&File::open("/proc/self/status").ok()?)
+}
+
+fn private_bytes(status: &File) -> Option<usize> {
+    let mut buffer = [0_u8; 4096];
+    let length = status.read_at(&mut buffer, 0).ok()?;
+    let status = std::str::from_utf8(&buffer[..length]).ok()?;
+    let (_, rest) = status.split_once("RssAnon:")?;
+    Some(rest.split_whitespace().next()?.parse::<usize>().ok()? << 10)
 }
 
 pub(crate) fn remember_executable() {

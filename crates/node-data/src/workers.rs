@@ -7,7 +7,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio_util::sync::CancellationToken;
 
 use atoll_isolation::{Callback, IDLE_BYTES_MAX, Limits, Program, Stopped};
-use atoll_node_host::memory::{self, MemoryBudget, Pool, Reservation};
+use atoll_node_host::memory::{self, MemoryBudget, MemoryError, Pool, Reservation};
 
 use crate::{Data, DataError};
 
@@ -15,6 +15,8 @@ use crate::{Data, DataError};
 const JOB_BYTES: usize = 6 << 20;
 /// The memory of one worker on a node without a memory limit.
 const UNLIMITED_NODE_BYTES_MAX: usize = 2 << 30;
+/// Covers the executable's pages, the kernel's memory, and a worker's growth between two checks.
+const HEADROOM_BYTES: usize = 64 << 20;
 /// How long a job may run on a node that is stopping.
 const SHUTDOWN_GRACE: Duration = Duration::from_millis(250);
 const RENDERS_MAX: usize = 2;
@@ -58,7 +60,7 @@ impl Default for Workers {
 }
 
 impl Data {
-    /// Waits for a slot and for memory. A worker for `usize::MAX` bytes runs alone, and never fails with [`Stopped::MemoryInUse`].
+    /// Waits for a slot and for memory. A worker for `usize::MAX` bytes runs alone.
     pub async fn worker(&self, queue: Queue, input_bytes: usize) -> Result<Worker, DataError> {
         let (workers, host) = (&self.0.workers, self.node().host());
         if atoll_isolation::is_enabled() {
@@ -145,24 +147,50 @@ impl Limits for Worker {
         if elapsed > SHUTDOWN_GRACE && self.closing.is_cancelled() {
             return Err(Stopped::Aborted);
         }
-        let limit_bytes = self.budget.plan().limit_bytes;
-        if resident_bytes > limit_bytes.map_or(UNLIMITED_NODE_BYTES_MAX, |bytes| bytes / 2) {
-            return Err(Stopped::Memory);
-        }
-        if resident_bytes > self.reservation.bytes() && !self.reservation.try_resize(resident_bytes)
-        {
-            return Err(Stopped::MemoryInUse);
-        }
+        let mut node_bytes = 0;
         if resident_bytes > IDLE_BYTES_MAX {
             self.processes.trim(Duration::ZERO);
+            node_bytes = atoll_isolation::own_resident_bytes().unwrap_or(0);
         }
-        Ok(())
+        grow(
+            &self.budget,
+            &mut self.reservation,
+            resident_bytes,
+            node_bytes,
+        )
     }
 
     fn idle_bytes_max(&self) -> usize {
         let available = self.budget.capacity(Pool::Scripts) + self.reservation.bytes();
         available.saturating_sub(self.budget.reserved_bytes(Pool::Scripts))
     }
+}
+
+/// Extends a job's reservation to its worker's memory. `node_bytes` is the measured memory of the node's own process.
+///
+/// Kubernetes kills all processes of a container that exceeds its limit, whatever their `oom_score_adj`. A job can therefore exceed
+/// its pool only with memory that is really free.
+fn grow(
+    budget: &MemoryBudget,
+    reservation: &mut Reservation,
+    worker_bytes: usize,
+    node_bytes: usize,
+) -> Result<(), Stopped> {
+    let limit_bytes = budget.plan().limit_bytes;
+    if worker_bytes > limit_bytes.map_or(UNLIMITED_NODE_BYTES_MAX, |bytes| bytes / 2) {
+        return Err(Stopped::Memory);
+    }
+    match reservation.resize_within_limit(worker_bytes.max(reservation.bytes())) {
+        Ok(()) => {}
+        Err(MemoryError::Busy) => return Err(Stopped::MemoryInUse),
+        Err(MemoryError::NodeTooSmall { .. }) => return Err(Stopped::Memory),
+    }
+    let is_full =
+        limit_bytes.is_some_and(|limit| node_bytes + worker_bytes + HEADROOM_BYTES > limit);
+    if is_full && worker_bytes > budget.capacity(Pool::Scripts) {
+        return Err(Stopped::MemoryInUse);
+    }
+    Ok(())
 }
 
 /// Runs a job before the node has started. The program must limit its own memory.
@@ -186,5 +214,25 @@ async fn trim(processes: Arc<atoll_isolation::Pool>) {
     loop {
         tokio::time::sleep(IDLE_TIMEOUT).await;
         processes.trim(IDLE_TIMEOUT);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use atoll_node_host::memory::Plan;
+
+    use super::*;
+
+    #[test]
+    fn a_worker_is_stopped_before_its_container_is_full() {
+        let budget = MemoryBudget::new(Plan::new(None, Some(512 << 20)));
+        let check = |worker_mib: usize, node_mib: usize| {
+            let mut reservation = budget.empty(Pool::Scripts);
+            grow(&budget, &mut reservation, worker_mib << 20, node_mib << 20)
+        };
+        assert_eq!(check(150, 100), Ok(()));
+        assert_eq!(check(150, 320), Err(Stopped::MemoryInUse));
+        assert_eq!(check(10, 450), Ok(()));
+        assert_eq!(check(300, 100), Err(Stopped::Memory));
     }
 }
