@@ -164,7 +164,7 @@ impl Data {
         }
         let locked_keys = match script {
             Some(ScriptStep::Run(batch)) => {
-                return Box::pin(self.serve_scripts(batch, within)).await;
+                return Box::pin(self.serve_scripts(batch, &request, within)).await;
             }
             None if self.0.scripts.locks.is_used() && !request.only_checks() => {
                 Box::pin(self.wait_for_scripts(&request, &mut within)).await

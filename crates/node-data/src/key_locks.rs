@@ -34,14 +34,27 @@ impl KeyLocks {
 
     /// For a script.
     pub(crate) async fn exclusive(&self, keys: &BTreeSet<SlotName>) -> LockedKeys<'_> {
-        let mut locked = self.select(keys, |all, key| {
-            Some(Arc::clone(all.entry(key.clone()).or_default()))
-        });
+        let mut locked = self.select(keys, find_or_create);
         for lock in locked.locks.values() {
             let guard = Arc::clone(lock).write_owned().await;
             locked.exclusive.push(guard);
         }
         locked
+    }
+
+    /// Never waits, so the caller may hold other keys. The error is a key that is in use.
+    pub(crate) fn try_exclusive(
+        &self,
+        keys: &BTreeSet<SlotName>,
+    ) -> Result<LockedKeys<'_>, Box<SlotName>> {
+        let mut locked = self.select(keys, find_or_create);
+        for (key, lock) in &locked.locks {
+            let guard = Arc::clone(lock).try_write_owned();
+            locked
+                .exclusive
+                .push(guard.map_err(|_| Box::new(key.clone()))?);
+        }
+        Ok(locked)
     }
 
     /// For any other write.
@@ -76,6 +89,10 @@ impl KeyLocks {
     fn all(&self) -> MutexGuard<'_, Locks> {
         self.locks.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn find_or_create(all: &mut Locks, key: &SlotName) -> Option<Arc<RwLock<()>>> {
+    Some(Arc::clone(all.entry(key.clone()).or_default()))
 }
 
 impl Drop for LockedKeys<'_> {
@@ -116,6 +133,9 @@ mod tests {
         assert!(write.as_mut().now_or_never().is_none());
         assert!(second.as_mut().now_or_never().is_none());
         assert!(locks.shared(&other).now_or_never().is_some());
+        let busy = locks.try_exclusive(&(&hot | &other)).err();
+        assert_eq!(busy.as_deref(), hot.first());
+        assert!(locks.try_exclusive(&other).is_ok());
 
         drop(first);
         assert!(second.as_mut().now_or_never().is_none());

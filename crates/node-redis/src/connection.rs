@@ -193,9 +193,9 @@ impl Connection {
     }
 
     fn goes_in_row(&self, call: &Call) -> bool {
-        matches!(call.command.effect, Effect::Reads | Effect::Writes)
-            && !call.may_take_long()
-            && !self.transaction.is_open()
+        let is_short =
+            matches!(call.command.effect, Effect::Reads | Effect::Writes) && !call.may_take_long();
+        (is_short || call.command.effect == Effect::Script) && !self.transaction.is_open()
     }
 
     fn admit(&self, call: Call) -> Answer<Call> {
@@ -261,15 +261,9 @@ impl Connection {
             ("wait", _) => self.wait(&call).await?,
             (_, Effect::Node) => self.answer_by_node(&call).await?,
             (_, Effect::Blocks(kind)) => return self.block(call, kind).await,
-            (_, Effect::Script) => {
-                return Ok(self
-                    .client
-                    .run_with_scripts(self.client.batch(vec![call]))
-                    .await?
-                    .concat()
-                    .into());
+            (_, Effect::Reads | Effect::Writes | Effect::Script) => {
+                return self.client.run_one(call).await;
             }
-            (_, Effect::Reads | Effect::Writes) => return self.client.run_one(call).await,
         };
         Ok(reply.encoded(self.client.protocol))
     }

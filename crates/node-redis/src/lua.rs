@@ -81,7 +81,7 @@ fn run(input: &[u8], callback: &mut Callback<'_>) -> Option<Vec<u8>> {
             ENGINE.set(Some(engine));
         }
         Err(mlua::Error::MemoryError(_)) => {
-            output.failure = Some("it needs more than 32 MiB".into())
+            output.failure = Some("it needs more than 32 MiB".into());
         }
         Err(error) => output.failure = Some(values::first_line(&error)),
     }

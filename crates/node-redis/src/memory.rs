@@ -36,6 +36,14 @@ pub(crate) async fn admit_write(
     budget: &MemoryBudget,
     batch: &Batch,
 ) -> Result<Option<Reservation>, MemoryError> {
+    admit_write_from(Pool::Requests, budget, batch).await
+}
+
+pub(crate) async fn admit_write_from(
+    pool: Pool,
+    budget: &MemoryBudget,
+    batch: &Batch,
+) -> Result<Option<Reservation>, MemoryError> {
     let bytes: usize = batch
         .calls
         .iter()
@@ -44,7 +52,7 @@ pub(crate) async fn admit_write(
     if bytes <= UNCOUNTED_BYTES {
         return Ok(None);
     }
-    let admitted = Box::pin(budget.admit(Pool::Requests, WRITE_COPIES * bytes));
+    let admitted = Box::pin(budget.admit(pool, WRITE_COPIES * bytes));
     admitted.await.map(Some)
 }
 

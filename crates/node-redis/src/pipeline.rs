@@ -7,7 +7,7 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use atoll_api::http::Reason;
-use atoll_core::types::mixed::{Batch, Call, Reply, Scope};
+use atoll_core::types::mixed::{Batch, Call, Effect, Reply, Scope};
 use atoll_node_data::DataError;
 
 use crate::client::Client;
@@ -26,10 +26,14 @@ impl Connection {
         let mut span = self
             .client
             .span(batch.calls.iter().map(|call| call.command.name));
-        // A log entry carries one trace context, so a sampled write gets its own entry.
-        let row = match span.context().is_none() && self.client.may_share(&batch.calls) {
-            true => Box::pin(self.client.run_shared(&batch)).await,
-            false => span.within(pin!(self.client.run_row(&batch))).await,
+        let row = if is_script(&batch.calls[0]) {
+            span.within(Box::pin(self.client.run_script_row(&batch)))
+                .await
+        } else if span.context().is_none() && self.client.may_share(&batch.calls) {
+            // A log entry carries one trace context, so a sampled write gets its own entry.
+            Box::pin(self.client.run_shared(&batch)).await
+        } else {
+            span.within(pin!(self.client.run_row(&batch))).await
         };
         let mut row = row.map(Vec::into_iter);
         for call in batch.calls {
@@ -69,10 +73,11 @@ impl Client {
         }
     }
 
-    /// What any region may write must not travel to a home with its neighbours.
+    /// What any region may write must not travel to a home with its neighbours. Scripts form separate rows.
     pub(crate) fn keeps_apart(&self, a: &Call, b: &Call) -> bool {
         let has_homes = |call| self.data.has_homes_for(self.scope(), call);
-        !self.scope().prefixes.is_empty() && has_homes(a) != has_homes(b)
+        is_script(a) != is_script(b)
+            || (!self.scope().prefixes.is_empty() && has_homes(a) != has_homes(b))
     }
 
     /// No replies if a watched key has changed.
@@ -99,11 +104,21 @@ impl Client {
         }
     }
 
+    /// A script's keys are unknown in advance, so any error may concern only one of the scripts.
+    async fn run_script_row(&mut self, batch: &Batch) -> Row {
+        match self.run_with_scripts(batch.clone()).await {
+            Err(Refused::Error(_)) if batch.calls.len() > 1 => Ok(Vec::new()),
+            replies => replies,
+        }
+    }
+
     pub(crate) async fn run_one(&mut self, call: Call) -> Answer<Bytes> {
-        self.run(&self.batch(vec![call]))
-            .await?
-            .pop()
-            .ok_or(Refused::Close)
+        let batch = self.batch(vec![call]);
+        let mut replies = match is_script(&batch.calls[0]) {
+            true => Box::pin(self.run_with_scripts(batch)).await?,
+            false => self.run(&batch).await?,
+        };
+        replies.pop().ok_or(Refused::Close)
     }
 
     pub(crate) async fn catch_up(&self) -> Result<(), DataError> {
@@ -180,6 +195,10 @@ impl Client {
         }
         Ok(next)
     }
+}
+
+fn is_script(call: &Call) -> bool {
+    call.command.effect == Effect::Script
 }
 
 fn texts_in(reply: Reply) -> Vec<Bytes> {

@@ -3,8 +3,8 @@
 //! | File | Purpose |
 //! |---|---|
 //! | [`cache`] | Sources by digest, and the users who need them |
-//! | [`forwarded`] | Scripts that another node sent, and their results |
-//! | [`queue`] | Groups concurrent scripts on one key into one entry |
+//! | [`forwarded`] | Sends scripts to the node that decides their keys |
+//! | [`queue`] | Groups concurrent scripts with a common key into one entry |
 //! | [`execution`] | Locks keys, and commits the writes |
 //! | [`attempt`] | Runs a batch once, on a snapshot |
 
@@ -42,7 +42,7 @@ pub(crate) struct Scripts {
 impl Scripts {
     pub(crate) fn new(memory: &MemoryBudget) -> Scripts {
         Scripts {
-            cache: Mutex::new(Cache::new(memory.capacity(Pool::Caches) / 2)),
+            cache: Mutex::new(Cache::new(memory, memory.capacity(Pool::Caches) / 2)),
             queues: queue::Queues::default(),
         }
     }
@@ -73,7 +73,7 @@ impl Client {
         }
     }
 
-    /// Like [`Client::run`], for a script or a transaction that contains scripts.
+    /// Like [`Client::run`], for pipelined scripts, or a transaction that contains scripts.
     pub(crate) async fn run_with_scripts(&mut self, mut batch: Batch) -> Answer<Vec<Bytes>> {
         let (mut errors, is_single) = (Vec::new(), is_single(&batch));
         for (position, call) in batch.calls.iter_mut().enumerate() {
@@ -88,28 +88,14 @@ impl Client {
             if is_single {
                 return Ok(vec![reply]);
             }
-            // The rest of the transaction still runs.
+            // The rest of the batch still runs.
             errors.push((position, reply));
             *call = refusals::call(vec!["time".into()])?;
         }
         let admitted = crate::memory::admit_write(self.data.memory(), &batch).await;
         let _memory = admitted.map_err(DataError::from)?;
         let fed = self.redis.pops.fed_by(&batch);
-        let remote = match may_write(&batch) && !self.reads_any {
-            true => self.data.forward_scripts(&batch).await?,
-            false => None,
-        };
-        let finished = match remote {
-            Some(written) => forwarded::decode(written, self),
-            None => {
-                queue::run(Request {
-                    client: self.clone(),
-                    batch,
-                    start_by: None,
-                })
-                .await?
-            }
-        };
+        let finished = Box::pin(forwarded::run(Request::new(self.clone(), batch))).await?;
         let mut finished = finished.ok_or(Refused::Close)?;
         self.last_write = finished
             .written

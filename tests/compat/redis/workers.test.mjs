@@ -78,3 +78,41 @@ test("scripts on a contended key all succeed, on every node", async (t) => {
     assert.equal((await redis("eval", "return string.rep('a', 5e6)", 0)).length, 5e6);
   }
 });
+
+for (const writes of [{ at: "Majority" }, { at: "Home", home: { by: "Key", regions: ["us"] } }]) {
+  test(`scripts that build the name of a contended ${writes.at} key succeed in every region`, async (t) => {
+    const names = ["eu", "us", "ap"];
+    const store = await nodes(names, { collections: [{ name: "cache", type: "Mixed", writes }] });
+    t.after(() => store.stop());
+    const script = "local key = ARGV[1] .. ':id' local n = (redis.call('hget', key, 'n') or 0) + 1 redis.call('hset', key, 'n', n) return n";
+    const state = { isDone: false };
+    const writers = names.map(async (name) => {
+      const redis = await store.client(name);
+      for (let left = 100_000; left > 0 && !state.isDone; left--) await redis("hincrby queue:id other 1");
+    });
+    const counts = await Promise.all(Array.from({ length: 24 }, async (_, n) => {
+      const redis = await store.client(names[n % 3]);
+      if (n % 4 === 0) await redis("readonly");
+      return [await redis("eval", script, 0, "queue"), await redis("eval", script, 1, `job:${n}`, "queue")];
+    }));
+    state.isDone = true;
+    await Promise.all(writers);
+    assert.deepEqual(counts.flat().sort((a, b) => a - b), Array.from({ length: 48 }, (_, n) => n + 1));
+  });
+}
+
+test("pipelined scripts share entries, and fail separately", async (t) => {
+  const store = await nodes();
+  t.after(() => store.stop());
+  const redis = await store.client();
+  const entries = async () => (await store.call("GET", "eu", "/v1/status")).vector.eu;
+  const increment = ["eval", "return redis.call('incr', KEYS[1])", 1, "n"];
+  const before = await entries();
+  assert.equal((await redis.pipeline(Array(100).fill(increment))).at(-1), 100);
+  assert.ok((await entries()) - before < 20);
+
+  const oversized = ["eval", "redis.call('del', KEYS[1]) return string.rep('a', 1e8)", 1, "n"];
+  assert.match(String(await redis.pipeline([increment, "evalsha none 0", increment, "get n", increment, oversized, increment])), /^101,-NOSCRIPT.*,102,102,103,-ERR.*32 MiB.*,104$/);
+  const values = Array(10).fill("v".repeat(900_000));
+  assert.equal(await redis("eval", "return redis.call('rpush', KEYS[1], unpack(ARGV))", 1, "large", ...values), 10);
+});

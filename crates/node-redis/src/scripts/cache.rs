@@ -4,8 +4,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use bytes::Bytes;
 
-/// Charged for each script in addition to its source.
-const ENTRY_BYTES: usize = 256;
+use atoll_node_host::memory::{MemoryBudget, Pool, Reservation};
+
+/// Charged for each script and user, in addition to the source and the name.
+const ENTRY_BYTES: usize = 384;
 
 pub(super) struct Cache {
     /// Beyond this, the user with the most bytes is flushed. Clients send a script again after `NOSCRIPT`.
@@ -13,7 +15,7 @@ pub(super) struct Cache {
     scripts: HashMap<String, Script>,
     users: BTreeMap<String, Usage>,
     /// The sum over all users.
-    bytes: usize,
+    reservation: Reservation,
 }
 
 struct Script {
@@ -28,12 +30,12 @@ struct Usage {
 }
 
 impl Cache {
-    pub(super) fn new(bytes_max: usize) -> Cache {
+    pub(super) fn new(memory: &MemoryBudget, bytes_max: usize) -> Cache {
         Cache {
             bytes_max,
             scripts: HashMap::new(),
             users: BTreeMap::new(),
-            bytes: 0,
+            reservation: memory.empty(Pool::Caches),
         }
     }
 
@@ -55,7 +57,9 @@ impl Cache {
         {
             return;
         }
-        while self.bytes > self.bytes_max
+        let bytes = ENTRY_BYTES + user.len() + source.len();
+        // An empty cache takes the script in any case, or `SCRIPT LOAD` would have no effect.
+        while !self.reserve(bytes)
             && let Some(largest) = self.largest_user()
         {
             self.flush(&largest);
@@ -71,13 +75,18 @@ impl Cache {
             .users += 1;
         let usage = self.users.entry(user.to_owned()).or_default();
         usage.digests.insert(digest.to_owned());
-        usage.bytes += ENTRY_BYTES + source.len();
-        self.bytes += ENTRY_BYTES + source.len();
+        usage.bytes += bytes;
+    }
+
+    fn reserve(&mut self, more_bytes: usize) -> bool {
+        let bytes = self.reservation.bytes() + more_bytes;
+        bytes <= self.bytes_max && self.reservation.try_resize(bytes)
     }
 
     pub(super) fn flush(&mut self, user: &str) {
         let usage = self.users.remove(user).unwrap_or_default();
-        self.bytes -= usage.bytes;
+        let bytes = self.reservation.bytes().saturating_sub(usage.bytes);
+        self.reservation.try_resize(bytes);
         for digest in &usage.digests {
             match self.scripts.get_mut(digest) {
                 Some(script) if script.users > 1 => script.users -= 1,
@@ -98,17 +107,19 @@ mod tests {
 
     #[test]
     fn neither_flushing_nor_flooding_removes_the_scripts_of_another_user() {
-        let (mut cache, large) = (Cache::new(4 << 20), vec![b' '; 1 << 20]);
+        let memory = MemoryBudget::default();
+        let (mut cache, large) = (Cache::new(&memory, 4 << 20), vec![b' '; 1 << 20]);
         cache.insert("ann", "own", b"return 1");
         cache.insert("bob", "shared", b"return 2");
         assert!(cache.get("ann", "shared").is_some());
         for number in 0..10 {
             cache.insert("bob", &format!("large {number}"), &large);
-            assert!(cache.count() <= 6);
+            assert!(cache.count() <= 5);
+            assert!((large.len()..=4 * large.len()).contains(&memory.reserved_bytes(Pool::Caches)));
         }
         cache.flush("bob");
         assert_eq!(cache.count(), 2);
         cache.flush("ann");
-        assert_eq!((cache.count(), cache.bytes), (0, 0));
+        assert_eq!((cache.count(), memory.reserved_bytes(Pool::Caches)), (0, 0));
     }
 }

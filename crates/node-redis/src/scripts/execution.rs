@@ -1,18 +1,22 @@
 //! Runs a batch with scripts until its result is valid.
 //!
 //! - The writes commit only if every key that was read is unchanged. This alone makes scripts atomic, on any node.
+//! - A batch writes only keys that it has locked, declared or not, so it never overtakes another script.
 //! - Each conflict excludes more writers, so on the leader that decides the keys, only writes that are already in flight cause retries.
 //! - A batch that could have written, but did not, is valid only if this node had every acknowledged write to its keys.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use atoll_core::types::mixed::Batch;
+use atoll_core::state::SlotName;
+use atoll_core::types::mixed::{Batch, Call};
 use atoll_node_data::scripts::{DecidedKeys, FORWARDED_BYTES_MAX, ScriptStep, Written};
 use atoll_node_data::{DataError, WriteError};
+use atoll_node_host::memory::Pool;
 
 use super::attempt::{self, Attempted};
 use super::may_write;
@@ -29,6 +33,10 @@ pub(super) struct Request {
     pub(super) batch: Batch,
     /// Set for a forwarded request, whose sender does not wait indefinitely.
     pub(super) start_by: Option<Instant>,
+    /// Whether [`Progress::Forward`] is possible.
+    pub(super) may_forward: bool,
+    /// The key of an earlier [`Progress::Contended`].
+    pub(super) contended: Option<SlotName>,
 }
 
 pub(super) struct Finished {
@@ -39,10 +47,30 @@ pub(super) struct Finished {
     pub(super) written: Written,
 }
 
-/// `None` if the result is too large to return to another node. Nothing was written then.
-pub(super) type Executed = Result<Option<Finished>, DataError>;
+/// Only `Finished` has written anything.
+pub(super) enum Progress {
+    Finished(Box<Finished>),
+    /// The result is too large to return to another node.
+    TooLarge,
+    /// The request should run on the leader that decides these keys.
+    Forward(BTreeSet<SlotName>),
+    /// The request writes an undeclared key that is in use, and should join that key's queue.
+    Contended(Box<SlotName>),
+}
+
+pub(super) type Executed = Result<Progress, DataError>;
 
 impl Request {
+    pub(super) fn new(client: Client, batch: Batch) -> Request {
+        Request {
+            may_forward: may_write(&batch) && client.data.can_forward_scripts(),
+            client,
+            batch,
+            start_by: None,
+            contended: None,
+        }
+    }
+
     pub(super) fn check_deadline(&self) -> Result<(), DataError> {
         match self.start_by {
             Some(deadline) if Instant::now() > deadline => Err(WriteError::Overloaded.into()),
@@ -53,6 +81,7 @@ impl Request {
     pub(super) async fn execute(&self) -> Executed {
         let (data, may_write) = (&self.client.data, may_write(&self.batch));
         let mut keys = self.batch.declared_keys();
+        keys.extend(self.contended.clone());
         keys.retain(|root| may_write && data.may_write_key(root));
         let mut locks = data.lock_keys(&keys).await;
         self.check_deadline()?;
@@ -62,7 +91,7 @@ impl Request {
             attempts += 1;
             let attempted = attempt::run(&self.client, &self.batch).await?;
             if self.start_by.is_some() && attempted.output_bytes() > FORWARDED_BYTES_MAX {
-                return Ok(None);
+                return Ok(Progress::TooLarge);
             }
             let Attempted {
                 replies,
@@ -70,8 +99,20 @@ impl Request {
                 writes,
                 decided,
             } = attempted;
-            let written = if !writes.calls.is_empty() {
-                self.commit(&writes).await?
+            let has_writes = !writes.calls.is_empty();
+            let needs_leader = match self.client.reads_any {
+                true => has_writes,
+                false => decided.iter().any(|(_, key)| key.is_some()),
+            };
+            if self.may_forward && needs_leader {
+                return Ok(Progress::Forward(writes.declared_keys()));
+            }
+            let written = if has_writes {
+                match data.try_lock_keys(&unlocked_keys(&writes, &keys)) {
+                    Ok(_undeclared) => self.commit(&writes).await?,
+                    Err(key) if self.contended.is_none() => return Ok(Progress::Contended(key)),
+                    Err(_) => None,
+                }
             } else if !may_write || self.confirm(&writes, &decided, &mut reached).await? {
                 Some(Written {
                     session: (*data.applied()).clone(),
@@ -81,18 +122,19 @@ impl Request {
                 None
             };
             if let Some(written) = written {
-                return Ok(Some(Finished {
+                return Ok(Progress::Finished(Box::new(Finished {
                     replies,
                     messages,
                     written,
-                }));
+                })));
             }
             let locked_count = keys.len();
-            keys.extend(writes.watched.into_iter().map(|one| one.root));
+            keys.extend(writes.declared_keys());
             if keys.len() > locked_count {
                 // Locking all keys again keeps the lock order.
                 drop((locks, gate.take()));
                 locks = data.lock_keys(&keys).await;
+                self.check_deadline()?;
             }
             // A write to decided keys needs the entries of other regions to complete.
             if !decided.is_empty() {
@@ -106,7 +148,10 @@ impl Request {
 
     /// `None` if a key has changed.
     async fn commit(&self, writes: &Batch) -> Result<Option<Written>, DataError> {
-        let _memory = crate::memory::admit_write(self.client.data.memory(), writes).await?;
+        // The scripts' arguments hold memory of `Pool::Requests`, so waiting for that pool could deadlock.
+        let _memory =
+            crate::memory::admit_write_from(Pool::Scripts, self.client.data.memory(), writes)
+                .await?;
         let writing = self
             .client
             .data
@@ -138,4 +183,12 @@ impl Request {
         })
         .await
     }
+}
+
+fn unlocked_keys(writes: &Batch, locked: &BTreeSet<SlotName>) -> BTreeSet<SlotName> {
+    let names = writes.calls.iter().flat_map(Call::keys);
+    names
+        .flat_map(|name| writes.scope.locate(name))
+        .filter(|root| !locked.contains(root))
+        .collect()
 }

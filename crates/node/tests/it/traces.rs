@@ -266,8 +266,7 @@ async fn redis_commands_have_spans_without_arguments_and_with_their_writes() {
         "MULTI|||",
         "EXEC|2||propose sync apply",
         "PIPELINE|2|WRONGTYPE|",
-        "EVAL|||propose sync apply",
-        "EVAL||_OTHER|",
+        "PIPELINE EVAL|2|_OTHER|propose sync apply",
         "QUIT|||",
     ];
     assert_eq!(summaries, expected, "{replies}");
