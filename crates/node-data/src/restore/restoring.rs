@@ -362,7 +362,12 @@ impl Restore {
                 Box::pin(self.restore_text(past, collection, key, is_newer, writing)).await?;
                 continue;
             }
-            timeout_as_failure(self.data.merge(&then, &key, &mut old).await, Some)?;
+            let merged = self.data.merge(&then, &key, &mut old).await;
+            if let Err(error @ crate::DataError::MergeTimeout(_)) = &merged {
+                writing.count(collection, &key, Err(error.to_string()));
+                continue;
+            }
+            merged?;
             timeout_as_failure(self.data.merge(&now, &key, &mut live).await, Some)?;
             let (old, live) = (Shown::of(&then, old), Shown::of(&now, live));
             let Some(change) = reverting::decide(old.as_ref(), live.as_ref()) else {
