@@ -180,7 +180,7 @@ fn grow(
     if worker_bytes > limit_bytes.map_or(UNLIMITED_NODE_BYTES_MAX, |bytes| bytes / 2) {
         return Err(Stopped::Memory);
     }
-    match reservation.resize_within_limit(worker_bytes.max(reservation.bytes())) {
+    match reservation.resize_within_limit(worker_bytes.max(reservation.bytes()), false) {
         Ok(()) => {}
         Err(MemoryError::Busy) => return Err(Stopped::MemoryInUse),
         Err(MemoryError::NodeTooSmall { .. }) => return Err(Stopped::Memory),

@@ -14,6 +14,7 @@ pub(super) struct Cache {
     bytes_max: usize,
     scripts: HashMap<String, Script>,
     users: BTreeMap<String, Usage>,
+    memory: MemoryBudget,
     /// The sum over all users.
     reservation: Reservation,
 }
@@ -35,6 +36,7 @@ impl Cache {
             bytes_max,
             scripts: HashMap::new(),
             users: BTreeMap::new(),
+            memory: memory.clone(),
             reservation: memory.empty(Pool::Caches),
         }
     }
@@ -59,7 +61,7 @@ impl Cache {
         }
         let bytes = ENTRY_BYTES + user.len() + source.len();
         // An empty cache takes the script in any case, or `SCRIPT LOAD` would have no effect.
-        while !self.reserve(bytes)
+        while self.reservation.bytes() + bytes > self.bytes_max
             && let Some(largest) = self.largest_user()
         {
             self.flush(&largest);
@@ -76,17 +78,17 @@ impl Cache {
         let usage = self.users.entry(user.to_owned()).or_default();
         usage.digests.insert(digest.to_owned());
         usage.bytes += bytes;
+        self.charge(self.reservation.bytes() + bytes);
     }
 
-    fn reserve(&mut self, more_bytes: usize) -> bool {
-        let bytes = self.reservation.bytes() + more_bytes;
-        bytes <= self.bytes_max && self.reservation.try_resize(bytes)
+    /// Never fails, so other users of the pool cannot evict scripts.
+    fn charge(&mut self, bytes: usize) {
+        self.reservation = self.memory.charge(Pool::Caches, bytes);
     }
 
     pub(super) fn flush(&mut self, user: &str) {
         let usage = self.users.remove(user).unwrap_or_default();
-        let bytes = self.reservation.bytes().saturating_sub(usage.bytes);
-        self.reservation.try_resize(bytes);
+        self.charge(self.reservation.bytes() - usage.bytes);
         for digest in &usage.digests {
             match self.scripts.get_mut(digest) {
                 Some(script) if script.users > 1 => script.users -= 1,
