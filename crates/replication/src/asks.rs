@@ -6,6 +6,7 @@ use std::time::Duration;
 use atoll_core::ReplicaId;
 
 use crate::delivery::LinkId;
+use crate::hedging::Hedging;
 use crate::message::Want;
 use crate::room::Gap;
 
@@ -27,17 +28,19 @@ struct Asked {
 
 impl Asks {
     /// The questions to send now. `others` names the links that may also have entries of an origin.
-    /// A question is not repeated while its link `is_busy`, because the answer may be arriving.
+    /// A question is not repeated while its link is busy, because the answer may be arriving.
     pub(crate) fn questions(
         &mut self,
         gaps: &[Gap],
         interval: Duration,
         now: Duration,
-        is_busy: impl Fn(LinkId) -> bool,
+        hedging: &Hedging,
         others: impl Fn(&Gap) -> Vec<LinkId>,
     ) -> Vec<(LinkId, Want)> {
-        self.asked
-            .retain(|origin, _| gaps.iter().any(|gap| gap.origin == *origin));
+        // Requests to a helper can reach beyond the gap, and are remembered after the gap has closed.
+        self.asked.retain(|origin, _| {
+            hedging.awaits(*origin) || gaps.iter().any(|gap| gap.origin == *origin)
+        });
         let mut questions = Vec::new();
         for gap in gaps {
             let links = others(gap);
@@ -70,7 +73,7 @@ impl Asks {
             };
             if let Some(first) = asked
                 .front_mut()
-                .filter(|first| first.again_at <= now && !is_busy(first.link))
+                .filter(|first| first.again_at <= now && !hedging.is_busy(first.link, now))
             {
                 *first = ask(
                     first.attempt.wrapping_add(1),

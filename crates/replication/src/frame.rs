@@ -138,10 +138,9 @@ impl<M: LinkMessage> Decoder<M> {
         self.buffer.extend_from_slice(chunk);
     }
 
-    /// The payload size of the frame that has partly arrived, once its header shows that.
-    pub(crate) fn incomplete_bytes(&self) -> Option<usize> {
-        let mut length = self.buffer.get(4..8)?;
-        Some(length.get_u32_le() as usize)
+    /// Whether bytes follow the last frame that was read.
+    pub(crate) fn has_unread(&self) -> bool {
+        !self.buffer.is_empty()
     }
 
     /// Removes the bytes after the last frame that was read.

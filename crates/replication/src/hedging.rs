@@ -1,198 +1,237 @@
-//! Decides when to request entries from a second link (the helper) while their own link (the carrier) is busy delivering.
+//! Decides whether to fetch entries from a second link (the helper) while their own link (the carrier) is busy delivering.
 //!
 //! If both links share the bottleneck, a second copy only halves the rate. If the carrier's path alone is slow, the helper keeps
-//! healthy regions independent of it. Only a trial shows which is true, so each origin has one small request at a time, and
-//! trials are limited to a share of the delivered bytes unless the helper proves much faster.
+//! healthy regions independent of it. A speed test tells the two apart: the helper sends padding, and the time that this takes
+//! beyond a round trip gives a lower bound for the helper's rate. The cost does not depend on the size of the entries.
+
+mod meter;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use atoll_core::{Dot, ReplicaId};
+use atoll_core::ReplicaId;
 
+use self::meter::{Meter, per_second};
 use crate::delivery::LinkId;
-use crate::message::Want;
+use crate::mux::PADDING_BYTES_MAX;
 use crate::room::Gap;
 
-/// A link stays busy this long after a part of a batch. It covers TCP's retransmission timeouts.
-const BUSY_FOR: Duration = Duration::from_secs(2);
-const FIRST_TRIAL_AFTER: Duration = Duration::from_millis(250);
-const UNANSWERED_AFTER: Duration = Duration::from_secs(5);
+/// A helper must be so many times as fast as the carrier to start helping, and to continue.
+const START_FACTOR: u64 = 4;
+const CONTINUE_FACTOR: u64 = 2;
+/// The carrier's rate is unknown before this time.
+const HELP_AFTER: Duration = Duration::from_millis(250);
 const FORGET_AFTER: Duration = Duration::from_secs(10);
-/// The duration of a shorter trial shows latency, and not rate.
-const SHORT_TRIAL: Duration = Duration::from_secs(1);
-/// So many delivered bytes pay for one duplicate byte.
-const BYTES_PER_DUPLICATE: u64 = 32;
-const DEBT_BYTES_MAX: u64 = 32 << 10;
-const FASTER_FACTOR: u64 = 7;
-/// A larger batch may be one entry, which a trial would duplicate completely.
-const SMALL_BATCH_BYTES: u64 = 128 << 10;
-/// A request of this size grows no further.
-const FULL_TRIAL_BYTES: u64 = 1 << 20;
-/// A smaller chunk is probably a heartbeat.
-const DATA_BYTES_MIN: u64 = 1000;
+/// From one packet to TCP's initial window.
+const FIRST_TEST_BYTES: (u64, u64) = (1300, 12_000);
+/// Shorter times are noise. A test that fails in less than twice this time was too small.
+const RESOLUTION: Duration = Duration::from_millis(50);
+/// After a failed test, the carrier delivers so many times its size before the next test.
+const BYTES_PER_TEST_BYTE: u64 = 32;
+const RESULT_KEPT: Duration = Duration::from_secs(30);
+/// A backlog has larger batches, although they may compress into a single packet.
+const LARGE_BATCH_BYTES: usize = 8 << 10;
 
 #[derive(Debug, Default)]
 pub(crate) struct Hedging {
-    /// The size of each link's last incomplete batch, and when a part of it last arrived.
-    batches: BTreeMap<LinkId, (u64, Duration)>,
-    origins: BTreeMap<ReplicaId, Hedge>,
+    paths: BTreeMap<LinkId, Path>,
+    waits: BTreeMap<ReplicaId, Wait>,
+    /// The tests to start, with their sizes in bytes.
+    due: Vec<(LinkId, u64)>,
 }
 
 #[derive(Debug, Default)]
-struct Hedge {
-    began: Duration,
-    needed_at: Duration,
-    delivered_bytes: u64,
-    debt_bytes: u64,
-    /// The size of the next request.
-    entries: u64,
-    is_faster: bool,
-    is_urgent: bool,
-    trial: Option<Trial>,
+struct Path {
+    meter: Meter,
+    round_trip: Option<Duration>,
+    /// The highest rate that a test can show. `None` if the source cannot send padding.
+    rate_max: Option<u64>,
+    test: Test,
 }
 
+#[derive(Debug, Default, Clone, Copy)]
+enum Test {
+    #[default]
+    Untried,
+    Running {
+        bytes: u64,
+        began: Duration,
+        carrier: LinkId,
+    },
+    TooSmall {
+        bytes: u64,
+        until: Duration,
+    },
+    Passed {
+        rate: u64,
+        until: Duration,
+    },
+    Failed {
+        until: Duration,
+    },
+}
+
+/// An origin whose entries are needed, and are arriving on a busy link.
 #[derive(Debug)]
-struct Trial {
-    want: Want,
+struct Wait {
     began: Duration,
-    helper: LinkId,
-    carrier: LinkId,
-    /// What the two connections have delivered since the answer began.
-    helper_bytes: u64,
-    carrier_bytes: u64,
-    /// The uncompressed size of the requested entries so far.
-    entry_bytes: u64,
+    needed_at: Duration,
+    /// The first missing entry when the help began.
+    helped_from: u64,
 }
 
 impl Hedging {
-    pub(crate) fn on_bytes(
-        &mut self,
-        link: LinkId,
-        bytes: u64,
-        incomplete_bytes: Option<u64>,
-        now: Duration,
-    ) {
-        if let Some(size) = incomplete_bytes {
-            self.batches.insert(link, (size, now));
-        }
-        self.origins
-            .retain(|_, hedge| now < hedge.needed_at + FORGET_AFTER);
-        for trial in self
-            .origins
-            .values_mut()
-            .filter_map(|hedge| hedge.trial.as_mut())
+    pub(crate) fn on_bytes(&mut self, link: LinkId, bytes: u64, is_mid_batch: bool, now: Duration) {
+        self.paths
+            .entry(link)
+            .or_default()
+            .meter
+            .on_bytes(bytes, is_mid_batch, now);
+        self.waits
+            .retain(|_, wait| now < wait.needed_at + FORGET_AFTER);
+    }
+
+    pub(crate) fn on_batch(&mut self, link: LinkId, bytes: usize, now: Duration) {
+        if bytes >= LARGE_BATCH_BYTES
+            && let Some(path) = self.paths.get_mut(&link)
         {
-            if link == trial.helper && bytes >= DATA_BYTES_MIN {
-                trial.helper_bytes += bytes;
-            } else if link == trial.carrier && trial.helper_bytes > 0 {
-                trial.carrier_bytes += bytes;
-            }
+            path.meter.mark_busy(now);
         }
     }
 
-    /// The first copy of an entry has arrived.
-    pub(crate) fn on_entry(&mut self, link: LinkId, dot: Dot, bytes: u64, now: Duration) {
-        let Some(hedge) = self.origins.get_mut(&dot.replica) else {
+    pub(crate) fn on_round_trip(&mut self, link: LinkId, round_trip: Duration, now: Duration) {
+        // The wait behind another link's backlog must count against a test.
+        let is_queued = self.paths.values().any(|path| path.meter.is_full(now));
+        let path = self.paths.entry(link).or_default();
+        let earlier = path.round_trip.filter(|_| is_queued);
+        path.round_trip = Some(earlier.unwrap_or(round_trip).min(round_trip));
+    }
+
+    pub(crate) fn allow_tests(&mut self, link: LinkId, rate_limit: Option<u64>) {
+        let measurable = per_second(PADDING_BYTES_MAX, RESOLUTION);
+        self.paths.entry(link).or_default().rate_max =
+            Some(rate_limit.unwrap_or(measurable).min(measurable));
+    }
+
+    pub(crate) fn take_tests(&mut self) -> Vec<(LinkId, u64)> {
+        std::mem::take(&mut self.due)
+    }
+
+    pub(crate) fn on_test_end(&mut self, link: LinkId, now: Duration) {
+        let Some(Test::Running {
+            bytes,
+            began,
+            carrier,
+        }) = self.paths.get(&link).map(|path| path.test)
+        else {
             return;
         };
-        hedge.delivered_bytes += bytes;
-        hedge.debt_bytes = hedge.debt_bytes.saturating_sub(bytes / BYTES_PER_DUPLICATE);
-        if let Some(trial) = hedge
-            .trial
-            .as_mut()
-            .filter(|trial| dot.seq <= trial.want.to)
-        {
-            trial.entry_bytes += bytes;
-        }
-        if let Some(trial) = hedge.trial.take_if(|trial| dot.seq == trial.want.to) {
-            hedge.conclude(&trial, link, now);
-        }
+        let carrier_rate = self.rate(carrier, now);
+        let path = self.paths.entry(link).or_default();
+        let took = now.saturating_sub(began + path.round_trip.unwrap_or_default());
+        let rate = per_second(bytes, took.max(RESOLUTION));
+        path.test = if rate > carrier_rate * START_FACTOR {
+            Test::Passed {
+                rate,
+                until: now + RESULT_KEPT,
+            }
+        } else if took < RESOLUTION * 2 && bytes < PADDING_BYTES_MAX {
+            Test::TooSmall {
+                bytes,
+                until: now + HELP_AFTER * 2,
+            }
+        } else {
+            let pause =
+                Duration::from_millis(bytes * BYTES_PER_TEST_BYTE * 1000 / carrier_rate.max(1));
+            Test::Failed {
+                until: now + pause.min(RESULT_KEPT),
+            }
+        };
     }
 
     pub(crate) fn close(&mut self, link: LinkId) {
-        self.batches.remove(&link);
-    }
-
-    /// Allows trials of any size for the origins that are missing now.
-    pub(crate) fn hurry(&mut self) {
-        for hedge in self.origins.values_mut() {
-            hedge.is_urgent = true;
-        }
+        self.paths.remove(&link);
     }
 
     pub(crate) fn is_busy(&self, link: LinkId, now: Duration) -> bool {
-        self.batches
+        self.paths
             .get(&link)
-            .is_some_and(|(_, at)| now < *at + BUSY_FOR)
+            .is_some_and(|path| path.meter.is_busy(now))
     }
 
-    /// The request to send on `gap.link` now, if any.
-    pub(crate) fn request(&mut self, gap: &Gap, carrier: LinkId, now: Duration) -> Option<Want> {
-        let (batch_bytes, _) = *self.batches.get(&carrier)?;
-        let trial = self
-            .origins
+    /// Whether an origin's entries have recently been awaited from a busy link.
+    pub(crate) fn awaits(&self, origin: ReplicaId) -> bool {
+        self.waits.contains_key(&origin)
+    }
+
+    /// The last entry that `gap.link` may be asked for, if any. The limit grows with progress, which bounds the cost of a wrong decision.
+    pub(crate) fn limit(&mut self, gap: &Gap, carrier: LinkId, now: Duration) -> Option<u64> {
+        let began = self.waits.get(&gap.origin).map_or(now, |wait| wait.began);
+        let helps = now >= began + HELP_AFTER && self.is_faster(gap.link, carrier, now);
+        let earlier = self
+            .waits
             .get(&gap.origin)
-            .and_then(|hedge| hedge.trial.as_ref());
-        let is_running = trial.is_some_and(|trial| {
-            gap.from <= trial.want.to
-                && (now < trial.began + UNANSWERED_AFTER || self.is_busy(trial.helper, now))
-        });
-        let hedge = self.origins.entry(gap.origin).or_insert_with(|| Hedge {
-            began: now,
-            entries: 1,
-            ..Hedge::default()
-        });
-        hedge.needed_at = now;
-        if is_running || !hedge.may_try(batch_bytes, now) {
-            return None;
-        }
-        let want = Want {
-            origin: gap.origin,
-            from: gap.from,
-            to: gap.to.min(gap.from.saturating_add(hedge.entries - 1)),
-        };
-        hedge.trial = Some(Trial {
-            want,
-            began: now,
-            helper: gap.link,
-            carrier,
-            helper_bytes: 0,
-            carrier_bytes: 0,
-            entry_bytes: 0,
-        });
-        Some(want)
-    }
-}
-
-impl Hedge {
-    fn may_try(&self, batch_bytes: u64, now: Duration) -> bool {
-        let is_small =
-            batch_bytes <= SMALL_BATCH_BYTES + self.delivered_bytes / BYTES_PER_DUPLICATE;
-        let is_affordable = self.debt_bytes <= DEBT_BYTES_MAX && (is_small || self.is_urgent);
-        self.is_faster || (is_affordable && now >= self.began + FIRST_TRIAL_AFTER)
+            .filter(|wait| helps && now < wait.needed_at + HELP_AFTER * 4);
+        let helped_from = earlier.map_or(gap.from, |wait| wait.helped_from.min(gap.from));
+        self.waits.insert(
+            gap.origin,
+            Wait {
+                began,
+                needed_at: now,
+                helped_from,
+            },
+        );
+        // Large steps, because a source keeps only a few requests.
+        let entries = ((gap.from - helped_from) * 3 / 2 + 1).next_power_of_two();
+        helps.then_some(helped_from + entries - 1)
     }
 
-    /// `winner` has delivered the trial's last entry first.
-    fn conclude(&mut self, trial: &Trial, winner: LinkId, now: Duration) {
-        let has_won = winner == trial.helper;
-        self.is_faster = has_won && trial.helper_bytes > trial.carrier_bytes * FASTER_FACTOR;
-        if !self.is_faster {
-            // The carrier skips acknowledged entries, so it duplicates no more than it has time to send.
-            let lead = trial
-                .helper_bytes
-                .checked_div(trial.carrier_bytes)
-                .filter(|_| has_won);
-            self.debt_bytes += trial.entry_bytes / lead.unwrap_or(1).max(1);
-        }
-        let requested = trial.want.to - trial.want.from + 1;
-        let is_promising = self.is_faster || (has_won && now < trial.began + SHORT_TRIAL);
-        self.entries = if !is_promising {
-            requested.div_ceil(2)
-        } else if trial.entry_bytes >= FULL_TRIAL_BYTES {
-            requested
-        } else {
-            self.entries.max(requested * 2)
+    /// Whether `helper` is much faster than `carrier`. Schedules a test if that is unknown.
+    pub(crate) fn is_faster(&mut self, helper: LinkId, carrier: LinkId, now: Duration) -> bool {
+        let carrier_rate = self.rate(carrier, now);
+        let (to_start, to_continue) = (carrier_rate * START_FACTOR, carrier_rate * CONTINUE_FACTOR);
+        let Some(path) = self.paths.get_mut(&helper) else {
+            return false;
         };
+        let (current_rate, is_full) = (path.meter.rate(now), path.meter.is_full(now));
+        if current_rate > to_start {
+            return true;
+        }
+        let test_bytes = match path.test {
+            Test::Running { .. } => return false,
+            Test::Failed { until } if now < until => return false,
+            Test::Passed { rate, until } if now < until && rate > to_continue => None,
+            // TCP's window doubles too, so the test still needs only one round trip.
+            Test::TooSmall { bytes, until } if now < until => {
+                Some((bytes * 2).min(PADDING_BYTES_MAX))
+            }
+            Test::Untried | Test::TooSmall { .. } | Test::Passed { .. } | Test::Failed { .. } => {
+                Some((carrier_rate / 4).clamp(FIRST_TEST_BYTES.0, FIRST_TEST_BYTES.1))
+            }
+        };
+        if let Some((bytes, rate_max)) = test_bytes.zip(path.rate_max) {
+            if !is_full && rate_max > to_start {
+                path.test = Test::Running {
+                    bytes,
+                    began: now,
+                    carrier,
+                };
+                self.due.push((helper, bytes));
+            }
+            return false;
+        }
+        // The helper has passed, or cannot be tested. Real entries can still prove it slow.
+        let is_slow = is_full && current_rate < to_continue;
+        if is_slow {
+            path.test = Test::Failed {
+                until: now + RESULT_KEPT,
+            };
+        }
+        !is_slow
+    }
+
+    fn rate(&self, link: LinkId, now: Duration) -> u64 {
+        self.paths.get(&link).map_or(0, |path| path.meter.rate(now))
     }
 }
 
@@ -200,62 +239,72 @@ impl Hedge {
 mod tests {
     use super::*;
 
-    const ORIGIN: ReplicaId = ReplicaId(1);
     const CARRIER: LinkId = LinkId(1);
     const HELPER: LinkId = LinkId(2);
-    const BACKLOG_BYTES: u64 = 4_000_000;
-    const STEP_BYTES: u64 = 2000;
+    const ROUND_TRIP_MS: u64 = 150;
+    /// In bytes per second: 32 kbit/s to 100 Mbit/s.
+    const RATES: [u64; 4] = [4000, 125_000, 1_250_000, 12_500_000];
 
-    /// Transfers a backlog at 100 kB/s beside a helper that is `speedup` times as fast. Returns the seconds and the requested bytes.
-    fn transfer(entry_bytes: u64, speedup: u64, is_urgent: bool) -> (u64, u64) {
-        let (mut hedging, to) = (Hedging::default(), BACKLOG_BYTES / entry_bytes);
-        let (mut has, mut requested_bytes, mut now) = (0, 0, Duration::ZERO);
-        // Each link's position in the backlog, and where it stops.
-        let mut links = [(HELPER, speedup, 0, 0), (CARRIER, 1, 0, BACKLOG_BYTES)];
-        while has < to {
-            let gap = Gap {
-                origin: ORIGIN,
-                from: has + 1,
-                to,
-                link: HELPER,
-            };
-            if let Some(want) = hedging.request(&gap, CARRIER, now) {
-                links[0] = (HELPER, speedup, has * entry_bytes, want.to * entry_bytes);
-                requested_bytes += (want.to - has) * entry_bytes;
+    /// A carrier delivers for up to 20 s. Returns when the helper was chosen, in milliseconds, and the bytes of padding.
+    fn compare(carrier_rate: u64, helper_rate: u64, rate_limit: Option<u64>) -> (Option<u64>, u64) {
+        let (mut hedging, mut padding_bytes) = (Hedging::default(), 0);
+        let mut running: Option<(u64, u64)> = None;
+        hedging.allow_tests(HELPER, rate_limit);
+        hedging.on_round_trip(HELPER, Duration::from_millis(ROUND_TRIP_MS), Duration::ZERO);
+        for ms in (0..20_000).step_by(10) {
+            let now = Duration::from_millis(ms);
+            hedging.on_bytes(CARRIER, carrier_rate / 100, true, now);
+            if let Some((_, bytes)) = running.take_if(|(end_ms, _)| *end_ms <= ms) {
+                hedging.on_bytes(HELPER, bytes, false, now);
+                hedging.on_test_end(HELPER, now);
             }
-            if is_urgent {
-                hedging.hurry();
+            if now >= HELP_AFTER && hedging.is_faster(HELPER, CARRIER, now) {
+                return (Some(ms), padding_bytes);
             }
-            now += Duration::from_millis(20);
-            for (link, rate, position, end) in &mut links {
-                let bytes = (*rate * STEP_BYTES).min(*end - *position);
-                *position += bytes;
-                hedging.on_bytes(*link, bytes, (bytes > 0).then_some(entry_bytes), now);
-                while has < *position / entry_bytes {
-                    has += 1;
-                    hedging.on_entry(*link, Dot::new(ORIGIN, has), entry_bytes, now);
-                }
+            for (_, bytes) in hedging.take_tests() {
+                padding_bytes += bytes;
+                running = Some((ms + ROUND_TRIP_MS + bytes * 1000 / helper_rate, bytes));
             }
         }
-        (now.as_secs(), requested_bytes)
+        (None, padding_bytes)
     }
 
     #[test]
-    fn a_helper_that_is_no_faster_duplicates_at_most_a_tenth() {
-        for entry_bytes in [10_000, 100_000, 1_000_000] {
-            let (_, requested_bytes) = transfer(entry_bytes, 1, false);
+    fn a_helper_behind_the_same_bottleneck_sends_only_a_little_padding() {
+        for rate in RATES {
+            let (chosen_ms, padding_bytes) = compare(rate, rate, None);
+            assert_eq!(chosen_ms, None, "{rate}");
+            assert!(padding_bytes <= rate * 20 / 12, "{rate}: {padding_bytes}");
+        }
+    }
+
+    #[test]
+    fn a_much_faster_helper_is_found_within_two_seconds() {
+        for rate in RATES {
+            let (chosen_ms, _) = compare(rate, rate * 10, None);
             assert!(
-                requested_bytes <= BACKLOG_BYTES / 10,
-                "{entry_bytes}: {requested_bytes}"
+                chosen_ms.is_some_and(|ms| ms <= 2000),
+                "{rate}: {chosen_ms:?}"
             );
         }
     }
 
     #[test]
-    fn a_much_faster_helper_takes_over() {
-        for (entry_bytes, is_urgent) in [(10_000, false), (100_000, false), (1_000_000, true)] {
-            let (seconds, _) = transfer(entry_bytes, 20, is_urgent);
-            assert!(seconds <= 4, "{entry_bytes}: {seconds} s");
+    fn a_carrier_at_the_bandwidth_limit_needs_no_test() {
+        assert_eq!(compare(125_000, 12_500_000, Some(125_000)), (None, 0));
+    }
+
+    #[test]
+    fn an_older_helper_is_used_until_it_proves_slow() {
+        let mut hedging = Hedging::default();
+        for ms in (0..10_000).step_by(100) {
+            let now = Duration::from_millis(ms);
+            hedging.on_bytes(CARRIER, 10_000, true, now);
+            if ms < 2000 {
+                hedging.on_bytes(HELPER, 10_000, true, now);
+            }
+            assert_eq!(hedging.is_faster(HELPER, CARRIER, now), ms < 1500, "{ms}");
         }
+        assert!(hedging.take_tests().is_empty());
     }
 }

@@ -122,29 +122,44 @@ impl Inbox {
         self.routes.carry(link, carries);
     }
 
-    /// Bytes arrived on a link. `incomplete_bytes` is the size of the batch that they leave unfinished, if any.
-    /// Call this before passing on the messages in those bytes.
-    pub fn on_bytes(
-        &mut self,
-        link: LinkId,
-        bytes: usize,
-        incomplete_bytes: Option<usize>,
-        now: Duration,
-    ) {
-        let incomplete_bytes = incomplete_bytes.map(|size| size as u64);
-        self.hedging
-            .on_bytes(link, bytes as u64, incomplete_bytes, now);
+    /// Bytes arrived on a link, and may have left a batch unfinished. Call this before passing on the messages in those bytes.
+    pub fn on_bytes(&mut self, link: LinkId, bytes: usize, is_mid_batch: bool, now: Duration) {
+        self.hedging.on_bytes(link, bytes as u64, is_mid_batch, now);
     }
 
-    /// Whether a link has recently been in the middle of a batch.
+    /// Records a link's shortest recent round trip.
+    pub fn on_round_trip(&mut self, link: LinkId, round_trip: Duration, now: Duration) {
+        self.hedging.on_round_trip(link, round_trip, now);
+    }
+
+    /// The link's source can send padding. `rate_limit` is its bandwidth limit in bytes per second.
+    pub fn allow_speed_tests(&mut self, link: LinkId, rate_limit: Option<u64>) {
+        self.hedging.allow_tests(link, rate_limit);
+    }
+
+    /// The bytes of padding to request from each link. Call this right after [`Inbox::say`], which starts the timing.
+    pub fn take_speed_tests(&mut self) -> Vec<(LinkId, u64)> {
+        self.hedging.take_tests()
+    }
+
+    /// All padding has arrived on a link.
+    pub fn on_speed_test_end(&mut self, link: LinkId, now: Duration) {
+        self.hedging.on_test_end(link, now);
+    }
+
+    /// Whether a link has recently been delivering a large batch.
     #[must_use]
     pub fn is_busy(&self, link: LinkId, now: Duration) -> bool {
         self.hedging.is_busy(link, now)
     }
 
-    /// A request waits for other regions, so even a large missing entry is worth requesting from a second link.
-    pub fn hurry(&mut self) {
-        self.hedging.hurry();
+    /// Whether a busy link is about to deliver the next entry of an origin.
+    #[must_use]
+    pub fn is_arriving(&self, origin: ReplicaId, now: Duration) -> bool {
+        let next = Dot::new(origin, self.scheduled.get(origin) + 1);
+        self.routes
+            .carriers(next)
+            .any(|link| self.is_busy(link, now))
     }
 
     /// A heartbeat came by a link.
@@ -177,6 +192,7 @@ impl Inbox {
         let Some(sender) = self.links.get(&link).map(|l| l.sender) else {
             return Ok(received);
         };
+        self.hedging.on_batch(link, batch.entries.len(), now);
         let mut rest = batch.entries.clone();
         for _ in 0..batch.count {
             let mut frame = EntryFrame::split(&mut rest).map_err(|error| Poison {
@@ -226,13 +242,11 @@ impl Inbox {
         }
         if self.scheduled.covers(dot) || self.room.contains(dot) {
             received.duplicates += 1;
-            self.routes.second(link, dot.replica);
+            self.routes.second(link, dot.replica, item.frame.size());
             self.consume(&item);
             return;
         }
         self.routes.first(link, dot.replica);
-        self.hedging
-            .on_entry(link, dot, item.frame.size() as u64, item.since);
         if !self.is_behind(link) {
             self.backlogs.came(dot.replica, item.since);
         }
@@ -410,8 +424,7 @@ impl Inbox {
     /// What to tell the sources now: questions for missing entries, origins to leave out, and where to start
     /// over. Each is returned once.
     pub fn say(&mut self, now: Duration) -> Vec<(LinkId, Upstream)> {
-        self.routes
-            .check(&self.scheduled, now, |link| self.hedging.is_busy(link, now));
+        self.routes.check(&self.scheduled, &mut self.hedging, now);
         self.routes.serve_all(&self.scheduled, now);
         self.resume_links(now);
         let mut said = Vec::new();
@@ -461,43 +474,48 @@ impl Inbox {
             return Vec::new();
         };
         self.backlogs.forget(&self.scheduled);
-        let (gaps, interval) = (
+        let (mut gaps, interval) = (
             self.room.gaps(&self.scheduled, before),
             self.limits.ask_interval,
         );
-        let (mut questions, mut arriving) = (Vec::new(), Vec::new());
-        for gap in &gaps {
+        // The origins that are arriving anyway, each with the only link that may be asked.
+        let mut helpers: BTreeMap<ReplicaId, Option<LinkId>> = BTreeMap::new();
+        for gap in &mut gaps {
             if let Some(carrier) = self.busy_carrier(gap, now) {
-                arriving.push(gap.origin);
-                if self.links.contains_key(&gap.link)
-                    && let Some(want) = self.hedging.request(gap, carrier, now)
-                {
-                    questions.push((gap.link, want));
+                if !self.links.contains_key(&gap.link) {
+                    let mut having = self.routes.having(Dot::new(gap.origin, gap.from));
+                    gap.link = having.find(|link| *link != carrier).unwrap_or(gap.link);
                 }
+                let limit = self.hedging.limit(gap, carrier, now);
+                helpers.insert(gap.origin, limit.and(Some(gap.link)));
+                // A gap covers only the first waiting entry, and a round trip for each would never catch up.
+                if now >= gap.since + interval {
+                    gap.to = gap.to.max(self.routes.last_announced(gap.link, gap.origin));
+                }
+                gap.to = gap.to.min(limit.unwrap_or(u64::MAX));
             } else if self.backlogs.is_coming(gap, interval, now) {
-                arriving.push(gap.origin);
+                helpers.insert(gap.origin, None);
             }
         }
-        let (links, routes, hedging) = (&self.links, &self.routes, &self.hedging);
-        let is_busy = |link| hedging.is_busy(link, now);
-        questions.extend(self.asks.questions(&gaps, interval, now, is_busy, |gap| {
-            if arriving.contains(&gap.origin) {
-                return Vec::new();
-            }
-            let brought = links.contains_key(&gap.link).then_some(gap.link);
-            let having = routes.having(Dot::new(gap.origin, gap.from));
-            brought
-                .into_iter()
-                .chain(having.filter(|&l| Some(l) != brought))
-                .collect()
-        }));
-        questions
+        let (links, routes) = (&self.links, &self.routes);
+        self.asks
+            .questions(&gaps, interval, now, &self.hedging, |gap| {
+                if let Some(&helper) = helpers.get(&gap.origin) {
+                    return Vec::from_iter(helper);
+                }
+                let brought = links.contains_key(&gap.link).then_some(gap.link);
+                let having = routes.having(Dot::new(gap.origin, gap.from));
+                brought
+                    .into_iter()
+                    .chain(having.filter(|&l| Some(l) != brought))
+                    .collect()
+            })
     }
 
     /// A busy link that will deliver the missing entries. The link that revealed the gap has already passed them.
     fn busy_carrier(&self, gap: &Gap, now: Duration) -> Option<LinkId> {
         self.routes
-            .bringing(gap.origin)
+            .carriers(Dot::new(gap.origin, gap.from))
             .find(|&link| link != gap.link && !self.is_behind(link) && self.is_busy(link, now))
     }
 

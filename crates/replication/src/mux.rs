@@ -25,7 +25,13 @@ const CONTROL: u8 = 1;
 const FRAGMENT: u8 = 2;
 const MARK: u8 = 3;
 const ECHO: u8 = 4;
+const PADDING_REQUEST: u8 = 5;
+/// An empty one ends the padding.
+const PADDING: u8 = 6;
 const RECORD_HEADER_BYTES: usize = 3;
+
+/// The largest speed test.
+pub(crate) const PADDING_BYTES_MAX: u64 = 8 << 20;
 
 /// Older versions see progress only in whole HTTP/2 frames. This size takes 2 s at 32 kbit/s.
 const PLAIN_CHUNK_BYTES: usize = 8 << 10;
@@ -52,6 +58,8 @@ pub struct Sender {
     /// Set only under a bandwidth limit.
     fragment_bytes_max: Option<usize>,
     sent_batch_bytes: usize,
+    /// What remains of a speed test.
+    padding_bytes: usize,
 }
 
 /// Turns chunks of any size into messages and signals.
@@ -82,6 +90,10 @@ pub enum Signal {
     Mark,
     /// The peer has received everything up to the oldest outstanding mark.
     Echo,
+    /// The peer requests so many bytes of padding, to measure the path.
+    PaddingRequest(u64),
+    /// All requested padding has arrived.
+    PaddingEnd,
 }
 
 impl Sender {
@@ -102,7 +114,18 @@ impl Sender {
             Signal::Switch => self.switch(),
             Signal::Mark => put_record(&mut self.encoded, ECHO, &[]),
             Signal::Echo => self.window.on_echo(now),
+            Signal::PaddingRequest(bytes) => {
+                self.window.restart_if_idle(now);
+                self.padding_bytes =
+                    usize::try_from(bytes.clamp(1, PADDING_BYTES_MAX)).unwrap_or(1);
+            }
+            Signal::PaddingEnd => {}
         }
+    }
+
+    /// Requests padding from the peer. Call this only after the switch.
+    pub fn request_padding(&mut self, bytes: u64) {
+        put_record(&mut self.encoded, PADDING_REQUEST, &bytes.to_le_bytes());
     }
 
     /// Whether a control frame would start in the next chunk.
@@ -170,7 +193,7 @@ impl Sender {
         }
     }
 
-    /// The bytes to write now: all control frames, and one fragment of a batch if the window allows.
+    /// The bytes to write now: all control frames, and one fragment of padding or a batch if the window allows.
     pub fn next_chunk(&mut self, now: Duration) -> Option<Bytes> {
         if self.compressor.is_none() {
             return self.dequeue(PLAIN_CHUNK_BYTES);
@@ -179,17 +202,30 @@ impl Sender {
         let allowed = self.fragment_bytes_max.unwrap_or(usize::MAX);
         if allowed > 0
             && self.window.is_open()
-            && let Some(fragment) = self.dequeue(self.window.fragment_bytes().min(allowed))
+            && let Some((kind, fragment)) =
+                self.next_fragment(self.window.fragment_bytes().min(allowed))
         {
             self.sent_batch_bytes += fragment.len();
             self.encoded
                 .reserve(fragment.len() + 2 * RECORD_HEADER_BYTES);
-            put_record(&mut self.encoded, FRAGMENT, &fragment);
+            put_record(&mut self.encoded, kind, &fragment);
+            if kind == PADDING && self.padding_bytes == 0 {
+                put_record(&mut self.encoded, PADDING, &[]);
+            }
             if self.window.on_sent(fragment.len(), 0, now) {
                 put_record(&mut self.encoded, MARK, &[]);
             }
         }
         (!self.encoded.is_empty()).then(|| self.encoded.split().freeze())
+    }
+
+    fn next_fragment(&mut self, bytes_max: usize) -> Option<(u8, Bytes)> {
+        if self.padding_bytes == 0 {
+            return Some((FRAGMENT, self.dequeue(bytes_max)?));
+        }
+        let bytes = self.padding_bytes.min(bytes_max);
+        self.padding_bytes -= bytes;
+        Some((PADDING, Bytes::from(vec![0_u8; bytes])))
     }
 
     fn dequeue(&mut self, bytes_max: usize) -> Option<Bytes> {
@@ -231,10 +267,10 @@ impl<M: LinkMessage> Receiver<M> {
         }
     }
 
-    /// The full size of the batch that has partly arrived, if any. Call this after [`Receiver::next_input`] has returned `None`.
+    /// Whether a batch has partly arrived. Call this after [`Receiver::next_input`] has returned `None`.
     #[must_use]
-    pub fn incomplete_bytes(&self) -> Option<usize> {
-        self.batches.incomplete_bytes()
+    pub fn is_mid_batch(&self) -> bool {
+        self.batches.has_unread()
     }
 
     /// The next input, or `None` until more bytes arrive.
@@ -259,6 +295,18 @@ impl<M: LinkMessage> Receiver<M> {
                 FRAGMENT => self.batches.push(&payload),
                 MARK => return Ok(Some(Input::Signal(Signal::Mark))),
                 ECHO => return Ok(Some(Input::Signal(Signal::Echo))),
+                PADDING_REQUEST => {
+                    let bytes = <[u8; 8]>::try_from(&payload[..]).map_err(|_| {
+                        BadLinkFrame::Malformed("a padding request must have 8 bytes".into())
+                    })?;
+                    return Ok(Some(Input::Signal(Signal::PaddingRequest(
+                        u64::from_le_bytes(bytes),
+                    ))));
+                }
+                PADDING if payload.is_empty() => {
+                    return Ok(Some(Input::Signal(Signal::PaddingEnd)));
+                }
+                PADDING => {}
                 other => return Err(BadLinkFrame::UnknownType(other)),
             }
         }

@@ -50,6 +50,7 @@ pub(crate) struct Gap {
     pub(crate) from: u64,
     pub(crate) to: u64,
     pub(crate) link: LinkId,
+    pub(crate) since: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -211,6 +212,7 @@ impl Room {
             from,
             to: dot.seq,
             link: blocked.link,
+            since: blocked.since,
         })
     }
 }

@@ -14,6 +14,7 @@ use std::time::Duration;
 use atoll_core::{Dot, ReplicaId, VersionVector};
 
 use crate::delivery::LinkId;
+use crate::hedging::Hedging;
 use crate::message::Carries;
 
 #[derive(Debug)]
@@ -27,8 +28,8 @@ pub(crate) struct Routes {
 
 /// How many times `graft_after` an origin goes unserved: whoever fails over does so in that time.
 const WIDEN_AFTER: u32 = 8;
-/// How often the wait for a busy link quadruples. Each graft duplicates entries until a link is pruned again.
-const GRAFT_BACKOFFS: u32 = 3;
+/// A duplicate counts once more for each of these, so that one large entry suffices to prune a link.
+const DUPLICATE_BYTES: usize = 16 << 10;
 
 #[derive(Debug)]
 struct Route {
@@ -40,8 +41,6 @@ struct Route {
     second: BTreeMap<ReplicaId, u32>,
     /// Pruned origins with announced entries that are missing: up to where, and since when.
     overdue: BTreeMap<ReplicaId, (u64, Duration)>,
-    /// How often each origin was grafted while another link was busy bringing it.
-    hasty_grafts: BTreeMap<ReplicaId, u32>,
     /// It was to carry own entries, and carries everything for the sake of this origin.
     widened_for: Option<ReplicaId>,
     told: Told,
@@ -98,7 +97,10 @@ impl Routes {
     ) {
         let told: BTreeSet<ReplicaId> = pruned.iter().copied().collect();
         let brought = self.brought(None);
-        let is_brought = |origin: &ReplicaId| *origin != sender && brought.contains(origin);
+        // A direct link that bypasses a relay may start without its own origin.
+        let is_brought = |origin: &ReplicaId| {
+            (*origin != sender || carries == Carries::OwnEntries) && brought.contains(origin)
+        };
         let pruned: BTreeSet<_> = told.iter().copied().filter(is_brought).collect();
         let is_as_told = pruned == told;
         let route = Route {
@@ -108,7 +110,6 @@ impl Routes {
             pruned,
             second: BTreeMap::new(),
             overdue: BTreeMap::new(),
-            hasty_grafts: BTreeMap::new(),
             widened_for: None,
             told: if is_as_told {
                 Told::UpToDate
@@ -172,12 +173,12 @@ impl Routes {
     }
 
     /// An entry came by this link, and by another before.
-    pub(crate) fn second(&mut self, link: LinkId, origin: ReplicaId) {
+    pub(crate) fn second(&mut self, link: LinkId, origin: ReplicaId, bytes: usize) {
         let Some(route) = self.links.get_mut(&link) else {
             return;
         };
         let in_a_row = route.second.entry(origin).or_default();
-        *in_a_row += 1;
+        *in_a_row += 1 + u32::try_from(bytes / DUPLICATE_BYTES).unwrap_or(0);
         if *in_a_row < self.prune_after || route.pruned.contains(&origin) {
             return;
         }
@@ -193,47 +194,61 @@ impl Routes {
         }
     }
 
-    /// The links that bring an origin.
-    pub(crate) fn bringing(&self, origin: ReplicaId) -> impl Iterator<Item = LinkId> + '_ {
-        let links = self.links.iter();
-        links
-            .filter(move |(_, route)| route.brings(origin))
+    /// The links that have an entry, and will deliver it without a request.
+    pub(crate) fn carriers(&self, dot: Dot) -> impl Iterator<Item = LinkId> + '_ {
+        self.links
+            .iter()
+            .filter(move |(_, route)| {
+                route.brings(dot.replica)
+                    && (route.sender == dot.replica || route.announced.covers(dot))
+            })
             .map(|(&link, _)| link)
     }
 
-    /// Grafts where announced entries stay away.
+    /// The last entry of an origin that a link has announced.
+    pub(crate) fn last_announced(&self, link: LinkId, origin: ReplicaId) -> u64 {
+        self.links
+            .get(&link)
+            .map_or(0, |route| route.announced.get(origin))
+    }
+
+    /// Grafts where announced entries stay away, unless they are arriving on a link that is about as fast.
     pub(crate) fn check(
         &mut self,
         scheduled: &VersionVector,
+        hedging: &mut Hedging,
         now: Duration,
-        is_busy: impl Fn(LinkId) -> bool,
     ) {
-        let routes = self.links.values();
-        let arriving: BTreeSet<ReplicaId> = routes
-            .flat_map(|route| route.pruned.iter().copied())
-            .filter(|origin| self.bringing(*origin).any(&is_busy))
-            .collect();
-        for route in self.links.values_mut() {
+        for (link, missing) in self.find_overdue(scheduled, now) {
+            let is_useful = self.carriers(missing).all(|carrier| {
+                !hedging.is_busy(carrier, now) || hedging.is_faster(link, carrier, now)
+            });
+            if is_useful && let Some(route) = self.links.get_mut(&link) {
+                route.graft(missing.replica);
+            }
+        }
+    }
+
+    /// The pruned links whose announced entries are late, each with the first missing entry.
+    fn find_overdue(&mut self, scheduled: &VersionVector, now: Duration) -> Vec<(LinkId, Dot)> {
+        let mut found = Vec::new();
+        for (&link, route) in &mut self.links {
             let pruned: Vec<_> = route.pruned.iter().copied().collect();
             for origin in pruned {
-                if !arriving.contains(&origin) {
-                    route.hasty_grafts.remove(&origin);
-                }
                 let (announced, here) = (route.announced.get(origin), scheduled.get(origin));
                 if announced <= here {
                     route.overdue.remove(&origin);
                     continue;
                 }
-                let grafts = route.hasty_grafts.entry(origin).or_default();
                 let overdue = route.overdue.entry(origin).or_insert((announced, now));
                 if here >= overdue.0 {
                     *overdue = (announced, now);
-                } else if now.saturating_sub(overdue.1) >= self.graft_after * 4_u32.pow(*grafts) {
-                    *grafts = (*grafts + 1).min(GRAFT_BACKOFFS);
-                    route.graft(origin);
+                } else if now.saturating_sub(overdue.1) >= self.graft_after {
+                    found.push((link, Dot::new(origin, here + 1)));
                 }
             }
         }
+        found
     }
 
     /// Widens a link where an origin's announced entries are brought by none, until it has a link of its own.

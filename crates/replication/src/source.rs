@@ -356,7 +356,7 @@ impl Source {
             match self.pending(&vector, &knowledge, now.elapsed) {
                 Pending::Urgent => return Ok(Some(self.heartbeat(vector, &knowledge, now))),
                 routine @ (Pending::Beats | Pending::Vectors) => {
-                    self.beat.deferred = Some((routine, now.elapsed))
+                    self.beat.deferred = Some((routine, now.elapsed));
                 }
             }
         }
@@ -371,8 +371,9 @@ impl Source {
             return Pending::Urgent;
         };
         let revisions = self.beat.revisions;
-        if self.batch_bytes == 0 && revisions.links == knowledge.revisions().links {
-            // A full connection has no bandwidth to spare.
+        let is_announced = !self.known.covers_all(&self.beat.vector);
+        if self.batch_bytes == 0 && is_announced && revisions.links == knowledge.revisions().links {
+            // A full connection has no bandwidth to spare, and the target knows that entries are coming.
             return Pending::Vectors;
         }
         // The target measures its lag by the heartbeats that accompany batches.

@@ -58,8 +58,7 @@ pub(crate) enum Event {
 /// Bytes from a source, and what they have completed.
 pub(crate) struct Received {
     pub(super) bytes: usize,
-    /// The size of the batch that is still arriving, if any.
-    pub(super) incomplete_bytes: Option<usize>,
+    pub(super) is_mid_batch: bool,
     pub(super) inputs: Vec<Input<Downstream>>,
 }
 
@@ -240,7 +239,7 @@ impl Dial {
             let bytes = usize::try_from(total_bytes - counted_bytes).unwrap_or(usize::MAX);
             let mut received = Received {
                 bytes,
-                incomplete_bytes: None,
+                is_mid_batch: true,
                 inputs: Vec::new(),
             };
             let mut decoded = Ok(());
@@ -250,15 +249,11 @@ impl Dial {
                     receiver.push(&chunk);
                     decoded = std::iter::from_fn(|| receiver.next_input().transpose())
                         .try_for_each(|input| input.map(|input| received.inputs.push(input)));
-                    received.incomplete_bytes = receiver.incomplete_bytes();
+                    received.is_mid_batch = receiver.is_mid_batch();
                 }
                 Ok(Some(Err(error))) => return Ended::Broken(self.told(&error)),
                 Ok(None) => return Ended::Broken("the source closed the stream".to_owned().into()),
-                Err(_) if bytes >= PROGRESS_BYTES_MIN && has_responded => {
-                    // Until its header arrives, the batch may have any size.
-                    received.incomplete_bytes =
-                        Some(receiver.incomplete_bytes().unwrap_or(usize::MAX));
-                }
+                Err(_) if bytes >= PROGRESS_BYTES_MIN && has_responded => {}
                 Err(_) if self.node.host.clock.elapsed() < progress_at + silence_max => continue,
                 Err(_) => {
                     let seconds = silence_max.as_secs_f64();

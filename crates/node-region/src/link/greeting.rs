@@ -10,6 +10,7 @@ use atoll_node_host::memory::Pool;
 use atoll_replication::Now;
 use atoll_replication::clock::PeerClock;
 use atoll_replication::delivery::LinkId;
+use atoll_replication::healing::Role;
 use atoll_replication::knowledge::Revisions;
 use atoll_replication::message::{Carries, Hello, LINK_VERSION, Upstream, Welcome};
 use atoll_replication::mux::Sender;
@@ -44,6 +45,15 @@ impl Inbound {
             let is_its = |origin: &ReplicaId| knowledge.region(*origin) == Some(from);
             let brought = self.inbox.brought().into_iter();
             brought.filter(|origin| !is_its(origin)).collect()
+        } else if pull.carries == Carries::OwnEntries && matches!(pull.role, Role::StandsIn { .. })
+        {
+            // A direct link would repeat a relay's backlog, so it first has to prove faster.
+            let (knowledge, now) = (self.node.peers.knowledge(), self.now());
+            let mut arriving = self.inbox.brought();
+            arriving.retain(|origin| {
+                knowledge.region(*origin) == Some(from) && self.inbox.is_arriving(*origin, now)
+            });
+            arriving
         } else {
             Vec::new()
         };

@@ -18,7 +18,7 @@ use atoll_replication::inbox::Inbox;
 use atoll_replication::knowledge::Revisions;
 use atoll_replication::membership::Joining;
 use atoll_replication::message::{Ack, Batch, Carries, Downstream, Heartbeat, Pong, Upstream};
-use atoll_replication::mux::{Input, Sender};
+use atoll_replication::mux::{Input, Sender, Signal};
 use atoll_replication::proof::Proofs;
 
 use super::dial::{Event, Received};
@@ -67,8 +67,6 @@ pub(crate) struct Inbound {
     pub(super) pulls: Pulls,
     events: mpsc::Receiver<Event>,
     pub(super) leads: watch::Receiver<bool>,
-    /// Changes when a request begins to wait for other regions.
-    pub(super) flushes: watch::Receiver<()>,
     pub(super) links: BTreeMap<RegionName, Link>,
     pub(super) under_way: Option<UnderWay>,
     pub(super) retry_at: Option<Duration>,
@@ -94,7 +92,6 @@ impl Inbound {
             pulls: Pulls::new(Arc::clone(&node), to_here),
             events,
             leads,
-            flushes: node.peers.flushes.subscribe(),
             links: BTreeMap::new(),
             under_way: None,
             retry_at: None,
@@ -279,13 +276,12 @@ impl Inbound {
     fn on_received(&mut self, from: &RegionName, link: LinkId, received: Received) {
         let Received {
             bytes,
-            incomplete_bytes,
+            is_mid_batch,
             inputs,
         } = received;
         let now = self.node.host.clock.now();
         if self.connection(from, link).is_some() {
-            self.inbox
-                .on_bytes(link, bytes, incomplete_bytes, now.elapsed);
+            self.inbox.on_bytes(link, bytes, is_mid_batch, now.elapsed);
         }
         for input in inputs {
             // Any message can close the connection.
@@ -293,6 +289,14 @@ impl Inbound {
                 return;
             };
             match input {
+                Input::Signal(Signal::Switch) => {
+                    open.sender.switch();
+                    let rate_limit = self.node.host.traffic.path(from).limit();
+                    self.inbox.allow_speed_tests(link, rate_limit);
+                }
+                Input::Signal(Signal::PaddingEnd) => {
+                    self.inbox.on_speed_test_end(link, now.elapsed)
+                }
                 Input::Signal(signal) => open.sender.on_signal(signal, now.elapsed),
                 Input::Message(message) => self.hear(from, link, message, now),
             }
@@ -412,6 +416,9 @@ impl Inbound {
             self.node.peers.read_clock(source, offset, now);
             meter.offset_ms = offset.estimate_ms();
             meter.rtt = open.clock.rtt();
+            if let Some(rtt) = meter.rtt {
+                self.inbox.on_round_trip(open.link, rtt, now.elapsed);
+            }
             if let Some(rtt) = open.clock.rtt_last() {
                 self.pulls.direct.record_round_trip(from, rtt);
                 self.node.host.metrics.rtt(&self.node.board.name(from), rtt);
@@ -449,6 +456,13 @@ impl Inbound {
         for (link, message) in self.inbox.say(now) {
             if let Some(from) = self.source_of(link) {
                 self.say(&from, &message);
+            }
+        }
+        for (link, bytes) in self.inbox.take_speed_tests() {
+            if let Some(from) = self.source_of(link)
+                && let Some(open) = self.connection(&from, link)
+            {
+                open.sender.request_padding(bytes);
             }
         }
         self.acknowledge(&[]);

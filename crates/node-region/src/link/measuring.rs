@@ -51,9 +51,6 @@ impl Inbound {
         self.ticked_at = now.elapsed;
         self.supervise();
         self.turn_away_removed();
-        if self.flushes.borrow_and_update().has_changed() {
-            self.inbox.hurry();
-        }
         let due = self.links_to_probe();
         self.acknowledge(&due);
         let links: Vec<RegionName> = self.links.keys().cloned().collect();

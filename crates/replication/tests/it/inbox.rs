@@ -476,10 +476,11 @@ fn what_an_opened_link_is_about_to_bring_is_asked_of_nobody_else_while_it_comes(
 fn entries_are_not_requested_again_while_their_bytes_arrive() {
     let mut inbox = inbox(InboxLimits::default());
     give(&mut inbox, FROM_B, &[entry(B, 1, &[(A, 3)])], 0);
+    inbox.allow_speed_tests(FROM_B, None);
     // First on their own link, and then as the answer to a request.
     for (link, from) in [(FROM_A, 0), (FROM_B, 11_000)] {
         for at in (from..=from + 9000).step_by(1000) {
-            inbox.on_bytes(link, 4000, Some(1 << 20), ms(at));
+            inbox.on_bytes(link, 4000, true, ms(at));
             assert_eq!(wants(&mut inbox, at), []);
         }
         assert_eq!(
@@ -488,4 +489,82 @@ fn entries_are_not_requested_again_while_their_bytes_arrive() {
             "the link has stalled"
         );
     }
+}
+
+fn announce_backlog(inbox: &mut Inbox, link: LinkId, origin: ReplicaId) {
+    let heartbeat = Heartbeat {
+        vector: vector(&[(origin, 100)]),
+        ..Heartbeat::default()
+    };
+    inbox.on_heartbeat(link, &heartbeat);
+}
+
+/// `FROM_A` delivers a part of one large batch at 100 kB/s for 2 s. A speed test of `FROM_B` takes `test_ms` beyond a round trip.
+/// Returns the first thing that the inbox says to `FROM_B`.
+fn beside_a_backlog(inbox: &mut Inbox, test_ms: u64) -> Option<Upstream> {
+    inbox.allow_speed_tests(FROM_B, None);
+    inbox.on_round_trip(FROM_B, ms(100), ms(0));
+    let mut test_ends = None;
+    for at in (0..2000).step_by(10) {
+        inbox.on_bytes(FROM_A, 1000, true, ms(at));
+        if test_ends == Some(at) {
+            inbox.on_speed_test_end(FROM_B, ms(at));
+        }
+        if let Some((link, said)) = inbox.say(ms(at)).pop() {
+            assert_eq!(link, FROM_B);
+            return Some(said);
+        }
+        if !inbox.take_speed_tests().is_empty() {
+            test_ends = Some(at + 100 + test_ms);
+        }
+    }
+    None
+}
+
+#[test]
+fn a_large_dependency_is_requested_only_from_a_faster_link() {
+    let [mut shared, mut separate] = [(); 2].map(|()| {
+        let mut inbox = inbox(InboxLimits::default());
+        give(&mut inbox, FROM_B, &[entry(B, 1, &[(A, 3)])], 0);
+        announce_backlog(&mut inbox, FROM_B, A);
+        inbox
+    });
+    assert_eq!(beside_a_backlog(&mut shared, 120), None);
+    let first = Want {
+        origin: A,
+        from: 1,
+        to: 1,
+    };
+    assert_eq!(
+        beside_a_backlog(&mut separate, 10),
+        Some(Upstream::Want(first))
+    );
+    // The requests grow, also beyond what the waiting entry needs.
+    for (seq, at, to) in [(1, 700, 2), (2, 800, 4)] {
+        give(&mut separate, FROM_B, &[entry(A, seq, &[])], at);
+        assert_eq!(wants(&mut separate, at), [(FROM_B, seq + 1, to)]);
+    }
+}
+
+#[test]
+fn a_direct_link_takes_over_from_a_busy_relay_only_if_it_is_faster() {
+    for (test_ms, takes_over) in [(120, false), (10, true)] {
+        let mut inbox = Inbox::new(VersionVector::new(), InboxLimits::default());
+        inbox.open(FROM_A, A, Carries::Everything, &[]);
+        announce_backlog(&mut inbox, FROM_A, B);
+        inbox.on_bytes(FROM_A, 1000, true, ms(0));
+        assert!(inbox.is_arriving(B, ms(0)));
+        inbox.open(FROM_B, B, Carries::OwnEntries, &[B]);
+        announce_backlog(&mut inbox, FROM_B, B);
+        let said = beside_a_backlog(&mut inbox, test_ms);
+        assert_eq!(matches!(said, Some(Upstream::Resume(_))), takes_over);
+    }
+}
+
+#[test]
+fn a_busy_relay_that_lacks_the_entries_delays_no_request() {
+    let mut inbox = inbox(InboxLimits::default());
+    give(&mut inbox, FROM_B, &[entry(B, 1, &[(ReplicaId(3), 5)])], 0);
+    inbox.on_bytes(FROM_A, 4000, true, ms(0));
+    assert_eq!(wants(&mut inbox, 50), [(FROM_B, 1, 5)]);
 }

@@ -71,7 +71,11 @@ fn the_record_format_is_stable() {
 
 #[test]
 fn unreadable_records_are_errors() {
-    for record in [&b"\x09\0\0"[..], &b"\x01\x08\0not zstd"[..]] {
+    for record in [
+        &b"\x09\0\0"[..],
+        &b"\x01\x08\0not zstd"[..],
+        &b"\x05\0\0"[..],
+    ] {
         let mut receiver = Receiver::<Upstream>::default();
         receiver.push(&switched().next_chunk(Duration::ZERO).unwrap());
         receiver.push(record);
@@ -125,6 +129,33 @@ fn batches_and_control_messages_each_keep_their_order_across_the_switch() {
         received.sort_by_key(is_batch);
         assert!(sent == received, "seed {seed}");
     }
+}
+
+#[test]
+fn padding_has_the_requested_size_and_leaves_a_batch_intact() {
+    let (mut source, mut at_source) = (switched(), Receiver::<Upstream>::default());
+    let (mut target, mut at_target) = (switched(), Receiver::<Downstream>::default());
+    let (message, now) = (batch(&mut Dice::new(1), 5000), Duration::ZERO);
+    push(&mut source, &message, now);
+    at_target.push(&source.next_chunk(now).unwrap());
+    target.request_padding(8000);
+    at_source.push(&target.next_chunk(now).unwrap());
+    while let Some(Input::Signal(signal)) = at_source.next_input().unwrap() {
+        source.on_signal(signal, now);
+    }
+    while let Some(chunk) = source.next_chunk(now) {
+        at_target.push(&chunk);
+    }
+    assert_eq!(
+        source.take_sent_batch_bytes(),
+        8000 + Encoder::new().encode(&message).len()
+    );
+    let mut inputs = Vec::from_iter(std::iter::from_fn(|| at_target.next_input().unwrap()));
+    inputs.retain(|input| !matches!(input, Input::Signal(Signal::Mark | Signal::Switch)));
+    assert_eq!(
+        inputs,
+        [Input::Signal(Signal::PaddingEnd), Input::Message(message)]
+    );
 }
 
 /// Saturates a path with an unlimited buffer for a minute. The path's bytes per millisecond and round trip change after 5 s.
