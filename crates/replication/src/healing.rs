@@ -148,8 +148,7 @@ impl Healer {
     /// others may remember one of an earlier run, whose clock was ahead.
     pub fn beat(&mut self, rows: &[Row], now: Now) -> Option<Row> {
         let (last, told_at) = self.beat;
-        let every = self.failover_after / 8;
-        let every = every.clamp(Duration::from_millis(50), Duration::from_secs(1));
+        let every = beat_interval(self.failover_after);
         if told_at.is_some_and(|at| now.elapsed < at + every) {
             return None;
         }
@@ -482,6 +481,11 @@ impl Healer {
         z ^= z >> 31;
         f64::from(u32::try_from(z >> 32).unwrap_or(u32::MAX)) / (f64::from(u32::MAX) + 1.0)
     }
+}
+
+/// The least time between two rows of a region.
+pub(crate) fn beat_interval(failover_after: Duration) -> Duration {
+    (failover_after / 8).clamp(Duration::from_millis(50), Duration::from_secs(1))
 }
 
 impl Running {

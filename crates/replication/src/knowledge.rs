@@ -153,7 +153,8 @@ impl Knowledge {
     }
 
     /// What a region last reported about its links.
-    pub(crate) fn hearing_of(&self, region: &RegionName) -> Option<&hearing::Row> {
+    #[must_use]
+    pub fn hearing_of(&self, region: &RegionName) -> Option<&hearing::Row> {
         self.hearing.get(region)
     }
 

@@ -15,7 +15,7 @@ use std::time::Duration;
 use atoll_core::{Dot, RegionName, ReplicaId, StoreId, VersionVector};
 
 use crate::Now;
-use crate::cadence::{self, Allowance, DEFERRED_MAX, Pending};
+use crate::cadence::{self, Allowance, Pending};
 use crate::draft::Draft;
 use crate::ephemeral::{Queue, Recent, Taken};
 use crate::knowledge::{Knowledge, Revisions};
@@ -121,8 +121,9 @@ pub struct Source {
     ephemeral: Queue,
     /// What the connection accepts in the next batch.
     batch_bytes: usize,
-    /// Present if routine gossip waits for the next pong.
-    allowance: Option<Allowance>,
+    /// How long after a heartbeat routine gossip waits for a pong.
+    gossip_wait: Duration,
+    allowance: Allowance,
 }
 
 /// What the last heartbeat said.
@@ -192,7 +193,8 @@ impl Source {
             beat: Beat::default(),
             ephemeral: Queue::default(),
             batch_bytes: usize::MAX,
-            allowance: None,
+            gossip_wait: Duration::ZERO,
+            allowance: Allowance::default(),
         })
     }
 
@@ -206,9 +208,9 @@ impl Source {
         self.batch_bytes = bytes;
     }
 
-    /// From now on, a heartbeat follows every pong, and [routine gossip](crate::cadence) waits for it.
-    pub fn defer_gossip(&mut self) {
-        self.allowance = Some(Allowance::default());
+    /// From now on, a heartbeat follows every pong, and [routine gossip](crate::cadence) waits for it, for at most `wait_max`.
+    pub fn defer_gossip(&mut self, wait_max: Duration) {
+        self.gossip_wait = wait_max;
     }
 
     /// Stops lingering: somebody waits until the target has an entry.
@@ -280,7 +282,7 @@ impl Source {
                 };
                 self.pongs.truncate(self.limits.wants);
                 self.pongs.push_back(pong);
-                if self.allowance.is_some() {
+                if self.gossip_wait > self.limits.heartbeat_min {
                     self.beat.at = None;
                 }
             }
@@ -366,10 +368,10 @@ impl Source {
     /// Classifies the changes since the last heartbeat.
     fn pending(&mut self, vector: &VersionVector, knowledge: &Knowledge, now: Duration) -> Pending {
         let may_wait =
-            self.ephemeral.is_empty() && self.beat.at.is_some_and(|at| now < at + DEFERRED_MAX);
-        let Some(allowance) = self.allowance.as_mut().filter(|_| may_wait) else {
+            self.ephemeral.is_empty() && self.beat.at.is_some_and(|at| now < at + self.gossip_wait);
+        if !may_wait {
             return Pending::Urgent;
-        };
+        }
         let revisions = self.beat.revisions;
         let is_announced = !self.known.covers_all(&self.beat.vector);
         if self.batch_bytes == 0 && is_announced && revisions.links == knowledge.revisions().links {
@@ -382,7 +384,7 @@ impl Source {
         }
         let pending =
             cadence::pending(knowledge, revisions, [&self.me.region, &self.target_region]);
-        if pending == Pending::Vectors && allowance.take(now) {
+        if pending == Pending::Vectors && self.allowance.take(now) {
             return Pending::Urgent;
         }
         pending
@@ -401,7 +403,7 @@ impl Source {
         match self.beat.at {
             None => Duration::ZERO,
             Some(at) if self.beat.outdated => match self.beat.deferred {
-                Some((Pending::Beats, _)) => at + DEFERRED_MAX,
+                Some((Pending::Beats, _)) => at + self.gossip_wait,
                 // Vectors change with every write, so polling for urgent gossip is cheaper than waking for each change.
                 Some((Pending::Vectors, decided_at)) => decided_at + self.limits.heartbeat_min,
                 Some((Pending::Urgent, _)) | None => self.beat_earliest(),

@@ -11,6 +11,7 @@ use tokio::sync::{mpsc, watch};
 use atoll_core::{Level, RegionName, ReplicaId, VersionVector};
 use atoll_node_host::memory::Pool;
 use atoll_replication::Now;
+use atoll_replication::cadence::TICK;
 use atoll_replication::clock::PeerClock;
 use atoll_replication::delivery::{InboxLimits, LinkId};
 use atoll_replication::frame::Encoder;
@@ -22,7 +23,7 @@ use atoll_replication::mux::{Input, Sender, Signal};
 use atoll_replication::proof::Proofs;
 
 use super::dial::{Event, Received};
-use super::measuring::{Meter, TICK};
+use super::measuring::Meter;
 use super::proposing::{NotApplied, UnderWay, end_of};
 use super::pulls::Pulls;
 use crate::node::LocalRegion;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use atoll_core::{RegionName, ReplicaId, Timestamp};
-use atoll_replication::cadence::{self, Pending};
+use atoll_replication::cadence::{self, Pace, Pending, TICK};
 use atoll_replication::healing::Role;
 use atoll_replication::lag::LagMeter;
 use atoll_replication::message::{Carries, Upstream};
@@ -15,8 +15,6 @@ use crate::peers::board::{Gauge, Phase};
 use atoll_node_host::telemetry::OriginLag;
 use atoll_node_host::traffic::Purpose;
 
-/// Clock probes, gauges, gossip, and whether links are to come or go.
-pub(super) const TICK: Duration = Duration::from_millis(250);
 const STABLE_EVERY: Duration = Duration::from_secs(1);
 const TRIM_EVERY: Duration = Duration::from_secs(60);
 /// A source unheard of for this long counts as silent.
@@ -83,7 +81,7 @@ impl Inbound {
             let ends = [from, &self.node.raft.identity.region];
             if let Some(open) = &link.open
                 && (open.skipped_probe
-                    || !cadence::halves_probes(&knowledge, ends, regions, failover_after)
+                    || !Pace::of(&knowledge, ends, regions, failover_after).halves_probes
                     || cadence::pending(&knowledge, open.revisions, ends) == Pending::Urgent)
             {
                 due.push(from.clone());

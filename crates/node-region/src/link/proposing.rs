@@ -45,7 +45,7 @@ impl Inbound {
         self.retry_at = None;
         let bytes_max = self.proposal_bytes();
         if bytes_max == 0 || self.node.rollback.has_unrecorded_rollback() {
-            self.retry_at = Some(self.now() + super::measuring::TICK);
+            self.retry_at = Some(self.now() + atoll_replication::cadence::TICK);
             return;
         }
         let ready = self.inbox.take_ready(bytes_max);

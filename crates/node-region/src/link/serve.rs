@@ -12,7 +12,7 @@ use tokio::sync::mpsc::{self, error::TrySendError};
 use atoll_client::otlp::UnixNanos;
 use atoll_core::collection::Regions;
 use atoll_core::{Dot, RegionName, ReplicaId, VersionVector, wire};
-use atoll_replication::cadence;
+use atoll_replication::cadence::Pace;
 use atoll_replication::clock::TargetClock;
 use atoll_replication::frame::Encoder;
 use atoll_replication::log::{Arrived, Log};
@@ -93,9 +93,6 @@ async fn converse(
             }
             if multiplexes {
                 sender.switch();
-                if node.host.config.failover_after.as_duration() >= cadence::DEFERS_FROM {
-                    source.defer_gossip();
-                }
             }
             break source;
         }
@@ -282,10 +279,29 @@ fn hear(
         return heard.map(drop).map_err(|e| e.to_string());
     }
     node.peers.heard(target, now.elapsed);
+    let me = &node.raft.identity.region;
     if let Upstream::Ping(ping) = &message {
         node.peers.read_clock(target, clock.on_ping(ping, now), now);
+        let regions = node.catalog().regions.present().count();
+        let failover_after = node.host.config.failover_after.as_duration();
+        let knowledge = node.peers.knowledge();
+        // An older target names no pong, and gets heartbeats as often as it expects.
+        if ping.last_pong > 0 {
+            let pace = Pace::of(
+                &knowledge,
+                [me, source.target_region()],
+                regions,
+                failover_after,
+            );
+            source.defer_gossip(pace.wait_max);
+        } else if let Some(row) = knowledge.hearing_of(me) {
+            clock.on_own_beat(row.beat, now.elapsed);
+        }
     }
     if let Some(ack) = source.on_frame(message, now).map_err(|e| e.to_string())? {
+        if let Some(row) = ack.hearing.iter().find(|row| row.region == *me) {
+            clock.on_echoed_beat(row.beat);
+        }
         node.peers.learn(|knowledge| {
             knowledge.learn(target, &ack.vector);
             knowledge.learn_matrix(&ack.known);

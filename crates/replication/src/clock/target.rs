@@ -1,6 +1,7 @@
 //! Measures a target's clock at the source, which in a ring has no link of its own from that region.
 //!
-//! Each ping names the last pong that the target had, so the two form a round trip.
+//! Each ping names the last pong that the target had, so the two form a round trip. Versions before 0.4.0 name no pong, but
+//! their gossip returns the source's own row, and any later ping is younger than that row.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,13 +11,17 @@ use crate::Now;
 use crate::message::Ping;
 
 const PONGS: usize = 256;
-/// Versions before 0.4.0 name no pong. A link is closed before it delays a ping this long.
+/// A link is closed before it delays a ping this long.
 const DELAY_MAX: Duration = Duration::from_secs(60);
 
 /// The clock of one link's target.
 #[derive(Debug)]
 pub struct TargetClock {
-    opened_at: Duration,
+    /// Every ping that is still to arrive was sent after this time.
+    sent_after: Duration,
+    /// The source's beats, and times at which they were still current.
+    beats: VecDeque<(u64, Duration)>,
+    first_echo: Option<u64>,
     /// The earliest time at which each pong was sent.
     pongs: VecDeque<(u64, Duration)>,
 }
@@ -26,8 +31,29 @@ impl TargetClock {
     #[must_use]
     pub fn new(opened_at: Duration) -> Self {
         TargetClock {
-            opened_at,
+            sent_after: opened_at,
+            beats: VecDeque::new(),
+            first_echo: None,
             pongs: VecDeque::new(),
+        }
+    }
+
+    /// The source's own row has this beat `now`.
+    pub fn on_own_beat(&mut self, beat: u64, now: Duration) {
+        if self.beats.len() == PONGS {
+            self.beats.pop_front();
+        }
+        self.beats.push_back((beat, now));
+    }
+
+    /// The target's gossip contains the source's row with this beat.
+    pub fn on_echoed_beat(&mut self, echoed: u64) {
+        // The first one may come from an earlier leader of the region, whose clock was ahead.
+        if *self.first_echo.get_or_insert(echoed) == echoed {
+            return;
+        }
+        while let Some((_, at)) = self.beats.pop_front_if(|(beat, _)| *beat < echoed) {
+            self.sent_after = at;
         }
     }
 
@@ -39,7 +65,7 @@ impl TargetClock {
                 let round_trip = since(at).saturating_sub(Duration::from_millis(ping.held_ms));
                 Offset::new(ping.sent_ms, round_trip, now)
             }
-            None => Offset::one_way(ping.sent_ms, since(self.opened_at).min(DELAY_MAX), now),
+            None => Offset::one_way(ping.sent_ms, since(self.sent_after).min(DELAY_MAX), now),
         };
         if self.pongs.len() == PONGS {
             self.pongs.pop_front();
@@ -86,6 +112,34 @@ mod tests {
     #[test]
     fn a_correct_clock_is_confirmed_behind_a_queue() {
         assert_eq!(measure(0, 1400, 50)[1].witness_ms(), Some(0));
+    }
+
+    #[test]
+    fn an_older_target_proves_skew_but_its_delay_does_not() {
+        for (ahead_ms, up_ms, proven_ms) in [(0, 50, 0), (0, 5000, 0), (10_000, 50, -9549)] {
+            let (mut clock, mut last_ms) = (TargetClock::new(Duration::ZERO), 0);
+            // The source has a new beat every 250 ms, and gossip takes 250 ms to reach the target.
+            for sent_ms in (100_000..110_000_u64).step_by(250) {
+                let now = Now {
+                    elapsed: Duration::from_millis(sent_ms + up_ms),
+                    wall_ms: sent_ms + up_ms + ahead_ms,
+                };
+                clock.on_echoed_beat(sent_ms / 250 - 1);
+                last_ms = clock
+                    .on_ping(
+                        &Ping {
+                            id: sent_ms,
+                            sent_ms,
+                            ..Ping::default()
+                        },
+                        now,
+                    )
+                    .proven_ms();
+                assert!((proven_ms..=0).contains(&last_ms), "{last_ms}");
+                clock.on_own_beat((sent_ms + up_ms) / 250, now.elapsed);
+            }
+            assert_eq!(last_ms, proven_ms);
+        }
     }
 
     proptest! {

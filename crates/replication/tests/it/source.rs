@@ -543,7 +543,7 @@ fn a_full_connection_gets_pongs_but_no_batches() {
 fn deferred_heartbeats(carries: Carries, change: impl Fn(&mut Knowledge, &mut Row)) -> usize {
     let (log, mut knowledge) = (log(&[]), Knowledge::new(A));
     let mut source = open(hello(VersionVector::new(), carries, 1000), &log);
-    source.defer_gossip();
+    source.defer_gossip(Duration::from_millis(600));
     let mut rows = [("a", "b"), ("b", "a")].map(|(region, other)| Row {
         region: region.parse().unwrap(),
         beat: 0,
