@@ -8,6 +8,7 @@
 use std::convert::Infallible;
 use std::fmt;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,6 +26,7 @@ use tokio::time::timeout;
 
 use crate::dialer::{Dialer, WrongScheme};
 use crate::tls::{Protocols, TlsFault};
+use crate::wide_area::{Liveness, PingTimer};
 
 /// Where a node serves links.
 pub const LINK_PATH: &str = "/internal/v1/link";
@@ -34,6 +36,9 @@ const UPSTREAM_FRAMES_MAX: usize = 64;
 /// What the far side may send before we have read it; replication's credit is the tighter bound.
 const WINDOW_BYTES: u32 = 8 << 20;
 const FRAME_BYTES_MAX: u32 = 256 << 10;
+/// Replication's heartbeats notice silence first; these pings free a connection that nobody reads.
+const PING_INTERVAL: Duration = Duration::from_secs(10);
+const PING_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a broken connection's task is waited for; it has nothing left to do.
 const CAUSE_WITHIN: Duration = Duration::from_millis(500);
 /// Most of a refusal's body that is read for the message.
@@ -149,7 +154,13 @@ pub async fn open(
         }
         None => return Err(too_slow(endpoint, connect_timeout)),
     };
-    let mut stream = open_over(dialed.stream, endpoint, connect_timeout).await?;
+    let mut stream = start(
+        dialed.stream,
+        endpoint,
+        connect_timeout,
+        dialer.liveness.clone(),
+    )
+    .await?;
     stream.not_after = dialed.not_after;
     Ok(stream)
 }
@@ -162,6 +173,19 @@ pub async fn open_over<C>(
     connection: C,
     endpoint: &str,
     answer_timeout: Duration,
+) -> Result<LinkStream, LinkError>
+where
+    C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    start(connection, endpoint, answer_timeout, None).await
+}
+
+/// With `liveness`, a ping that waits behind a backlog does not time out while bytes arrive.
+async fn start<C>(
+    connection: C,
+    endpoint: &str,
+    answer_timeout: Duration,
+    liveness: Option<Arc<Liveness>>,
 ) -> Result<LinkStream, LinkError>
 where
     C: AsyncRead + AsyncWrite + Unpin + Send + 'static,
@@ -186,12 +210,18 @@ where
         .body(StreamBody::new(frames))
         .map_err(|_| invalid(endpoint))?;
 
-    // No HTTP/2 pings: on a slow link they time out behind a backlog. The caller detects silence.
-    let handshake = http2::Builder::new(TokioExecutor::new())
-        .timer(TokioTimer::new())
+    let mut builder = http2::Builder::new(TokioExecutor::new());
+    let builder = match liveness {
+        Some(liveness) => builder.timer(PingTimer(liveness)),
+        None => builder.timer(TokioTimer::new()),
+    };
+    let handshake = builder
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)
         .max_frame_size(FRAME_BYTES_MAX)
+        .keep_alive_interval(PING_INTERVAL)
+        .keep_alive_timeout(PING_TIMEOUT)
+        .keep_alive_while_idle(true)
         .handshake(TokioIo::new(connection));
     let (mut sender, driver) = timeout(answer_timeout, handshake)
         .await

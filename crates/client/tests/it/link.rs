@@ -132,3 +132,13 @@ async fn nobody_at_home_is_told_at_once() {
         .unwrap_err();
     assert!(matches!(error, LinkError::Connect { .. }), "{error}");
 }
+
+#[tokio::test(start_paused = true)]
+async fn pings_end_a_connection_whose_peer_is_dead() {
+    let (near, _far) = tokio::io::duplex(64 << 10);
+    let mut stream = link::open_over(near, "http://127.0.0.1:1", Duration::from_secs(3600))
+        .await
+        .unwrap();
+    let error = stream.downstream.next().await.unwrap().unwrap_err();
+    assert!(matches!(error, LinkError::Broken(_)), "{error}");
+}
