@@ -30,6 +30,7 @@ mod mischief;
 #[cfg(test)]
 mod mischief_tests;
 mod node;
+mod probes;
 mod reach;
 mod retries;
 mod rounds;

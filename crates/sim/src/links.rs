@@ -21,6 +21,7 @@ use atoll_replication::source::Source;
 
 use crate::events::{End, Event, Life};
 use crate::invariants::Violation;
+use crate::probes::is_current;
 use crate::schedule::FaultKind;
 use crate::world::{STORE, World};
 
@@ -73,6 +74,7 @@ pub(crate) struct TargetEnd {
     /// What was acknowledged.
     pub(crate) told_consumed: u64,
     pub(crate) told_revision: u64,
+    pub(crate) probe_at: Duration,
 }
 
 /// Messages under way in one direction.
@@ -177,6 +179,7 @@ impl World {
                 pruned,
                 told_consumed: 0,
                 told_revision: 0,
+                probe_at: self.time.now(),
             }),
         });
         self.report.connections += 1;
@@ -273,6 +276,7 @@ impl World {
             stamps: Vec::new(),
         };
         let limits = self.schedule.source.clone();
+        let pace = self.gossip_pace(connection, place);
         let Some(end) = &mut self.connections[connection].source else {
             return Ok(());
         };
@@ -284,6 +288,9 @@ impl World {
                 return Err(Violation::broken(format!("{other:?} before Hello")));
             }
             (Some(source), frame) => {
+                if let (Upstream::Ping(_), Some(pace)) = (&frame, pace) {
+                    source.defer_gossip(pace.wait_max);
+                }
                 let ack = source.on_frame(frame, now).map_err(Violation::broken)?;
                 let target = source.target();
                 if let (Some(ack), Some(node)) = (ack, &mut self.places[place].node) {
@@ -349,6 +356,10 @@ impl World {
                 node.inbox
                     .open(id, welcome.replica, end.carries, &end.pruned);
                 node.inbox.carry(id, carries);
+                // No test ever ends, which is the worst case for liveness.
+                if is_current(connection) {
+                    node.inbox.allow_speed_tests(id, None);
+                }
                 let region = (welcome.replica, welcome.region);
                 node.knowledge.learn_regions([&region]);
                 self.links[link].backoff.succeeded();
@@ -364,6 +375,10 @@ impl World {
                 node.knowledge.learn_hearing(&heartbeat.hearing);
             }
             Downstream::Batch(batch) => {
+                // The batches are small, so chance decides which links appear to be full.
+                let is_mid_batch = !self.schedule.is_steady && self.dice.one_in(8);
+                node.inbox
+                    .on_bytes(id, batch.entries.len(), is_mid_batch, now);
                 let doubles = !self.is_calm
                     && self.schedule.faults.contains(&FaultKind::Duplicate)
                     && self.dice.one_in(3);

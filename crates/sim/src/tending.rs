@@ -36,6 +36,7 @@ impl World {
         }
         self.steal_keys(place)?;
         self.acknowledge_all(place, true);
+        self.probe_all(place);
         self.count_copies();
         self.drive_member(place);
         if self.dice.one_in(self.schedule.stable_every) {

@@ -30,12 +30,12 @@ pub(super) enum Topology {
 }
 
 impl Topology {
-    /// In every other cycle through the faults, a region that cannot commit is also a relay.
+    /// In every other cycle through the faults, a region that cannot commit or has slow links is also a relay.
     fn of(seed: u64, fault: Fault) -> Topology {
         let cycle = seed / Fault::value_variants().len() as u64;
         match (fault, cycle % 4) {
-            (Fault::HungDisk, 1) | (Fault::QuorumLoss, 3) => Topology::Star,
-            (Fault::HungDisk, 3) | (Fault::QuorumLoss, 1) => Topology::Ring,
+            (Fault::HungDisk | Fault::SlowLink, 1) | (Fault::QuorumLoss, 3) => Topology::Star,
+            (Fault::HungDisk | Fault::SlowLink, 3) | (Fault::QuorumLoss, 1) => Topology::Ring,
             _ => Topology::AllToAll,
         }
     }

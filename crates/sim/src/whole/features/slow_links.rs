@@ -5,7 +5,7 @@ use serde_json::json;
 use super::defects::Defect;
 use super::http::{Request, key_path};
 use super::network::Condition;
-use super::plan::{AP, EU, FAILOVER_AFTER_MS, REGIONS, US};
+use super::plan::{AP, EU, FAILOVER_AFTER_MS, REGIONS, Topology, US};
 use super::runtime::{now_ms, sleep_ms};
 use super::world::{Checked, RECOVERY_MS, World, ensure};
 
@@ -14,14 +14,17 @@ const INCOMING: [(usize, usize); 2] = [(US, EU), (AP, EU)];
 
 pub(super) async fn begin(world: &World) {
     let plan = &world.plan;
-    if plan.provokes(Defect::SlowLeader) {
+    if plan.topology != Topology::AllToAll {
+        world.record(send_long_entry(world, OUTGOING, 32).await);
+    } else if plan.provokes(Defect::SlowLeader) {
         overload(world).await;
     } else if plan.provokes(Defect::DelayAsClockSkew) || world.one_in(3) {
         delay(world);
     } else if world.one_in(2) {
         overload(world).await;
     } else {
-        world.record(send_long_entry(world).await);
+        let (routes, bytes_per_ms) = (world.pick([OUTGOING, INCOMING]), world.pick([8_u64, 32]));
+        world.record(send_long_entry(world, routes, bytes_per_ms).await);
     }
 }
 
@@ -39,22 +42,29 @@ fn delay(world: &World) {
 }
 
 /// Writes faster than the links transmit, so that the backlog grows to several seconds.
+/// With unequal rates, the writes of `us` depend on entries that `ap` can get in time only from `us`.
 async fn overload(world: &World) {
-    for route in OUTGOING {
+    let (routes, rates) = world.pick([
+        (OUTGOING, [32_u64, 32]),
+        (OUTGOING, [64, 16]),
+        (OUTGOING, [10_000, 16]),
+        (INCOMING, [32, 32]),
+    ]);
+    for (route, bytes_per_ms) in routes.into_iter().zip(rates) {
         world
             .store
             .network
-            .set(route, Condition::Slow { bytes_per_ms: 32 });
+            .set(route, Condition::Slow { bytes_per_ms });
     }
-    for _ in 0..16 {
-        incompressible(24_000).send(world, EU).await;
+    let ((writer, _), entries) = (routes[0], world.pick([2_u64, 16]));
+    for _ in 0..entries {
+        incompressible(384_000 / entries).send(world, writer).await;
         sleep_ms(300).await;
     }
 }
 
 /// An entry that takes longer than `failoverAfter` arrives while the links are still slow, and causes no partition.
-async fn send_long_entry(world: &World) -> Checked {
-    let (routes, bytes_per_ms) = (world.pick([OUTGOING, INCOMING]), world.pick([8_u64, 32]));
+async fn send_long_entry(world: &World, routes: [(usize, usize); 2], bytes_per_ms: u64) -> Checked {
     for route in routes {
         world
             .store
