@@ -38,14 +38,15 @@ pub(crate) struct Hedging {
     waits: BTreeMap<ReplicaId, Wait>,
     /// The tests to start, with their sizes in bytes.
     due: Vec<(LinkId, u64)>,
+    /// In bytes per second. No helper exceeds it for long, although a short test may.
+    pub(crate) rate_limit: Option<u64>,
 }
 
 #[derive(Debug, Default)]
 struct Path {
     meter: Meter,
     round_trip: Option<Duration>,
-    /// The highest rate that a test can show. `None` if the source cannot send padding.
-    rate_max: Option<u64>,
+    sends_padding: bool,
     test: Test,
 }
 
@@ -107,10 +108,8 @@ impl Hedging {
         path.round_trip = Some(earlier.unwrap_or(round_trip).min(round_trip));
     }
 
-    pub(crate) fn allow_tests(&mut self, link: LinkId, rate_limit: Option<u64>) {
-        let measurable = per_second(PADDING_BYTES_MAX, RESOLUTION);
-        self.paths.entry(link).or_default().rate_max =
-            Some(rate_limit.unwrap_or(measurable).min(measurable));
+    pub(crate) fn allow_tests(&mut self, link: LinkId) {
+        self.paths.entry(link).or_default().sends_padding = true;
     }
 
     pub(crate) fn take_tests(&mut self) -> Vec<(LinkId, u64)> {
@@ -209,7 +208,9 @@ impl Hedging {
                 Some((carrier_rate / 4).clamp(FIRST_TEST_BYTES.0, FIRST_TEST_BYTES.1))
             }
         };
-        if let Some((bytes, rate_max)) = test_bytes.zip(path.rate_max) {
+        if let Some(bytes) = test_bytes.filter(|_| path.sends_padding) {
+            let rate_max =
+                per_second(PADDING_BYTES_MAX, RESOLUTION).min(self.rate_limit.unwrap_or(u64::MAX));
             if !is_full && rate_max > to_start {
                 path.test = Test::Running {
                     bytes,
@@ -249,7 +250,8 @@ mod tests {
     fn compare(carrier_rate: u64, helper_rate: u64, rate_limit: Option<u64>) -> (Option<u64>, u64) {
         let (mut hedging, mut padding_bytes) = (Hedging::default(), 0);
         let mut running: Option<(u64, u64)> = None;
-        hedging.allow_tests(HELPER, rate_limit);
+        hedging.allow_tests(HELPER);
+        hedging.rate_limit = rate_limit;
         hedging.on_round_trip(HELPER, Duration::from_millis(ROUND_TRIP_MS), Duration::ZERO);
         for ms in (0..20_000).step_by(10) {
             let now = Duration::from_millis(ms);

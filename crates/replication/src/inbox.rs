@@ -132,9 +132,14 @@ impl Inbox {
         self.hedging.on_round_trip(link, round_trip, now);
     }
 
-    /// The link's source can send padding. `rate_limit` is its bandwidth limit in bytes per second.
-    pub fn allow_speed_tests(&mut self, link: LinkId, rate_limit: Option<u64>) {
-        self.hedging.allow_tests(link, rate_limit);
+    /// The link's source can send padding.
+    pub fn allow_speed_tests(&mut self, link: LinkId) {
+        self.hedging.allow_tests(link);
+    }
+
+    /// Sets the store's bandwidth limit for each link, in bytes per second.
+    pub fn set_rate_limit(&mut self, rate_limit: Option<u64>) {
+        self.hedging.rate_limit = rate_limit;
     }
 
     /// The bytes of padding to request from each link. Call this right after [`Inbox::say`], which starts the timing.

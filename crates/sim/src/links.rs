@@ -358,7 +358,7 @@ impl World {
                 node.inbox.carry(id, carries);
                 // No test ever ends, which is the worst case for liveness.
                 if is_current(connection) {
-                    node.inbox.allow_speed_tests(id, None);
+                    node.inbox.allow_speed_tests(id);
                 }
                 let region = (welcome.replica, welcome.region);
                 node.knowledge.learn_regions([&region]);

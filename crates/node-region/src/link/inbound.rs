@@ -292,8 +292,7 @@ impl Inbound {
             match input {
                 Input::Signal(Signal::Switch) => {
                     open.sender.switch();
-                    let rate_limit = self.node.host.traffic.path(from).limit();
-                    self.inbox.allow_speed_tests(link, rate_limit);
+                    self.inbox.allow_speed_tests(link);
                 }
                 Input::Signal(Signal::PaddingEnd) => {
                     self.inbox.on_speed_test_end(link, now.elapsed)

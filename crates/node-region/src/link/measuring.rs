@@ -49,6 +49,8 @@ impl Inbound {
         self.ticked_at = now.elapsed;
         self.supervise();
         self.turn_away_removed();
+        self.inbox
+            .set_rate_limit(self.node.host.traffic.limit.get());
         let due = self.links_to_probe();
         self.acknowledge(&due);
         let links: Vec<RegionName> = self.links.keys().cloned().collect();

@@ -476,7 +476,7 @@ fn what_an_opened_link_is_about_to_bring_is_asked_of_nobody_else_while_it_comes(
 fn entries_are_not_requested_again_while_their_bytes_arrive() {
     let mut inbox = inbox(InboxLimits::default());
     give(&mut inbox, FROM_B, &[entry(B, 1, &[(A, 3)])], 0);
-    inbox.allow_speed_tests(FROM_B, None);
+    inbox.allow_speed_tests(FROM_B);
     // First on their own link, and then as the answer to a request.
     for (link, from) in [(FROM_A, 0), (FROM_B, 11_000)] {
         for at in (from..=from + 9000).step_by(1000) {
@@ -502,7 +502,7 @@ fn announce_backlog(inbox: &mut Inbox, link: LinkId, origin: ReplicaId) {
 /// `FROM_A` delivers a part of one large batch at 100 kB/s for 2 s. A speed test of `FROM_B` takes `test_ms` beyond a round trip.
 /// Returns the first thing that the inbox says to `FROM_B`.
 fn beside_a_backlog(inbox: &mut Inbox, test_ms: u64) -> Option<Upstream> {
-    inbox.allow_speed_tests(FROM_B, None);
+    inbox.allow_speed_tests(FROM_B);
     inbox.on_round_trip(FROM_B, ms(100), ms(0));
     let mut test_ends = None;
     for at in (0..2000).step_by(10) {
