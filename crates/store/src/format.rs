@@ -12,7 +12,7 @@
 //! an older program must not open the directory. Whose data it is (store, region, replica) is a record in
 //! [`Family::Meta`](crate::engine::Family::Meta), not here.
 //!
-//! Opening never changes the number, so the last version can be put back. It rises just before the first bytes of a
+//! Opening never raises the number, so the last version can be put back. It rises just before the first bytes of a
 //! greater level are written: see [`Engine::raise_format`](crate::engine::Engine::raise_format).
 
 use std::{
@@ -44,6 +44,8 @@ pub(crate) const fn of(level: Level) -> u32 {
 pub(crate) const DAMAGED_PREFIX: &str = "damaged-";
 
 const MAGIC: &str = "atoll store";
+/// Begins the optional third line, which names the format to return to.
+const AFTERWARDS: &str = "afterwards ";
 const UNFINISHED_FILE: &str = "FORMAT.new";
 /// What a file system itself puts at its root.
 const NOBODYS: &[&str] = &["lost+found", UNFINISHED_FILE];
@@ -74,10 +76,35 @@ pub(crate) fn examine(directory: &Path) -> Result<Standing, OpenError> {
 /// # Errors
 /// [`EngineError::Io`]; the old file, if there was one, is still there.
 pub(crate) fn stamp(directory: &Path, format: u32) -> Result<(), EngineError> {
+    replace(directory, &render(format))
+}
+
+/// Like [`stamp`], for a temporary state after which the directory has the format `afterwards` again.
+pub(crate) fn stamp_temporarily(
+    directory: &Path,
+    format: u32,
+    afterwards: u32,
+) -> Result<(), EngineError> {
+    replace(
+        directory,
+        &format!("{}{AFTERWARDS}{afterwards}\n", render(format)),
+    )
+}
+
+/// The format to return to, if the current one is [temporary](stamp_temporarily).
+pub(crate) fn afterwards(directory: &Path) -> Result<Option<u32>, EngineError> {
+    let file = directory.join(FILE);
+    let text = fs::read_to_string(&file).map_err(|error| EngineError::io("read", &file, &error))?;
+    Ok(text
+        .lines()
+        .find_map(|line| line.strip_prefix(AFTERWARDS)?.parse().ok()))
+}
+
+fn replace(directory: &Path, text: &str) -> Result<(), EngineError> {
     let (unfinished, file) = (directory.join(UNFINISHED_FILE), directory.join(FILE));
     let write = || {
         let mut new = File::create(&unfinished)?;
-        new.write_all(render(format).as_bytes())?;
+        new.write_all(text.as_bytes())?;
         new.sync_all()?;
         fs::rename(&unfinished, &file)?;
         File::open(directory)?.sync_all()

@@ -18,6 +18,7 @@ mod conformance;
 mod hot;
 mod memory;
 mod rocks;
+mod runs;
 mod stage;
 
 use std::{

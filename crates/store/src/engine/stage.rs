@@ -8,10 +8,12 @@ use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
-use super::rocks::StageDirectory;
-use super::{Batch, Change, Direction, Engine, EngineError, Family, MemoryEngine, Visit, flow};
+use super::rocks::DiskRecords;
+use super::runs::{NewRecord, Runs};
+use super::{Batch, Change, Direction, Engine, EngineError, Family, Read, Visit, flow};
 
-const PUT: u8 = 1;
+const PUT: &[u8] = &[1];
+const EMPTY: &[u8] = &[];
 /// Above every key.
 const END: [u8; 32] = [u8::MAX; 32];
 /// Of the records that are read or copied at once. The last one may go beyond.
@@ -20,13 +22,16 @@ const PAGE_RECORDS: usize = 4096;
 
 /// Changes that [`Engine::commit_stage`] writes atomically. Dropping a stage discards them.
 pub struct Stage {
-    // Closed before its directory is removed: fields are dropped in this order.
-    pub(super) records: Box<dyn Engine>,
-    pub(super) directory: Option<StageDirectory>,
+    pub(super) records: Records,
     pub(super) deleted: Vec<KeyRange>,
     /// Both include overwritten records.
     written_bytes: usize,
     written_records: usize,
+}
+
+pub(super) enum Records {
+    Memory(Runs),
+    Disk(Box<DiskRecords>),
 }
 
 /// The keys from `from`, included, to `to`, excluded.
@@ -45,13 +50,12 @@ type Sink<'a> = dyn FnMut(Batch) -> Result<(), EngineError> + 'a;
 
 impl Stage {
     pub(crate) fn in_memory() -> Stage {
-        Stage::new(Box::new(MemoryEngine::new()), None)
+        Stage::new(Records::Memory(Runs::default()))
     }
 
-    pub(super) fn new(records: Box<dyn Engine>, directory: Option<StageDirectory>) -> Stage {
+    pub(super) fn new(records: Records) -> Stage {
         Stage {
             records,
-            directory,
             deleted: Vec::new(),
             written_bytes: 0,
             written_records: 0,
@@ -65,27 +69,45 @@ impl Stage {
 
     /// Adds changes after those that it has.
     pub(crate) fn write(&mut self, batch: Batch) -> Result<(), EngineError> {
-        let mut records = Batch::with_capacity(batch.len(), batch.size_bytes() + batch.len());
+        self.written_bytes += batch.size_bytes() + batch.len();
+        self.written_records += batch.len();
+        let mut records: Vec<NewRecord<'_>> = Vec::with_capacity(batch.len());
         for change in batch.changes() {
             match change {
-                Change::Put { family, key, value } => {
-                    records.put_parts(family, key, &[&[PUT][..], value])
-                }
-                Change::Delete { family, key } => records.put(family, key, b""),
+                Change::Put { family, key, value } => records.push((family, key, [PUT, value])),
+                Change::Delete { family, key } => records.push((family, key, [EMPTY; 2])),
                 Change::DeleteRange { family, from, to } => {
-                    records.add(change);
-                    self.deleted.push(KeyRange {
-                        family,
-                        from: from.to_vec(),
-                        to: to.to_vec(),
-                    });
+                    let range = KeyRange::new(family, Bound::Included(from), Bound::Excluded(to));
+                    records.retain(|record| !range.contains(record.0, record.1));
+                    self.discard(&range)?;
+                    self.deleted.push(range);
                 }
             }
         }
-        drop(batch);
-        self.written_bytes += records.size_bytes();
-        self.written_records += records.len();
-        self.records.commit_owned(records)
+        // The sort is stable, so the last change of each key comes first, and stays.
+        records.reverse();
+        records.sort_by_key(|record| (record.0, record.1));
+        records.dedup_by_key(|record| (record.0, record.1));
+        match &mut self.records {
+            Records::Memory(runs) => runs.insert(&records),
+            Records::Disk(disk) => {
+                let mut sorted =
+                    Batch::with_capacity(batch.len(), batch.size_bytes() + batch.len());
+                for (family, key, value) in records {
+                    sorted.put_parts(family, key, &value);
+                }
+                drop(batch);
+                disk.write(sorted)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn stored(&self) -> &dyn Read {
+        match &self.records {
+            Records::Memory(runs) => runs,
+            Records::Disk(disk) => &disk.engine,
+        }
     }
 
     /// Adds another stage's changes after its own.
@@ -111,10 +133,16 @@ impl Stage {
     }
 
     /// Discards its records in a range, as if they had never been written.
-    pub(crate) fn discard(&self, range: &KeyRange) -> Result<(), EngineError> {
-        let mut batch = Batch::new();
-        batch.delete_range(range.family, &range.from, &range.to);
-        self.records.commit(&batch)
+    pub(crate) fn discard(&mut self, range: &KeyRange) -> Result<(), EngineError> {
+        match &mut self.records {
+            Records::Memory(runs) => runs.remove(range),
+            Records::Disk(disk) => {
+                let mut batch = Batch::new();
+                batch.delete_range(range.family, &range.from, &range.to);
+                disk.engine.commit(&batch)?;
+            }
+        }
+        Ok(())
     }
 
     /// `None` if the key is unchanged, and `Some(None)` if it is deleted.
@@ -123,10 +151,8 @@ impl Stage {
         family: Family,
         key: &[u8],
     ) -> Result<Option<Option<Bytes>>, EngineError> {
-        let covers = |range: &KeyRange| {
-            range.family == family && range.from.as_slice() <= key && key < range.to.as_slice()
-        };
-        Ok(match self.records.get(family, key)? {
+        let covers = |range: &KeyRange| range.contains(family, key);
+        Ok(match self.stored().get(family, key)? {
             Some(record) => Some((!record.is_empty()).then(|| record.slice(1..))),
             None => self.deleted.iter().any(covers).then_some(None),
         })
@@ -186,7 +212,7 @@ impl Stage {
             loop {
                 let mut full_at = None;
                 let from = after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-                self.records.scan_uncached(
+                self.stored().scan_uncached(
                     family,
                     from,
                     Bound::Unbounded,
@@ -223,6 +249,10 @@ impl KeyRange {
             Bound::Unbounded => END.to_vec(),
         };
         KeyRange { family, from, to }
+    }
+
+    fn contains(&self, family: Family, key: &[u8]) -> bool {
+        self.family == family && self.from.as_slice() <= key && key < self.to.as_slice()
     }
 }
 
@@ -283,7 +313,7 @@ impl Cursor<'_> {
             Bound::Included(&range.from[..]),
             Bound::Excluded(&range.to[..]),
         );
-        self.stage.records.scan(
+        self.stage.stored().scan(
             range.family,
             from,
             to,

@@ -10,7 +10,7 @@ use crate::engine::{Batch, Direction, Engine, EngineError, Family, KeyRange, Rea
 use crate::records::index::end_of;
 
 /// What a record takes beside its key and value: in a layer in memory, and while a batch is committed.
-const LAYER_OVERHEAD_BYTES: usize = 128;
+const LAYER_OVERHEAD_BYTES: usize = 16;
 const BATCH_OVERHEAD_BYTES: usize = 48;
 
 pub(crate) struct Overlay<'a> {
@@ -87,14 +87,14 @@ impl<'a> Overlay<'a> {
     }
 
     /// Discards temporary records of the family `meta`, which the engine never has.
-    pub(super) fn discard(&self, prefix: &[u8]) -> Result<(), EngineError> {
+    pub(super) fn discard(&mut self, prefix: &[u8]) -> Result<(), EngineError> {
         let range = KeyRange {
             family: Family::Meta,
             from: prefix.to_vec(),
             to: end_of(prefix),
         };
         self.layers
-            .iter()
+            .iter_mut()
             .try_for_each(|layer| layer.stage.discard(&range))
     }
 
@@ -300,7 +300,7 @@ mod tests {
             engine.commit(&batch(&mut dice)).unwrap();
             let (mut model, mut overlay) = (engine.restart(), Overlay::new(&engine));
             overlay.engine = Some(&engine);
-            overlay.memory_bytes = dice.index(20_000);
+            overlay.memory_bytes = dice.index(4000);
             for _ in 0..8 {
                 let (before, changes) = (model.restart(), batch(&mut dice));
                 model.commit(&changes).unwrap();

@@ -34,7 +34,7 @@ use rocksdb::{
 };
 
 pub use self::options::{Memory, Settings};
-pub(crate) use self::stage::StageDirectory;
+pub(super) use self::stage::DiskRecords;
 use super::{
     Batch, Change, Direction, Disk, Engine, EngineError, Family, Figures, OpenError, Read, Stage,
     Visit, is_empty_range,
@@ -58,7 +58,7 @@ pub struct RocksEngine {
     tail: tail::Tail,
     /// One flush at a time: see [`Engine::flush`] below.
     flushing: Mutex<()>,
-    /// What the directory says of its format.
+    /// The format that the data needs.
     format: Mutex<u32>,
     /// The state that readers see while a [`stage`] is copied. They hold the lock until RocksDB has fixed the instant of their read.
     previous: RwLock<Previous>,
@@ -255,7 +255,7 @@ impl Engine for RocksEngine {
     }
 
     fn stage(&self) -> Result<Stage, EngineError> {
-        stage::open(checkpoint::new_place(&self.directory))
+        stage::create(self)
     }
 
     fn commit_stage(&self, staged: Stage) -> Result<(), EngineError> {
@@ -350,7 +350,7 @@ impl Engine for RocksEngine {
     fn raise_format(&self, level: Level) -> Result<(), EngineError> {
         let mut stamped = self.format.lock().unwrap_or_else(PoisonError::into_inner);
         if *stamped < format::of(level) {
-            format::stamp(&self.directory, format::of(level))?;
+            stage::stamp(self, format::of(level))?;
             *stamped = format::of(level);
         }
         Ok(())

@@ -25,6 +25,8 @@ pub struct Settings {
     pub background_jobs: u8,
     /// Whether table files are known to be damaged: they are opened when they are read, and never compacted.
     pub salvages: bool,
+    /// Whether the data is discarded too soon to repay strong compression and frequent compaction.
+    pub is_short_lived: bool,
 }
 
 impl Default for Settings {
@@ -35,6 +37,7 @@ impl Default for Settings {
             open_files: 256,
             background_jobs: 2,
             salvages: false,
+            is_short_lived: false,
         }
     }
 }
@@ -199,8 +202,10 @@ fn of_family(settings: &Settings, family: Family) -> Options {
                 DELETED_RUN * 9 / 10,
                 0.0,
             );
-            // Most of history is deleted within the hour.
-            if family != Family::History {
+            if settings.is_short_lived {
+                options.set_level_zero_file_num_compaction_trigger(8);
+            } else if family != Family::History {
+                // Most of history is deleted within the hour.
                 options.set_bottommost_compression_type(DBCompressionType::Zstd);
             }
         }

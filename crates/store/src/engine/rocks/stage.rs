@@ -4,6 +4,7 @@
 //! - The stage is a redo log. It is durable and marked before the first part, and the mark is removed after the last part is flushed.
 //!   Opening a directory copies a marked stage again.
 //! - While a stage is marked, the directory has a format that versions without this recovery reject.
+//! - A stage grows only while the disk also has room for its copy. A full disk therefore fails a group before anything has changed.
 
 use std::fs::{self, File};
 use std::io;
@@ -14,7 +15,8 @@ use std::sync::{Arc, PoisonError};
 use atoll_core::Level;
 use bytes::Bytes;
 
-use super::{Memory, RocksEngine, Settings, checkpoint};
+use super::{Memory, RocksEngine, Settings, checkpoint, room, used};
+use crate::engine::stage::Records;
 use crate::engine::{
     Batch, Direction, Engine, EngineError, Family, KeyRange, OpenError, Read, Stage, Visit,
 };
@@ -27,8 +29,17 @@ const CACHE_BYTES: usize = 4 << 20;
 /// Separate from the database's buffers: when those are full, every write to the stage would flush it.
 const BUFFER_BYTES: usize = 8 << 20;
 
+/// A stage's records, in a temporary database.
+pub(crate) struct DiskRecords {
+    // Closed before its directory is removed: fields are dropped in this order.
+    pub(crate) engine: RocksEngine,
+    directory: StageDirectory,
+    /// Written since the free space was last checked.
+    unchecked_bytes: usize,
+}
+
 /// Removed on drop, unless the next start needs it.
-pub(crate) struct StageDirectory(PathBuf);
+struct StageDirectory(PathBuf);
 
 impl Drop for StageDirectory {
     fn drop(&mut self) {
@@ -39,37 +50,71 @@ impl Drop for StageDirectory {
     }
 }
 
-pub(super) fn open(directory: PathBuf) -> Result<Stage, EngineError> {
-    let settings = Settings {
-        memory: Memory::new(CACHE_BYTES, BUFFER_BYTES),
-        open_files: 64,
-        ..Settings::default()
-    };
-    let directory = StageDirectory(directory);
-    match RocksEngine::open(&directory.0, &settings) {
-        Ok(records) => Ok(Stage::new(Box::new(records), Some(directory))),
-        Err(OpenError::Engine(error)) => Err(error),
-        Err(error) => Err(EngineError::io(
-            "open",
-            &directory.0,
-            &io::Error::other(error),
-        )),
+impl DiskRecords {
+    fn open(parent: &RocksEngine, directory: PathBuf) -> Result<DiskRecords, EngineError> {
+        let settings = Settings {
+            memory: Memory::new(CACHE_BYTES, BUFFER_BYTES),
+            // Committed commands may use the reserve, except for a part that keeps the Raft log writable.
+            reserve_bytes: parent.settings.reserve_bytes / 8,
+            open_files: 64,
+            is_short_lived: true,
+            ..Settings::default()
+        };
+        let directory = StageDirectory(directory);
+        match RocksEngine::open(&directory.0, &settings) {
+            Ok(engine) => Ok(DiskRecords {
+                engine,
+                directory,
+                unchecked_bytes: 0,
+            }),
+            Err(OpenError::Engine(error)) => Err(error),
+            Err(error) => Err(EngineError::io(
+                "open",
+                &directory.0,
+                &io::Error::other(error),
+            )),
+        }
+    }
+
+    pub(crate) fn write(&mut self, batch: Batch) -> Result<(), EngineError> {
+        self.unchecked_bytes += batch.size_bytes();
+        if self.unchecked_bytes >= BUFFER_BYTES / 2 {
+            self.check_room()?;
+            self.unchecked_bytes = 0;
+        }
+        self.engine.commit_owned(batch)
+    }
+
+    fn check_room(&self) -> Result<(), EngineError> {
+        let directory = &self.directory.0;
+        let copy_bytes =
+            used(directory).map_err(|error| EngineError::io("measure", directory, &error))?;
+        let reserve_bytes = self.engine.settings.reserve_bytes + copy_bytes;
+        let (free_bytes, _) = room(directory)?;
+        if free_bytes >= reserve_bytes {
+            return Ok(());
+        }
+        Err(EngineError::DiskFull {
+            directory: directory.clone(),
+            free_bytes,
+            reserve_bytes,
+        })
     }
 }
 
+pub(super) fn create(engine: &RocksEngine) -> Result<Stage, EngineError> {
+    let disk = DiskRecords::open(engine, checkpoint::new_place(&engine.directory))?;
+    Ok(Stage::new(Records::Disk(Box::new(disk))))
+}
+
 pub(super) fn commit(engine: &RocksEngine, stage: Stage) -> Result<(), EngineError> {
-    let Some(directory) = stage
-        .directory
-        .as_ref()
-        .map(|directory| directory.0.clone())
-    else {
+    let Records::Disk(disk) = &stage.records else {
         let mut batch = Batch::new();
         stage.into_batch(&mut batch)?;
         return engine.commit_owned(batch);
     };
-    begin(engine, &stage, &directory)?;
-    complete(engine, &stage, &directory)?;
-    stamp(engine, format::FIRST)?;
+    begin(engine, disk, &stage.deleted)?;
+    complete(engine, &stage, &disk.directory.0)?;
     let previous = engine
         .previous
         .write()
@@ -77,26 +122,45 @@ pub(super) fn commit(engine: &RocksEngine, stage: Stage) -> Result<(), EngineErr
         .take();
     // Closing the checkpoint takes time, so it happens outside the lock.
     drop(previous);
-    Ok(())
+    restamp(engine)
 }
 
-/// Completes a commit that a crash has interrupted.
+/// Completes a commit that a crash has interrupted, and restores the directory's format.
 pub(super) fn recover(engine: &RocksEngine) -> Result<(), EngineError> {
     let folder = engine.directory.join(checkpoint::FOLDER);
     let failed = |error: io::Error| EngineError::io("read", &folder, &error);
+    let mut marked = Vec::new();
     for directory in checkpoint::listed(&folder).map_err(failed)? {
         if directory.is_dir() && directory.join(MARK).try_exists().map_err(failed)? {
-            let mut stage = open(directory.clone())?;
-            stage.deleted = load_ranges(&stage)?;
-            complete(engine, &stage, &directory)?;
+            marked.push(directory);
+        } else {
+            // The copy may need this space.
+            drop(StageDirectory(directory));
         }
+    }
+    for directory in marked {
+        let disk = DiskRecords::open(engine, directory.clone())?;
+        let deleted = load_ranges(&disk.engine)?;
+        let mut stage = Stage::new(Records::Disk(Box::new(disk)));
+        stage.deleted = deleted;
+        complete(engine, &stage, &directory)?;
+    }
+    if let Some(needed) = format::afterwards(&engine.directory)? {
+        *engine.format.lock().unwrap_or_else(PoisonError::into_inner) = needed;
+        stamp(engine, needed)?;
     }
     Ok(())
 }
 
-fn begin(engine: &RocksEngine, stage: &Stage, directory: &Path) -> Result<(), EngineError> {
-    store_ranges(stage)?;
-    stage.records.flush()?;
+fn begin(
+    engine: &RocksEngine,
+    disk: &DiskRecords,
+    deleted: &[KeyRange],
+) -> Result<(), EngineError> {
+    let directory = &disk.directory.0;
+    store_ranges(&disk.engine, deleted)?;
+    disk.engine.flush()?;
+    disk.check_room()?;
     {
         // The flush also makes durable the state to which a redo applies.
         let _alone = engine
@@ -110,7 +174,7 @@ fn begin(engine: &RocksEngine, stage: &Stage, directory: &Path) -> Result<(), En
             .write()
             .unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(previous));
     }
-    stamp(engine, FORMAT_WITH_STAGES)?;
+    restamp(engine)?;
     // The stage's directory, the folder of checkpoints and the engine's directory.
     let mut parents = directory.ancestors().take(3);
     File::create(directory.join(MARK))
@@ -127,13 +191,22 @@ fn complete(engine: &RocksEngine, stage: &Stage, directory: &Path) -> Result<(),
         .map_err(|error| EngineError::io("write to", directory, &error))
 }
 
-/// Declares the format of the engine's data, or `least` if that is greater.
-fn stamp(engine: &RocksEngine, least: u32) -> Result<(), EngineError> {
+/// Declares the format that the data needs, or a greater one while a stage is copied.
+pub(super) fn stamp(engine: &RocksEngine, needed: u32) -> Result<(), EngineError> {
+    if needed < FORMAT_WITH_STAGES && engine.previous().is_some() {
+        format::stamp_temporarily(&engine.directory, FORMAT_WITH_STAGES, needed)
+    } else {
+        format::stamp(&engine.directory, needed)
+    }
+}
+
+/// Called when a copy begins or ends.
+fn restamp(engine: &RocksEngine) -> Result<(), EngineError> {
     let needed = engine.format.lock().unwrap_or_else(PoisonError::into_inner);
     if *needed >= FORMAT_WITH_STAGES {
         return Ok(());
     }
-    format::stamp(&engine.directory, least.max(*needed))
+    stamp(engine, *needed)
 }
 
 fn sync(directory: &Path) -> io::Result<()> {
@@ -141,9 +214,9 @@ fn sync(directory: &Path) -> io::Result<()> {
 }
 
 /// Deleted ranges go into the stage's Raft family: family name · 0x00 · number (8) · from → to.
-fn store_ranges(stage: &Stage) -> Result<(), EngineError> {
+fn store_ranges(records: &RocksEngine, deleted: &[KeyRange]) -> Result<(), EngineError> {
     let mut batch = Batch::new();
-    for (KeyRange { family, from, to }, number) in stage.deleted.iter().zip(0_u64..) {
+    for (KeyRange { family, from, to }, number) in deleted.iter().zip(0_u64..) {
         let key = [
             &ranges_prefix(*family)[..],
             &number.to_be_bytes()[..],
@@ -152,24 +225,20 @@ fn store_ranges(stage: &Stage) -> Result<(), EngineError> {
         .concat();
         batch.put(Family::Raft, &key, to);
     }
-    stage.records.append(&batch, true)
+    records.append(&batch, true)
 }
 
-fn load_ranges(stage: &Stage) -> Result<Vec<KeyRange>, EngineError> {
+fn load_ranges(records: &RocksEngine) -> Result<Vec<KeyRange>, EngineError> {
     let mut ranges = Vec::new();
     for family in Family::ALL {
         let prefix = ranges_prefix(family);
-        stage
-            .records
-            .scan_prefix(Family::Raft, &prefix, Direction::Forward, &mut |key, to| {
-                let from = key.get(prefix.len() + size_of::<u64>()..);
-                ranges.extend(
-                    from.map(|from| {
-                        KeyRange::new(family, Bound::Included(from), Bound::Excluded(to))
-                    }),
-                );
-                ControlFlow::Continue(())
-            })?;
+        records.scan_prefix(Family::Raft, &prefix, Direction::Forward, &mut |key, to| {
+            let from = key.get(prefix.len() + size_of::<u64>()..);
+            ranges.extend(
+                from.map(|from| KeyRange::new(family, Bound::Included(from), Bound::Excluded(to))),
+            );
+            ControlFlow::Continue(())
+        })?;
     }
     Ok(ranges)
 }
@@ -264,7 +333,11 @@ mod tests {
     fn a_partly_copied_stage_is_invisible_and_the_next_start_completes_it() {
         let directory = tempfile::tempdir().unwrap();
         let (engine, stage) = prepared(directory.path());
-        begin(&engine, &stage, &stage.directory.as_ref().unwrap().0).unwrap();
+        let Records::Disk(disk) = &stage.records else {
+            panic!("the stage is in memory");
+        };
+        begin(&engine, disk, &stage.deleted).unwrap();
+        engine.raise_format(Level::NINTH).unwrap();
         let mut part = Batch::new();
         part.delete(Family::State, b"c");
         engine.commit(&part).unwrap();
@@ -282,6 +355,32 @@ mod tests {
         assert_eq!(
             keys(&RocksEngine::open(directory.path(), &Settings::default()).unwrap()),
             b"bde"
+        );
+        assert_eq!(
+            format::examine(directory.path()),
+            Ok(format::Standing::Known(9))
+        );
+    }
+
+    #[test]
+    fn a_stage_without_room_for_its_copy_changes_nothing() {
+        let directory = tempfile::tempdir().unwrap();
+        let (mut engine, _) = prepared(directory.path());
+        engine.settings.reserve_bytes = u64::MAX;
+        for value_bytes in [1, BUFFER_BYTES] {
+            let (mut stage, mut batch) = (engine.stage().unwrap(), Batch::new());
+            batch.put(Family::State, b"e", &vec![0; value_bytes]);
+            let written = stage.write(batch);
+            assert_eq!(written.is_ok(), value_bytes == 1);
+            let committed = written.and_then(|()| engine.commit_stage(stage));
+            assert!(matches!(committed, Err(EngineError::DiskFull { .. })));
+        }
+        assert_eq!(keys(&engine), b"abcd");
+        let folder = directory.path().join(checkpoint::FOLDER);
+        assert!(checkpoint::listed(&folder).unwrap().is_empty());
+        assert_eq!(
+            format::examine(directory.path()),
+            Ok(format::Standing::Known(format::FIRST))
         );
     }
 }
