@@ -3,6 +3,8 @@
 //! Precondition, kept by the caller (causal delivery): all of the entry's dependencies are applied, and
 //! the entry itself is not.
 
+mod bulk;
+
 use crate::conflict::{self, Seen};
 use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Position};
@@ -10,10 +12,9 @@ use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
 use crate::level::Level;
 use crate::path::Path;
-use crate::provenance::{Births, Keeps, Provenance};
+use crate::provenance::Provenance;
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
-use crate::state::{SlotName, WriteState};
-use crate::types::mixed::Kind;
+use crate::state::{BULK_INSERTS_MIN, BULK_REMOVALS_MIN, SlotName, WriteState};
 use crate::version_vector::VersionVector;
 
 /// What applying an entry brought about, beyond the state.
@@ -93,43 +94,50 @@ impl EntryWrite<'_> {
             *index += self.operation.additions();
             return Ok(0);
         }
+        if self.operation.writes.len() >= BULK_INSERTS_MIN {
+            return self.apply_many(state, index);
+        }
         let mut conflicts = 0;
         for write in self.operation.writes.stream() {
-            let at = self.operation.slot(write.path());
-            match &*write {
-                SlotWrite::Assign {
-                    content,
-                    clear,
-                    creates,
-                    births,
-                    keeps,
-                    ..
-                } => {
-                    conflicts += self.assign(state, &at, content, *creates, births, keeps)?;
-                    if *clear {
-                        self.clear_below(state, &at, false)?;
-                    }
-                }
-                SlotWrite::Mark { .. } => self.mark(state, &at)?,
-                SlotWrite::Drop { .. } => self.drop_covered(state, &at)?,
-                SlotWrite::Add { delta, .. } => {
-                    *index += 1;
-                    let position = Position {
-                        seq: self.entry.version_dot().seq,
-                        index: *index,
-                    };
-                    self.count(state, &at, position, *delta)?;
-                }
-                SlotWrite::Reset { floors, .. } => self.reset(state, &at, floors)?,
-                SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
-                SlotWrite::Retract { retraction, .. } => {
-                    let mut slot = state.slot(&at)?;
-                    retraction.apply(&mut slot);
-                    state.put_slot(&at, slot);
+            conflicts += self.apply_one(state, &write, index)?;
+        }
+        Ok(conflicts)
+    }
+
+    fn apply_one<S: WriteState>(
+        &self,
+        state: &mut S,
+        write: &SlotWrite,
+        index: &mut u32,
+    ) -> Result<usize, S::Error> {
+        let mut conflicts = 0;
+        let at = self.operation.slot(write.path());
+        match write {
+            SlotWrite::Assign { clear, .. } => {
+                conflicts += self.assign(state, &at, self.version(write))?;
+                if *clear {
+                    self.clear_below(state, &at, false)?;
                 }
             }
-            state.release_memory()?;
+            SlotWrite::Mark { .. } => self.mark(state, &at, self.version(write))?,
+            SlotWrite::Drop { .. } => self.drop_covered(state, &at)?,
+            SlotWrite::Add { delta, .. } => {
+                *index += 1;
+                let position = Position {
+                    seq: self.entry.version_dot().seq,
+                    index: *index,
+                };
+                self.count(state, &at, position, *delta)?;
+            }
+            SlotWrite::Reset { floors, .. } => self.reset(state, &at, floors)?,
+            SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
+            SlotWrite::Retract { retraction, .. } => {
+                let mut slot = state.slot(&at)?;
+                retraction.apply(&mut slot);
+                state.put_slot(&at, slot);
+            }
         }
+        state.release_memory()?;
         Ok(conflicts)
     }
 
@@ -140,8 +148,42 @@ impl EntryWrite<'_> {
             .unwrap_or(&self.entry.dependencies)
     }
 
-    fn expires(&self, at: &SlotName) -> Option<u64> {
-        self.operation.expires.filter(|_| at.path.is_root())
+    /// The version that an assignment or a mark stores.
+    fn version(&self, write: &SlotWrite) -> Version {
+        let expires = self.operation.expires.filter(|_| write.path().is_root());
+        let (content, creates, provenance) = if let SlotWrite::Assign {
+            content,
+            creates,
+            births,
+            keeps,
+            ..
+        } = write
+        {
+            let provenance = Provenance {
+                level: self.entry.version_level(),
+                written: self.entry.written,
+                lineage: self.operation.lineage.clone(),
+                births: births.clone(),
+                keeps: keeps.clone(),
+                retracted: None,
+                expires,
+            };
+            (content.clone(), *creates, provenance)
+        } else {
+            let provenance = Provenance {
+                expires,
+                ..Provenance::default()
+            };
+            (Content::Object, false, provenance)
+        };
+        Version {
+            dot: self.entry.version_dot(),
+            time: self.entry.time,
+            content,
+            creates,
+            provenance,
+            conflict: ConflictMark::default(),
+        }
     }
 
     /// Whether this write has seen the version `dot`. A later write of the same entry has.
@@ -153,29 +195,10 @@ impl EntryWrite<'_> {
         &self,
         state: &mut S,
         at: &SlotName,
-        content: &Content,
-        creates: bool,
-        births: &Births,
-        keeps: &Keeps,
+        mut version: Version,
     ) -> Result<usize, S::Error> {
         let mut slot = state.slot(at)?;
         self.supersede(state, at, &mut slot);
-        let mut version = Version {
-            dot: self.entry.version_dot(),
-            time: self.entry.time,
-            content: content.clone(),
-            creates,
-            provenance: Provenance {
-                level: self.entry.version_level(),
-                written: self.entry.written,
-                lineage: self.operation.lineage.clone(),
-                births: births.clone(),
-                keeps: keeps.clone(),
-                retracted: None,
-                expires: self.expires(at),
-            },
-            conflict: ConflictMark::default(),
-        };
         let seen = Seen {
             dependencies: &self.entry.dependencies,
             context: self.context(),
@@ -211,11 +234,10 @@ impl EntryWrite<'_> {
         at: &SlotName,
         drops_elements: bool,
     ) -> Result<(), S::Error> {
-        let is_dropped = |path: &Path| drops_elements && Kind::is_conflict_free(path);
         let mut page = state.page_below(at, None)?;
-        if page.next.is_some() && page.slots.iter().any(|(path, _)| is_dropped(path)) {
-            state.remove_in_bulk(at, &|path, slot| {
-                is_dropped(path) && self.has_seen_all_of(slot)
+        if drops_elements && (page.next.is_some() || page.slots.len() >= BULK_REMOVALS_MIN) {
+            state.remove_in_bulk(at, &|path, slot, stable| {
+                self.is_disposable(path, slot, stable)
             })?;
             page = state.page_below(at, None)?;
         }
@@ -223,7 +245,7 @@ impl EntryWrite<'_> {
             for (path, mut slot) in page.slots {
                 if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
                     let below = self.operation.slot(&path);
-                    if is_dropped(&path) {
+                    if drops_elements && self.is_conflict_free(&path, &slot) {
                         slot.siblings.retain(|v| !self.has_seen(v.dot));
                     } else {
                         self.supersede(state, &below, &mut slot);
@@ -237,24 +259,6 @@ impl EntryWrite<'_> {
             };
             page = state.page_below(at, Some(&after))?;
         }
-    }
-
-    /// Whether the slot holds nothing but versions that this write has seen.
-    fn has_seen_all_of(&self, slot: &Slot) -> bool {
-        let Slot {
-            siblings,
-            history,
-            counter,
-            swept,
-            is_due,
-            is_damaged,
-        } = slot;
-        siblings.iter().all(|v| self.has_seen(v.dot))
-            && history.is_empty()
-            && counter.is_empty()
-            && swept.is_empty()
-            && !is_due
-            && !is_damaged
     }
 
     /// Without the trace, a narrowed context would take a swept tombstone for one that stood.
@@ -297,20 +301,15 @@ impl EntryWrite<'_> {
         Ok(())
     }
 
-    fn mark<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
+    fn mark<S: WriteState>(
+        &self,
+        state: &mut S,
+        at: &SlotName,
+        version: Version,
+    ) -> Result<(), S::Error> {
         let mut slot = state.slot(at)?;
         slot.siblings.retain(|v| !self.has_seen(v.dot));
-        slot.insert(Version {
-            dot: self.entry.version_dot(),
-            time: self.entry.time,
-            content: Content::Object,
-            creates: false,
-            provenance: Provenance {
-                expires: self.expires(at),
-                ..Provenance::default()
-            },
-            conflict: ConflictMark::default(),
-        });
+        slot.insert(version);
         state.put_slot(at, slot);
         Ok(())
     }

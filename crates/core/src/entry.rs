@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use crate::agreement::Statement;
 use crate::content::{Content, Value};
 use crate::counter::Floor;
@@ -74,6 +76,9 @@ pub struct Quote {
     pub conflict: ConflictId,
     /// As [`Entry::said`].
     pub value: Value,
+    /// The version as the key and value of a history record, for a region in which a concurrent sweep has left none. Set below the
+    /// root, from level 10 on.
+    pub record: Option<(Bytes, Bytes)>,
 }
 
 /// What an entry does to one key.
@@ -445,7 +450,10 @@ impl Operation {
     #[must_use]
     pub fn additions(&self) -> u32 {
         let adds = |write: &SlotWrite| u32::from(matches!(write, SlotWrite::Add { .. }));
-        self.writes.stream().map(|write| adds(&write)).sum()
+        self.writes
+            .without_versions()
+            .map(|write| adds(&write))
+            .sum()
     }
 
     /// Whether it deletes the whole value: every write of it deletes.

@@ -259,7 +259,10 @@ impl Applications {
 }
 
 fn adds(entry: &Entry) -> bool {
-    let mut writes = entry.operations.iter().flat_map(|o| o.writes.stream());
+    let mut writes = entry
+        .operations
+        .iter()
+        .flat_map(|o| o.writes.without_versions());
     writes.any(|write| matches!(*write, SlotWrite::Add { .. }))
 }
 

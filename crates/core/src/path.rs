@@ -36,11 +36,10 @@ impl Path {
     /// From the encoded form; `None` when it is not one.
     #[must_use]
     pub fn from_encoded(bytes: Bytes) -> Option<Path> {
-        let mut rest = &bytes[..];
-        while !rest.is_empty() {
-            rest = read_segment(rest)?.1;
-        }
-        (bytes.len() <= PATH_BYTES_MAX).then_some(Path(bytes))
+        let is_escaped = |pair: &[u8]| pair[0] != 0 || matches!(pair[1], 1 | 0xFF);
+        let is_valid =
+            bytes.is_empty() || (bytes.ends_with(&[0, 1]) && bytes.windows(2).all(is_escaped));
+        (is_valid && bytes.len() <= PATH_BYTES_MAX).then_some(Path(bytes))
     }
 
     /// From a JSON Pointer (RFC 6901) to a field; `None` when it is not one.

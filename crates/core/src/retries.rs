@@ -17,6 +17,7 @@ use std::sync::Arc;
 
 pub use self::additions::{Addition, additions, uncounted};
 pub use self::restores::Generation;
+pub(crate) use self::versions::is_mark;
 use crate::counter::Discount;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::hlc::Timestamp;
@@ -81,14 +82,15 @@ pub trait TwinState: ReadState {
 ///
 /// # Errors
 /// When the state cannot be read.
-pub fn retractions<'a, S: TwinState>(
+pub fn retractions<S: TwinState>(
     state: &S,
-    slots: impl IntoIterator<Item = &'a SlotName>,
+    slots: impl IntoIterator<Item = SlotName>,
     only: Option<Dot>,
 ) -> Result<Vec<Operation>, S::Error> {
     let mut operations: Vec<Operation> = Vec::new();
     let mut room_bytes = merges::ENTRY_BYTES_MAX;
-    for at in slots {
+    for name in slots {
+        let at = &name;
         let slot = state.slot(at)?;
         // Missing versions in a corrupt record are no evidence of a later write.
         if slot.is_damaged {

@@ -9,6 +9,14 @@ use crate::provenance::Precedence;
 use crate::slot::{Partner, Slot, Superseded};
 use crate::version_vector::VersionVector;
 
+/// Fewer slots are not worth a call of [`WriteState::insert_in_bulk`].
+pub const BULK_INSERTS_MIN: usize = 32;
+/// The same for [`WriteState::remove_in_bulk`]. Stored bytes depend on this number.
+pub const BULK_REMOVALS_MIN: usize = 1024;
+
+/// Whether a slot may vanish without history, given the stable vector.
+pub type IsDisposable<'a> = dyn Fn(&Path, &Slot, &VersionVector) -> bool + 'a;
+
 /// The full name of a slot.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SlotName {
@@ -194,14 +202,29 @@ pub trait WriteState: ReadState {
         Ok(())
     }
 
-    /// An optimisation: the store may remove any slots below `root` that `is_emptied` accepts. The caller removes the rest.
+    /// An optimisation: the store may take `make(position)` for any of these paths below `root` whose slot does not exist. Of equal
+    /// paths, only the first qualifies. Returns which it took, and the caller writes the rest.
+    ///
+    /// # Errors
+    /// When the storage fails.
+    fn insert_in_bulk(
+        &mut self,
+        _root: &SlotName,
+        paths: &[&Path],
+        _make: &dyn Fn(usize) -> Slot,
+    ) -> Result<Vec<bool>, Self::Error> {
+        Ok(vec![false; paths.len()])
+    }
+
+    /// Lets the store remove the slots below `root` that `is_disposable` accepts, with their history. It removes none, or at least
+    /// [`BULK_REMOVALS_MIN`]. The caller handles the rest.
     ///
     /// # Errors
     /// When the storage fails.
     fn remove_in_bulk(
         &mut self,
         _root: &SlotName,
-        _is_emptied: &dyn Fn(&Path, &Slot) -> bool,
+        _is_disposable: &IsDisposable<'_>,
     ) -> Result<(), Self::Error> {
         Ok(())
     }

@@ -123,6 +123,10 @@ impl Keyspace for Space<'_> {
         self.through_transaction(|tx| tx.below(root))
     }
 
+    fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize> {
+        self.through_transaction(|tx| tx.each_below(root, visit))
+    }
+
     fn record(&self, collection: &CollectionName, key: &[u8]) -> Outcome<Option<Vec<u8>>> {
         let key = self.index(collection)?.key(&[key]);
         self.through_transaction(|tx| tx.record(&key))

@@ -378,6 +378,7 @@ impl<'a> Work<'a> {
             entry_bytes: 0,
         };
         work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
+        work.tx.stable.clone_from(&region.applied.stable);
         work.tx.limit(region.limits, Some(&*region.engine));
         work.tx.damage().is_tolerated = region.is_alone;
         if work.catalog.level >= Level::SEVENTH {
@@ -454,6 +455,7 @@ impl<'a> Work<'a> {
                 self.next
                     .stable
                     .merge(&self.catalog.agreement.bound(vector));
+                self.tx.stable.clone_from(&self.next.stable);
                 Outcome::Done
             }
             Command::Trim { before, rows_max } => {
@@ -564,12 +566,11 @@ fn report_conflicts(
             }
         }
     })?;
-    for (row, after_ms) in tx.settled_rows()? {
-        if let Some(verdict) = verdict(&row).filter(|verdict| verdict.winner.is_none()) {
+    tx.each_settled_row(|row, after_ms| {
+        if let Some(verdict) = verdict(row).filter(|verdict| verdict.winner.is_none()) {
             group
                 .resolutions
-                .push(resolution(&row, verdict.kind, after_ms));
+                .push(resolution(row, verdict.kind, after_ms));
         }
-    }
-    Ok(())
+    })
 }

@@ -6,6 +6,7 @@
 //! them share its group: nodes of one region group the same log differently.
 
 mod below;
+mod bulk;
 mod due;
 mod entries;
 mod forgotten;
@@ -23,7 +24,7 @@ mod trim;
 mod twins;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
@@ -35,7 +36,9 @@ use atoll_core::content::{Class, Content};
 use atoll_core::drops::Drops;
 use atoll_core::expiry::Expires;
 use atoll_core::slot::Superseded;
-use atoll_core::state::{ConflictId, LedgerRow, ReadState, SlotName, SlotPage, WriteState};
+use atoll_core::state::{
+    ConflictId, IsDisposable, LedgerRow, ReadState, SlotName, SlotPage, WriteState,
+};
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
 pub(crate) use self::due::{Horizon, Look};
@@ -65,6 +68,8 @@ pub(crate) struct Transaction<'a> {
     pub(crate) pushed: Vec<SlotName>,
     /// As the catalog has them.
     pub(crate) drops: Arc<Drops>,
+    /// The stable vector when the current command began.
+    pub(crate) stable: VersionVector,
     /// Set once the entry at hand has spilled.
     before_entry: Option<spill::Mark>,
     /// The leader's clock when it proposed: when new ledger rows were seen here.
@@ -82,7 +87,7 @@ pub(crate) struct Transaction<'a> {
     pub(crate) mixed: mixed::Before,
     undo: Vec<Undo>,
     /// Versions with a conflict that this group replaced, and how many of them before the entry at hand.
-    replaced: Vec<(SlotName, Superseded)>,
+    replaced: Vec<ReplacedVersion>,
     replaced_before: usize,
 }
 
@@ -94,6 +99,16 @@ struct CachedRow {
     /// Whether the engine has it.
     stored: bool,
     changed: bool,
+}
+
+/// Hashes stand for the slot, because one entry can replace millions of versions.
+struct ReplacedVersion {
+    row: ConflictId,
+    by: Dot,
+    /// Of the slot, the version and `by`.
+    hash: ConflictId,
+    /// The same for the version's partner.
+    partner_hash: ConflictId,
 }
 
 enum Undo {
@@ -113,6 +128,7 @@ impl<'a> Transaction<'a> {
             catalog: None,
             pushed: Vec::new(),
             drops: Arc::default(),
+            stable: VersionVector::new(),
             before_entry: None,
             now_ms,
             slots: RefCell::default(),
@@ -249,28 +265,25 @@ impl<'a> Transaction<'a> {
 
     /// Ledger rows of which one entry of this group replaced both versions, and how long after the later of
     /// the two it was written, in milliseconds.
-    pub(crate) fn settled_rows(&self) -> Result<Vec<(LedgerRow, u64)>, StoreError> {
-        let mut settled = BTreeMap::new();
-        let replaced = self.replaced.iter().map(|(at, v)| (v.dot, v.by, at));
-        let replaced: BTreeSet<_> = replaced.collect();
-        for (at, version) in &self.replaced {
-            let Some(partner) = version.conflict.partner else {
-                continue;
-            };
-            if !replaced.contains(&(partner.dot, version.by, at)) {
-                continue;
-            }
-            let Some(time) = self.with_entry(version.by, |entry| entry.time)? else {
-                continue;
-            };
-            let id = conflict::conflict_id(at, version.dot, partner.dot);
-            if let Some(row) = self.peek_row(id)? {
+    pub(crate) fn each_settled_row(
+        &self,
+        mut visit: impl FnMut(&LedgerRow, u64),
+    ) -> Result<(), StoreError> {
+        let mut hashes = Vec::from_iter(self.replaced.iter().map(|version| version.hash));
+        hashes.sort_unstable();
+        let mut settled = Vec::from_iter(&self.replaced);
+        settled.retain(|version| hashes.binary_search(&version.partner_hash).is_ok());
+        settled.sort_unstable_by_key(|version| (version.by, version.row));
+        settled.dedup_by_key(|version| version.row);
+        for version in settled {
+            if let Some(time) = self.with_entry(version.by, |entry| entry.time)?
+                && let Some(row) = self.peek_row(version.row)?
+            {
                 let detected = ledger_row::detected(&row);
-                let after_ms = time.millis().saturating_sub(detected.millis());
-                settled.insert(id, (row, after_ms));
+                visit(&row, time.millis().saturating_sub(detected.millis()));
             }
         }
-        Ok(settled.into_values().collect())
+        Ok(())
     }
 
     /// By how much the number of ledger rows grew.
@@ -537,12 +550,21 @@ impl WriteState for Transaction<'_> {
         self.spill_if_large()
     }
 
+    fn insert_in_bulk(
+        &mut self,
+        root: &SlotName,
+        paths: &[&Path],
+        make: &dyn Fn(usize) -> Slot,
+    ) -> Result<Vec<bool>, StoreError> {
+        self.insert_absent(root, paths, make)
+    }
+
     fn remove_in_bulk(
         &mut self,
         root: &SlotName,
-        is_emptied: &dyn Fn(&Path, &Slot) -> bool,
+        is_disposable: &IsDisposable<'_>,
     ) -> Result<(), StoreError> {
-        self.remove_runs(root, is_emptied)
+        self.remove_disposable(root, is_disposable)
     }
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {
@@ -559,11 +581,16 @@ impl WriteState for Transaction<'_> {
         }
         let before = self.history.insert(key.clone(), Some(version.clone()));
         // A version enters history once, when it is replaced; later changes are of its marks.
-        if version.conflict.partner.is_some()
+        if let Some(partner) = version.conflict.partner
             && before.is_none()
             && matches!(self.base.get(Family::History, &key), Ok(None))
         {
-            self.replaced.push((at.clone(), version.clone()));
+            self.replaced.push(ReplacedVersion {
+                row: conflict::conflict_id(at, version.dot, partner.dot),
+                by: version.by,
+                hash: conflict::conflict_id(at, version.dot, version.by),
+                partner_hash: conflict::conflict_id(at, partner.dot, version.by),
+            });
         }
         self.record_bytes += 2 * key.len();
         self.undo.push(Undo::History(key, before.map(Box::new)));

@@ -68,7 +68,7 @@ fn is_compaction_deleted<S: TwinState>(
 }
 
 /// Whether a [`SlotWrite::Mark`] wrote it, which records no level.
-pub(super) fn is_mark(version: &Version) -> bool {
+pub(crate) fn is_mark(version: &Version) -> bool {
     version.content == Content::Object && version.provenance.level == Level::FIRST
 }
 

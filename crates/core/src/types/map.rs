@@ -11,8 +11,8 @@ use serde_json::Value as Json;
 use super::fields::{self, Node, tree, write_fields, write_name};
 use super::parse::{Fields, elements, integer, json_content, operations, too_many, unknown};
 use super::rules::Rules;
-use super::{counter, element, set};
-use crate::collection::DataType;
+use super::{bulk, counter, element, set};
+use crate::collection::{DataType, UpdateDelete};
 use crate::content::Content;
 use crate::entry::SlotWrite;
 use crate::extent;
@@ -49,7 +49,8 @@ impl Rules for Map {
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-        clear(keyed)
+        let updates_win = keyed.lens.spec.update_delete == UpdateDelete::UpdateWins;
+        bulk::delete(keyed, updates_win)?.map_or_else(|| clear(keyed), Ok)
     }
 
     fn is_present(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {

@@ -3,7 +3,6 @@
 //! A [`Batch`] of calls runs on a [`Draft`], which reads through [`Keyspace`] and ends in one intent for each changed key.
 
 mod batch;
-mod bulk;
 mod commands;
 mod draft;
 mod element;
@@ -21,6 +20,7 @@ mod whole;
 
 use std::sync::{Mutex, PoisonError};
 
+use super::bulk;
 use super::rules::Rules;
 use crate::intent::{Action, Rejection};
 use crate::state::ReadState;
@@ -76,7 +76,7 @@ impl Rules for Mixed {
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-        whole::replace(keyed, None)
+        bulk::delete(keyed, true)?.map_or_else(|| whole::replace(keyed, None), Ok)
     }
 
     fn touch<S: ReadState>(_: &Keyed<'_, S>) -> Writes<S> {

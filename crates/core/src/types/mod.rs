@@ -2,6 +2,7 @@
 //!
 //! A type implements [`rules::Rules`] and has a line in `with_rules!`, the one `match`. Other rooms ask here.
 
+mod bulk;
 mod counter;
 mod document;
 mod element;

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
-use super::element;
 use super::parse::{Fields, elements, operations, unknown};
 use super::rules::Rules;
+use super::{bulk, element};
 use crate::collection::DataType;
 use crate::content::Value;
 use crate::entry::SlotWrite;
@@ -39,7 +39,7 @@ impl Rules for Set {
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-        clear(keyed, &Path::root())
+        bulk::delete(keyed, false)?.map_or_else(|| clear(keyed, &Path::root()), Ok)
     }
 
     fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {
@@ -113,7 +113,7 @@ pub(super) fn change<S: ReadState>(
 pub(super) fn clear<S: ReadState>(keyed: &Keyed<'_, S>, path: &Path) -> Writes<S> {
     let mut writes = Vec::new();
     keyed.each_below(path, &mut |path, slot| {
-        writes.extend(keyed.sees_live(&slot).then_some(SlotWrite::Drop { path }))
+        writes.extend(keyed.sees_live(&slot).then_some(SlotWrite::Drop { path }));
     })?;
     Ok(writes)
 }

@@ -36,6 +36,7 @@ pub struct SlotWrites {
 struct Packed {
     bytes: Bytes,
     count: usize,
+    stores_only_versions: bool,
     first: SlotWrite,
     last: SlotWrite,
     /// The offsets of the writes, ordered by path.
@@ -91,6 +92,17 @@ impl SlotWrites {
         })
     }
 
+    /// The writes other than assignments and marks. Most large operations have none, and then nothing is decoded.
+    pub fn without_versions(&self) -> impl Iterator<Item = Cow<'_, SlotWrite>> {
+        let has_none = self
+            .packed
+            .as_ref()
+            .is_some_and(|packed| packed.stores_only_versions);
+        self.stream()
+            .take(if has_none { 0 } else { usize::MAX })
+            .filter(|write| !stores_version(write))
+    }
+
     /// The writes to one slot, in order.
     #[must_use]
     pub fn at(&self, path: &Path) -> Vec<Cow<'_, SlotWrite>> {
@@ -120,6 +132,7 @@ impl SlotWrites {
             *self = SlotWrites::from_packed(
                 bytes.into_boxed_slice().into(),
                 count,
+                self.decoded.iter().all(stores_version),
                 first.clone(),
                 last.clone(),
             );
@@ -138,8 +151,11 @@ impl SlotWrites {
         }
         let start = message.len() - rest.len();
         let (first, mut last, mut count) = (next_write(&mut rest)?, None, 1);
+        let mut stores_only_versions = stores_version(&first);
         while rest.first() == Some(&WRITES_KEY) {
-            last = Some(next_write(&mut rest)?);
+            let write = next_write(&mut rest)?;
+            stores_only_versions &= stores_version(&write);
+            last = Some(write);
             count += 1;
         }
         let last = last.filter(|_| count >= PACKED_MIN)?;
@@ -149,13 +165,23 @@ impl SlotWrites {
         if !others.writes.is_empty() {
             return None;
         }
-        Some((SlotWrites::from_packed(bytes, count, first, last), others))
+        Some((
+            SlotWrites::from_packed(bytes, count, stores_only_versions, first, last),
+            others,
+        ))
     }
 
-    fn from_packed(bytes: Bytes, count: usize, first: SlotWrite, last: SlotWrite) -> SlotWrites {
+    fn from_packed(
+        bytes: Bytes,
+        count: usize,
+        stores_only_versions: bool,
+        first: SlotWrite,
+        last: SlotWrite,
+    ) -> SlotWrites {
         let packed = Packed {
             bytes,
             count,
+            stores_only_versions,
             first,
             last,
             by_path: OnceLock::new(),
@@ -208,6 +234,10 @@ impl Packed {
         let write = next_field(&mut self.bytes.slice(offset..)).unwrap_or_default();
         PathPb::decode(write).unwrap_or_default().path
     }
+}
+
+fn stores_version(write: &SlotWrite) -> bool {
+    matches!(write, SlotWrite::Assign { .. } | SlotWrite::Mark { .. })
 }
 
 /// Splits off a length-delimited field with a key of one byte, and returns its content.

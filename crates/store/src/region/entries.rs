@@ -340,6 +340,7 @@ impl Work<'_> {
                 .iter()
                 .map(|operation| (&operation.collection, &operation.key)),
         )?;
+        self.tx.restore_quoted(entry)?;
         let effects = apply::apply(&mut self.tx, entry)?;
         self.reindex(&watched, entry.time, Writer::Store)?;
         Ok(effects)
@@ -369,7 +370,7 @@ impl Work<'_> {
             return Ok(());
         }
         if sender.is_none() {
-            entry.quotes = self.tx.quotes()?;
+            entry.quotes = self.tx.quotes(entry.level)?;
         }
         self.note_number(&entry)?;
         self.note_remade(&entry);

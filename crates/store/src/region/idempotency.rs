@@ -125,7 +125,10 @@ impl Work<'_> {
             return Ok(());
         }
         for _ in 0..RETRACTION_ROUNDS {
-            let operations = retries::retractions(&self.tx, &slots, only)?;
+            let names = slots
+                .iter()
+                .flat_map(|(root, paths)| paths.iter().map(move |path| root.at(path.clone())));
+            let operations = retries::retractions(&self.tx, names, only)?;
             if operations.is_empty() {
                 break;
             }

@@ -223,5 +223,6 @@ impl Work<'_> {
 }
 
 fn is_full_chunk(operation: &Operation) -> bool {
-    matches!(&operation.writes[..], [SlotWrite::Assign { content: Content::Value(value), .. }] if value.data.len() >= CHUNK_BYTES)
+    operation.writes.len() == 1
+        && matches!(&operation.writes[..], [SlotWrite::Assign { content: Content::Value(value), .. }] if value.data.len() >= CHUNK_BYTES)
 }

@@ -30,7 +30,7 @@ impl Transaction<'_> {
             if operation.is_expiry() {
                 self.forgotten(collection)?.removed.raise(entry.dot);
             }
-            for write in operation.writes.stream() {
+            for write in operation.writes.without_versions() {
                 match &*write {
                     SlotWrite::Sweep { tombstones, .. } => {
                         self.forgotten(collection)?.swept.merge(tombstones);

@@ -5,12 +5,14 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message as _;
 
-use atoll_core::state::SlotName;
+use atoll_core::state::{BULK_INSERTS_MIN, SlotName};
 use atoll_core::types::mixed::index::{self as shapes, Indexed, Part, Summary};
 use atoll_core::types::mixed::{Kind, Span};
 use atoll_core::{Key, Path, Slot};
 
 use super::Transaction;
+use super::bulk::PART_BYTES;
+use crate::engine::{Batch, Family};
 use crate::records::index::Index;
 use crate::records::{damaged, number};
 use crate::{Catalog, StoreError};
@@ -116,15 +118,24 @@ impl Transaction<'_> {
                     self.slots.get_mut().get(&self.base, at)?,
                 ));
             }
-            self.move_elements(index, key, &moved)?;
-            if moved
-                .iter()
-                .any(|one| matches!(one.kind, Kind::List | Kind::SortedSet) && one.after.is_some())
-            {
-                self.pushed.push(SlotName::root(collection, key));
-            }
+            self.index_written(index, key, &moved)?;
         }
         Ok(())
+    }
+
+    /// [`Transaction::move_elements`] for a write, which may unblock clients.
+    pub(super) fn index_written(
+        &mut self,
+        index: &Index,
+        key: &Key,
+        moved: &[Moved],
+    ) -> Result<(), StoreError> {
+        let is_push =
+            |one: &Moved| matches!(one.kind, Kind::List | Kind::SortedSet) && one.after.is_some();
+        if moved.iter().any(is_push) {
+            self.pushed.push(SlotName::root(&index.collection, key));
+        }
+        self.move_elements(index, key, moved)
     }
 
     /// For a key of which it is not known what was indexed.
@@ -160,16 +171,18 @@ impl Transaction<'_> {
         all: &[Moved],
     ) -> Result<(), StoreError> {
         let (mut lost_first, mut lost_last) = (false, false);
+        let is_direct = self.before_entry.is_some() && all.len() >= BULK_INSERTS_MIN;
+        let mut direct = is_direct.then(Batch::new);
         for Moved { before, after, .. } in all {
             let [before, after] = [before, after].map(|one| one.as_ref().map(|it| &it.row));
             if let Some(row) = before.filter(|_| before != after) {
-                self.set_record([prefix, row].concat(), None);
+                self.set_row([prefix, row].concat(), false, direct.as_mut())?;
                 part.length = part.length.saturating_sub(1);
                 lost_first |= *row == part.first;
                 lost_last |= *row == part.last;
             }
             if let Some(row) = after.filter(|_| before != after) {
-                self.set_record([prefix, row].concat(), Some(Vec::new()));
+                self.set_row([prefix, row].concat(), true, direct.as_mut())?;
                 if part.length == 0 || *row < part.first {
                     (part.first, lost_first) = (row.clone(), false);
                 }
@@ -178,6 +191,9 @@ impl Transaction<'_> {
                 }
                 part.length += 1;
             }
+        }
+        if let Some(batch) = direct {
+            self.base.write(batch)?;
         }
         if part.length == 0 {
             *part = Part::default();
@@ -195,6 +211,29 @@ impl Transaction<'_> {
         if lost_last {
             span.is_backward = true;
             part.last = self.rows(prefix, &span)?.pop().unwrap_or_default();
+        }
+        Ok(())
+    }
+
+    /// With a `direct` batch, which the caller writes into the overlay, the row needs no undo step.
+    fn set_row(
+        &mut self,
+        key: Vec<u8>,
+        exists: bool,
+        direct: Option<&mut Batch>,
+    ) -> Result<(), StoreError> {
+        let Some(batch) = direct else {
+            self.set_record(key, exists.then(Vec::new));
+            return Ok(());
+        };
+        self.records.changes.remove(&key);
+        if exists {
+            batch.put(Family::Meta, &key, b"");
+        } else {
+            batch.delete(Family::Meta, &key);
+        }
+        if batch.size_bytes() >= PART_BYTES {
+            self.base.write(std::mem::take(batch))?;
         }
         Ok(())
     }

@@ -34,7 +34,7 @@ pub(super) struct Slots {
     written: Vec<usize>,
     /// Whether the overlay may have records of [`UNPRUNED`], and of [`NOTES`].
     pub(super) has_unpruned: bool,
-    has_notes: bool,
+    pub(super) has_notes: bool,
     /// About the memory of the slots, and the part of it that only the undo log holds.
     bytes: usize,
     replaced_bytes: usize,
@@ -151,6 +151,20 @@ impl Slots {
             0
         };
         cached.scanned = cached.slot.is_none().then_some(record);
+    }
+
+    /// Before a slot is written past this cache. Returns `false`, and forgets nothing, if the slot has changed or is known to exist.
+    pub(super) fn forget_if_absent(&mut self, key: &[u8]) -> bool {
+        let Some(&place) = self.places.get(key) else {
+            return true;
+        };
+        let cached = &mut self.all[place];
+        let is_absent =
+            cached.changed == Change::None && cached.slot.as_ref().is_none_or(Slot::is_empty);
+        if is_absent {
+            cached.slot = None;
+        }
+        is_absent
     }
 
     /// Takes back a [`Slots::put`], or does it again.
@@ -369,7 +383,7 @@ pub(super) fn decode_times(record: &[u8]) -> Result<usize, BadRecord> {
 }
 
 /// About the memory of a slot's versions.
-pub(super) fn decoded_bytes(slot: &Slot) -> usize {
+fn decoded_bytes(slot: &Slot) -> usize {
     let versions = slot
         .siblings
         .iter()

@@ -1,6 +1,6 @@
 //! Records [twins](atoll_core::retries) as they arrive, and collects the slots in which one may have to be retracted.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use atoll_core::idempotency::Application;
 use atoll_core::retries::{self, Addition, Generation, Retraction, Twin, TwinState};
@@ -16,10 +16,18 @@ use crate::records::twins;
 pub(super) struct Twins {
     /// Caches [`twins::VECTOR`]. A write whose context covers the vector replaces all twins by itself.
     vector: Option<VersionVector>,
-    /// The slots of the last entry that need a check.
-    unchecked: BTreeSet<SlotName>,
+    /// The slots of the last entry that need a check, by root.
+    unchecked: BTreeMap<SlotName, Vec<Path>>,
     /// That entry's dot, unless it resets a counter.
     only: Option<Dot>,
+}
+
+impl Twins {
+    fn unchecked_of(&mut self, operation: &Operation) -> &mut Vec<Path> {
+        self.unchecked
+            .entry(operation.slot(&Path::root()))
+            .or_default()
+    }
 }
 
 impl Transaction<'_> {
@@ -39,8 +47,8 @@ impl Transaction<'_> {
             if text::compacts(operation) && !self.twin_vector()?.is_empty() {
                 let piece = operation.writes.last();
                 self.twins
-                    .unchecked
-                    .extend(piece.map(|write| operation.slot(write.path())));
+                    .unchecked_of(operation)
+                    .extend(piece.map(|write| write.path().clone()));
             }
             let has_seen_all = (is_local && operation.context.is_none())
                 || context.covers_all(self.twin_vector()?);
@@ -59,14 +67,14 @@ impl Transaction<'_> {
                     )
                 {
                     let mut below = Vec::new();
-                    self.each_below(&at, &mut |path, _| below.push(at.at(path)))?;
-                    self.twins.unchecked.extend(below);
+                    self.each_below(&at, &mut |path, _| below.push(path))?;
+                    self.twins.unchecked_of(operation).extend(below);
                 }
                 if matches!(write, SlotWrite::Reset { .. }) {
                     self.twins.only = None;
                 }
                 if has_twins || !matches!(write, SlotWrite::Add { .. }) {
-                    self.twins.unchecked.insert(at);
+                    self.twins.unchecked_of(operation).push(at.path);
                 }
             }
         }
@@ -74,7 +82,11 @@ impl Transaction<'_> {
     }
 
     /// The arguments of [`retries::retractions`] for the last admitted entry.
-    pub(crate) fn take_unchecked(&mut self) -> (BTreeSet<SlotName>, Option<Dot>) {
+    pub(crate) fn take_unchecked(&mut self) -> (BTreeMap<SlotName, Vec<Path>>, Option<Dot>) {
+        for paths in self.twins.unchecked.values_mut() {
+            paths.sort_unstable();
+            paths.dedup();
+        }
         (std::mem::take(&mut self.twins.unchecked), self.twins.only)
     }
 

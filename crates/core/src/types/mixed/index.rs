@@ -55,6 +55,14 @@ pub struct Indexed {
     pub digest: u64,
 }
 
+impl Summary {
+    pub(super) fn has(&self, kind: Kind) -> bool {
+        self.parts
+            .get(kind as usize)
+            .is_some_and(|part| part.length > 0)
+    }
+}
+
 impl Indexed {
     /// `None` for a slot that holds no element.
     #[must_use]
@@ -133,7 +141,8 @@ pub(super) fn digest(name: &[u8], slot: &Slot) -> u64 {
     let versions = live.flat_map(|one| [one.dot.replica.0, one.dot.seq]);
     let sums = (slot.counter.contributions.iter())
         .flat_map(|sum| [sum.replica.0, sum.position.seq, sum.floor.seq]);
-    let mut bytes = name.to_vec();
+    let mut bytes = Vec::with_capacity(name.len() + 16);
+    bytes.extend_from_slice(name);
     bytes.extend(versions.chain(sums).flat_map(u64::to_be_bytes));
     hash(&bytes)
 }

@@ -40,7 +40,8 @@ pub(super) struct KeyDraft<'a> {
 struct Changes {
     /// By id. Their stored rows count no more.
     edited: BTreeMap<Bytes, Edited>,
-    rows: BTreeSet<Bytes>,
+    /// Built by the first walk, which a command that only writes never needs.
+    rows: Option<BTreeSet<Bytes>>,
     /// Where the stored rows that still count lie, so that pops in a row do not pass the popped ones again.
     rest: Option<Span>,
 }
@@ -48,6 +49,17 @@ struct Changes {
 struct Edited {
     edit: Edit,
     value: Option<Bytes>,
+}
+
+impl Changes {
+    fn rows(&mut self, kind: Kind) -> &BTreeSet<Bytes> {
+        self.rows.get_or_insert_with(|| {
+            let edited = self.edited.iter();
+            edited
+                .filter_map(|(id, one)| Some(index::row(kind, id, one.value.as_ref()?)))
+                .collect()
+        })
+    }
 }
 
 impl Edited {
@@ -221,13 +233,13 @@ impl<'a> KeyDraft<'a> {
             &mut self.lengths[kind as usize],
             self.changes.entry(kind).or_default(),
         );
-        if let Some(before) = before {
-            changes.rows.remove(&index::row(kind, &id, before));
-            *length = length.saturating_sub(1);
-        }
-        if let Some(value) = &value {
-            changes.rows.insert(index::row(kind, &id, value));
-            *length += 1;
+        *length =
+            length.saturating_sub(usize::from(before.is_some())) + usize::from(value.is_some());
+        if let Some(rows) = &mut changes.rows {
+            if let Some(before) = before {
+                rows.remove(&index::row(kind, &id, before));
+            }
+            rows.extend(value.as_ref().map(|value| index::row(kind, &id, value)));
         }
         let edited = Edited { edit, value };
         let bytes = edited.assigned_bytes();
@@ -372,9 +384,9 @@ impl<'a> KeyDraft<'a> {
                 Some(last) => span.pass(last),
                 None => span.clone(),
             };
-            if let Some(changes) = self.changes.get(&self.kind) {
+            if let Some(changes) = self.changes.get_mut(&self.kind) {
                 rows.retain(|row| !changes.edited.contains_key(&index::id_in(self.kind, row)));
-                rows.extend(passed.among(&changes.rows));
+                rows.extend(passed.among(changes.rows(self.kind)));
             }
             self.effort.pass(page.max(rows.len()))?;
             span.sort(&mut rows);

@@ -8,12 +8,13 @@ use prost::Message as _;
 
 use super::element::{self, Edit, Element, Kind};
 use super::index::{self, Summary};
-use super::{Change, Outcome, bulk};
+use super::{Change, Outcome};
 use crate::expiry::Expiry;
 use crate::intent::{Action, Intent, Parsed, Refusal};
 use crate::state::SlotName;
+use crate::types::bulk;
 use crate::view::Lens;
-use crate::{CollectionName, Path, Slot, SlotWrite};
+use crate::{CollectionName, Level, Path, Slot, SlotWrite};
 
 /// One instant of a region's state. Each function fails with [`Fault::Unreadable`](super::Fault::Unreadable) when the storage does.
 pub trait Keyspace {
@@ -23,6 +24,8 @@ pub trait Keyspace {
     fn slot(&self, at: &SlotName) -> Outcome<Slot>;
     /// The slots below a key's root.
     fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>>;
+    /// Visits the same slots without holding them all.
+    fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize>;
     /// One record of a collection's [`index`].
     fn record(&self, collection: &CollectionName, key: &[u8]) -> Outcome<Option<Vec<u8>>>;
     /// What follows `prefix` in the keys of its records.
@@ -159,6 +162,13 @@ impl<'a> MixedKey<'a> {
         })
     }
 
+    /// Whether the index shows that no slot of this kind is live, which spares the lookups.
+    fn lacks(&self, kind: Kind) -> bool {
+        self.summary
+            .as_ref()
+            .is_some_and(|summary| !summary.has(kind))
+    }
+
     /// Adds the writes that remove all stored elements but the `edited` ones.
     fn remove_stored(&self, edited: &BTreeSet<Path>, writes: &mut Vec<SlotWrite>) -> Outcome<()> {
         let summary = self
@@ -166,8 +176,17 @@ impl<'a> MixedKey<'a> {
             .clone()
             .map_or_else(|| self.read_summary(), Ok)?;
         let level = self.space.lens(&self.root.collection)?.level;
-        if let Some(delete) = bulk::delete(summary.parts.iter().map(|part| part.length), level) {
-            writes.splice(..0, delete);
+        let elements = summary.parts.iter().map(|part| part.length).sum();
+        let has_values = [Kind::String, Kind::Hash, Kind::SortedSet]
+            .into_iter()
+            .any(|kind| summary.has(kind));
+        if level >= Level::BULK_DELETES && bulk::is_large(elements, has_values) {
+            let mut delete = bulk::Delete::new();
+            if has_values {
+                self.space
+                    .each_below(&self.root, &mut |path, slot| delete.reset(path, &slot))?;
+            }
+            writes.splice(..0, delete.writes);
             return Ok(());
         }
         for (kind, part) in Kind::ALL
@@ -214,6 +233,7 @@ impl<'a> MixedKey<'a> {
     ) -> Outcome<()> {
         match kind {
             Kind::String => edit.write(kind, path, &self.string, writes),
+            _ if self.lacks(kind) => edit.write(kind, path, &Slot::default(), writes),
             _ => edit.write(
                 kind,
                 path,
@@ -252,6 +272,7 @@ impl Stored for MixedKey<'_> {
     fn element(&self, kind: Kind, id: &Bytes) -> Outcome<Option<Element>> {
         Ok(match kind {
             Kind::String => Element::of(kind, id, &self.string),
+            _ if self.lacks(kind) => None,
             _ => Element::of(kind, id, &self.space.slot(&self.root.at(kind.path(id)))?),
         })
     }
@@ -268,7 +289,10 @@ impl Stored for MixedKey<'_> {
     }
 
     fn intents(&self, edits: Edits) -> Outcome<Vec<Intent>> {
-        let (mut writes, mut edited) = (Vec::new(), BTreeSet::new());
+        let (mut writes, mut edited) = (
+            Vec::with_capacity(edits.elements.len() + 2),
+            BTreeSet::new(),
+        );
         for (kind, mut edit) in edits.elements {
             let path = kind.path(&element::id(&edit.name));
             edit.resets |= edits.is_cleared;

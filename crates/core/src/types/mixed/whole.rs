@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
 use super::element::{self, Edit, Element, Kind};
-use super::{bulk, index, names, numbers, position};
+use super::{index, names, numbers, position};
 use crate::intent::Rejection;
 use crate::state::ReadState;
 use crate::writer::{Keyed, Writes};
@@ -139,10 +139,9 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
         }
     }
     // Merges the edits with the removals, in path order.
-    let (mut writes, empty, mut lengths) = (Vec::new(), Slot::default(), [0_u64; Kind::ALL.len()]);
+    let (mut writes, empty) = (Vec::new(), Slot::default());
     let mut write = |path: &Path, edit: &Edit, slot: &Slot| {
         if let Some(kind) = Kind::of(path) {
-            lengths[kind as usize] += u64::from(element::is_live(slot));
             edit.write(kind, path, slot, &mut writes);
         }
     };
@@ -158,13 +157,6 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
     })?;
     for (new, edit) in edits {
         write(&new, &edit, &empty);
-    }
-    // Settling moves a repeated write to its first place in the entry, which could be before the sweep.
-    if whole.is_none()
-        && let Some(delete) = bulk::delete(lengths, keyed.entry.level)
-        && keyed.entry.operations_on(&keyed.root).next().is_none()
-    {
-        return Ok(delete);
     }
     let path = Path::root();
     writes.extend(match whole {
