@@ -1,7 +1,5 @@
 //! Where a list's element stands: bytes that sort between its neighbours', and end with a number that no other writer draws.
 
-use std::cmp::Ordering;
-
 use bytes::Bytes;
 
 use crate::Level;
@@ -12,10 +10,20 @@ const STEP: u64 = 1 << 16;
 /// Not zero, so there is room between a position and any that begins with it.
 const LAST_BYTE: u8 = 0x80;
 const BYTES_MAX: usize = 512;
-/// The drawn number and the last byte.
-const SUFFIX_BYTES: usize = 9;
-/// How much longer a position gets where there is no room: enough for about a billion steps.
-const GROWTH_BYTES: usize = 6;
+/// The last bytes of positions that end with a [`Pattern`].
+const STRAIGHT: u8 = 0x81;
+const ZIGZAG: u8 = 0x82;
+
+/// How the inserts before an element were placed, which predicts on which side the next one comes.
+#[derive(Clone, Copy, Default)]
+struct Pattern {
+    /// One more than the greater depth of its neighbours; 0 for a pushed element.
+    depth: u32,
+    /// Whether it went between the two newest elements there.
+    is_zigzag: bool,
+    /// How many inserts in a row had the same `is_zigzag`.
+    streak: u32,
+}
 
 /// `None` when there is no room left there.
 pub(super) fn between(
@@ -31,7 +39,7 @@ pub(super) fn between(
         (Some(before), None) => head(before)?.checked_add(STEP)?.to_be_bytes().to_vec(),
         (None, Some(after)) => head(after)?.checked_sub(STEP)?.to_be_bytes().to_vec(),
         (Some(before), Some(after)) if level >= Level::DENSE_POSITIONS => {
-            near_newer(before, after)?
+            return predicted(before, after, drawn);
         }
         (Some(before), Some(after)) => inside(before, after)?,
     };
@@ -56,44 +64,58 @@ fn inside(before: &[u8], after: &[u8]) -> Option<Vec<u8>> {
     })
 }
 
-/// Like [`inside`], but takes one step from the longer neighbour, which is usually the previous insert. Halving the gap would lengthen
-/// the positions with every insert.
-fn near_newer(before: &[u8], after: &[u8]) -> Option<Vec<u8>> {
-    let least = before
-        .len()
-        .max(after.len())
-        .saturating_sub(SUFFIX_BYTES)
-        .max(size_of::<u64>());
-    (least..BYTES_MAX).step_by(GROWTH_BYTES).find_map(|width| {
-        let [low, high] = [before, after].map(|position| {
+/// Like [`inside`], but the longer a pattern has held, the more of the gap is left on the side that it predicts. Positions then grow
+/// with the logarithm of the number of inserts, and by a bit or two for each unpredictable one.
+fn predicted(before: &[u8], after: &[u8], drawn: u64) -> Option<Bytes> {
+    let [left, right] = [before, after].map(|position| Pattern::of(position).unwrap_or_default());
+    let is_left_newer = left.depth > right.depth;
+    let newer = if is_left_newer { left } else { right };
+    let is_zigzag = left.depth.abs_diff(right.depth) == 1;
+    let streak = if newer.is_zigzag == is_zigzag {
+        newer.streak.saturating_add(1)
+    } else {
+        1
+    };
+    let approach = |near: &[u8], far: &[u8]| {
+        (0..streak.ilog2().max(1)).fold(far.to_vec(), |digits, _| midpoint(near, &digits))
+    };
+    let ends = |width: usize| {
+        [before, after].map(|position| {
             let mut digits = position.to_vec();
             digits.resize(width, 0);
             digits
-        });
-        let near = match before.len().cmp(&after.len()) {
-            Ordering::Greater if width == least => stepped(&low, 1),
-            Ordering::Less if width == least => stepped(&high, -1),
-            _ => None,
-        };
-        near.into_iter()
-            .chain([midpoint(&low, &high)])
-            .find(|digits| low < *digits && *digits < high)
-    })
+        })
+    };
+    let shared = before.iter().zip(after).take_while(|(a, b)| a == b).count();
+    let width = (shared.max(size_of::<u64>())..BYTES_MAX).find(|width| {
+        let [low, high] = ends(*width);
+        low < approach(&low, &high)
+    })?;
+    // One more byte keeps the rounding small.
+    let [low, high] = ends(width + 1);
+    let mut position = if is_left_newer == is_zigzag {
+        approach(&high, &low)
+    } else {
+        approach(&low, &high)
+    };
+    position.extend(drawn.to_be_bytes());
+    position.extend(newer.depth.saturating_add(1).to_be_bytes());
+    position.extend(streak.to_be_bytes());
+    position.push(if is_zigzag { ZIGZAG } else { STRAIGHT });
+    (position.len() <= BYTES_MAX).then(|| position.into())
 }
 
-/// Adds or subtracts one [`STEP`] from a big-endian number. `None` on overflow.
-fn stepped(number: &[u8], sign: i8) -> Option<Vec<u8>> {
-    let mut digits = number.to_vec();
-    let fits = digits
-        .iter_mut()
-        .rev()
-        .skip(STEP.ilog(256) as usize)
-        .any(|digit| {
-            let (sum, carries) = digit.overflowing_add_signed(sign);
-            *digit = sum;
-            !carries
-        });
-    fits.then_some(digits)
+impl Pattern {
+    fn of(position: &[u8]) -> Option<Pattern> {
+        let (&last, rest) = position.split_last()?;
+        let (rest, streak) = rest.split_last_chunk::<4>()?;
+        let depth = rest.last_chunk::<4>()?;
+        (last != LAST_BYTE).then_some(Pattern {
+            depth: u32::from_be_bytes(*depth),
+            is_zigzag: last == ZIGZAG,
+            streak: u32::from_be_bytes(*streak),
+        })
+    }
 }
 
 /// Of two big-endian numbers of equal length.
@@ -115,9 +137,9 @@ mod tests {
     #[test]
     fn repeated_inserts_at_one_place_keep_positions_short() {
         let mut dice = atoll_dice::Dice::new(2);
-        for replaced in [0, 1] {
+        for sides in [[0, 0], [1, 1], [0, 1], [1, 0]] {
             let mut ends = Vec::from_iter(all(dice.draw()).take(2));
-            for _ in 0..20_000 {
+            for replaced in sides.into_iter().cycle().take(20_000) {
                 let new = between(
                     Some(&ends[0][..]),
                     Some(&ends[1][..]),
@@ -125,7 +147,7 @@ mod tests {
                     Level::DENSE_POSITIONS,
                 )
                 .unwrap();
-                assert!(ends[0] < new && new < ends[1] && new.len() < 32);
+                assert!(ends[0] < new && new < ends[1] && new.len() < 40);
                 ends[replaced] = new;
             }
         }
@@ -134,14 +156,16 @@ mod tests {
     #[test]
     fn a_position_lies_between_its_neighbours_also_where_two_regions_took_one_place() {
         let (mut dice, mut list) = (atoll_dice::Dice::new(1), Vec::<Bytes>::new());
-        for _ in 0..2000 {
+        for level in [Level::MIXED, Level::DENSE_POSITIONS]
+            .into_iter()
+            .flat_map(|level| [level; 1000])
+        {
             let at = dice.index(list.len().min(4) + 1);
             let (before, after) = (
                 list[..at].last().map(|it| &it[..]),
                 list.get(at).map(|it| &it[..]),
             );
-            let mut new =
-                [(); 2].map(|()| between(before, after, dice.draw(), Level::MIXED).unwrap());
+            let mut new = [(); 2].map(|()| between(before, after, dice.draw(), level).unwrap());
             new.sort();
             list.splice(at..at, new);
         }
