@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::{StreamExt as _, stream};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 use tokio_util::task::TaskTracker;
 
@@ -23,6 +23,10 @@ const COMMAND_BYTES: usize = 1 << 20;
 const UNDER_WAY_MAX: usize = 2;
 /// How often other tasks get a turn to add to a command.
 const TURNS_MAX: usize = 4;
+/// Writes from this size on wait outside the queue, so that smaller ones pass them.
+const LARGE_BYTES: u32 = 16 << 10;
+/// Bytes of large writes that are queued or being committed: enough to fill the commands under way. A larger write goes alone.
+const LARGE_BYTES_MAX: u32 = (2 << 20) + (64 << 10);
 
 type Answer = Result<Written, WriteError>;
 
@@ -31,12 +35,15 @@ pub(crate) struct Pending {
     request: Request,
     answer: oneshot::Sender<Answer>,
     followed: Option<Followed>,
+    /// Held until a large write is applied, even if its client has left.
+    turn: Option<OwnedSemaphorePermit>,
 }
 
 /// Takes writes and answers when they are committed.
 #[derive(Clone)]
 pub struct Proposer {
     queue: mpsc::Sender<Pending>,
+    large: Arc<Semaphore>,
     metrics: Arc<Metrics>,
     under_way: TaskTracker,
 }
@@ -58,6 +65,7 @@ impl Proposer {
         };
         let proposer = Proposer {
             queue,
+            large: Arc::new(Semaphore::new(LARGE_BYTES_MAX as usize)),
             metrics,
             under_way,
         };
@@ -71,17 +79,36 @@ impl Proposer {
     }
 
     pub async fn write(&self, request: Request) -> Answer {
-        let (answer, answered) = oneshot::channel();
-        let pending = Pending {
-            followed: self.metrics.traces().follow(request.trace),
-            request,
-            answer,
+        let bytes = u32::try_from(size(&request)).unwrap_or(u32::MAX);
+        let turn = if bytes >= LARGE_BYTES {
+            // A waiting write counts as pending.
+            let _place = self.queue.try_reserve().map_err(|error| refusal(&error))?;
+            let turn = Arc::clone(&self.large).acquire_many_owned(bytes.min(LARGE_BYTES_MAX));
+            Box::pin(turn).await.ok()
+        } else {
+            None
         };
-        self.queue.try_send(pending).map_err(|error| match error {
-            mpsc::error::TrySendError::Full(_) => WriteError::Overloaded,
-            mpsc::error::TrySendError::Closed(_) => WriteError::Stopped,
-        })?;
+        let (answer, answered) = oneshot::channel();
+        self.queue
+            .try_send(Pending {
+                followed: self.metrics.traces().follow(request.trace),
+                request,
+                answer,
+                turn,
+            })
+            .map_err(|error| refusal(&error))?;
         answered.await.unwrap_or(Err(WriteError::Stopped))
+    }
+}
+
+fn size(request: &Request) -> usize {
+    request.intents.iter().map(Intent::size).sum()
+}
+
+fn refusal<T>(error: &mpsc::error::TrySendError<T>) -> WriteError {
+    match error {
+        mpsc::error::TrySendError::Full(_) => WriteError::Overloaded,
+        mpsc::error::TrySendError::Closed(_) => WriteError::Stopped,
     }
 }
 
@@ -96,7 +123,8 @@ pub async fn run(group: Group, clock: Clock, metrics: Arc<Metrics>, waiting: Wai
     commands.for_each_concurrent(UNDER_WAY_MAX, commit).await;
 }
 
-async fn propose(group: &Group, clock: &Clock, metrics: &Metrics, taken: Vec<Pending>) {
+async fn propose(group: &Group, clock: &Clock, metrics: &Metrics, mut taken: Vec<Pending>) {
+    let _turns = Vec::from_iter(taken.iter_mut().filter_map(|p| p.turn.take()));
     let followed = taken.iter().filter_map(|p| p.followed);
     let followed = metrics.traces().proposed(followed);
     let (requests, answers) = taken.into_iter().map(|p| (p.request, p.answer)).unzip();
@@ -118,12 +146,7 @@ async fn next_command(queue: &mut mpsc::Receiver<Pending>) -> Vec<Pending> {
     gather(queue).await;
     let (mut taken, mut bytes) = (Vec::with_capacity(REQUESTS_MAX.min(1 + queue.len())), 0);
     while let Some(pending) = next {
-        bytes += pending
-            .request
-            .intents
-            .iter()
-            .map(Intent::size)
-            .sum::<usize>();
+        bytes += size(&pending.request);
         taken.push(pending);
         let is_full = taken.len() == REQUESTS_MAX || bytes >= COMMAND_BYTES;
         next = if is_full { None } else { queue.try_recv().ok() };
@@ -180,7 +203,24 @@ mod tests {
             request: Request::new(vec![intent]),
             answer: oneshot::channel().0,
             followed: None,
+            turn: None,
         }
+    }
+
+    #[tokio::test]
+    async fn a_small_write_passes_the_large_ones_that_wait() {
+        let (proposer, mut waiting) = Proposer::new(8, Arc::new(Metrics::off()));
+        for bytes in [3 << 20, 4 << 20, 10] {
+            let proposer = proposer.clone();
+            tokio::spawn(async move { proposer.write(pending(bytes).request).await.is_ok() });
+            tokio::task::yield_now().await;
+        }
+        let mut mebibytes = Vec::new();
+        while mebibytes.len() < 3 {
+            let command = next_command(&mut waiting.queue).await;
+            mebibytes.extend(command.iter().map(|one| size(&one.request) >> 20));
+        }
+        assert_eq!(mebibytes, [3, 0, 4]);
     }
 
     /// Caught: bounded by number alone. A thousand large values made a command that got to no follower in time.

@@ -433,6 +433,21 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn the_tail_restarts_after_a_group_that_reports_only_its_last_entries() {
+        let arrival = |index: u64| Arrival {
+            index,
+            dot: atoll_core::Dot::new(ReplicaId(1), index),
+            sender: None,
+            frame: bytes::Bytes::new(),
+        };
+        let mut tail = Tail::default();
+        for index in [1, 2, 5, 6] {
+            tail.extend(vec![arrival(index)], TAIL_BYTES);
+        }
+        assert!(tail.entries.iter().map(|one| one.index).eq([5, 6]));
+    }
+
     /// A value with an older vector would give its reader a context that has not seen it.
     #[test]
     fn a_read_without_a_snapshot_counts_only_between_commits() {
