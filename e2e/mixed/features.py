@@ -45,6 +45,11 @@ def change_redis_keys(node: Node, number: int) -> None:
     redis(node, "SET two-kinds text" if number == 1 else "SADD two-kinds member")
 
 
+def delete_large_list(eu: Node, _us: Node) -> None:
+    redis(eu, "RPUSH queue " + " ".join(map(str, range(1100))), "DEL queue")
+    redis(eu, "RPUSH queue a d", "LINSERT queue AFTER a b", "LINSERT queue AFTER b c")
+
+
 def open_accounts(eu: Node, us: Node) -> None:
     until("the regions have elected a leader", lambda: eu.call("PUT", key_path("accounts", "ann"), {"iban": "DE1"}))
     us.call("PUT", key_path("accounts", "bob"), {"iban": "US1"})
@@ -149,6 +154,7 @@ FEATURES = [
     Feature(9, connected=create_users, partitioned=remove_user),
     Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
     Feature(10, connected=log_in),
+    Feature(10, connected=delete_large_list),
 ]
 
 

@@ -9,7 +9,7 @@ use atoll_core::state::{BULK_INSERTS_MIN, BULK_REMOVALS_MIN, IsDisposable, SlotN
 use atoll_core::types::mixed::{Kind, index as shapes};
 use atoll_core::{Path, Slot};
 
-use super::{Moved, Transaction};
+use super::{ITEM_BYTES, Moved, Transaction};
 use crate::engine::{Batch, Direction, Family, Read as _};
 use crate::error::StoreError;
 use crate::records::index::end_of;
@@ -33,7 +33,9 @@ impl Transaction<'_> {
         make: &dyn Fn(usize) -> Slot,
     ) -> Result<Vec<bool>, StoreError> {
         let mut inserted = vec![false; paths.len()];
-        if self.before_entry.is_none() && paths.len() >= INSERTS_TO_SPILL {
+        let cached_max =
+            (self.decoded_bytes_max / ITEM_BYTES).clamp(BULK_INSERTS_MIN, INSERTS_TO_SPILL);
+        if self.before_entry.is_none() && paths.len() >= cached_max {
             self.spill()?;
         }
         // A rollback reaches the overlay only once the entry has spilled.

@@ -43,10 +43,11 @@ impl Entries {
         if let Some(entry) = self.applied.get(&dot) {
             return Ok(Some(entry));
         }
-        let bytes_max = if self.read.len() < FEW {
-            FEW_BYTES_MAX
-        } else {
-            READ_BYTES_MAX
+        let bytes_max = match self.read.len() {
+            // Otherwise the two entries of a conflict would evict each other for every row.
+            0 | 1 => usize::MAX,
+            2..FEW => FEW_BYTES_MAX,
+            _ => READ_BYTES_MAX,
         };
         if self.read_bytes > bytes_max && !self.read.contains_key(&dot) {
             self.read.clear();

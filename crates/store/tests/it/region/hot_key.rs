@@ -13,8 +13,9 @@ use atoll_store::{Command, Region};
 use bytes::Bytes;
 
 use super::commands::{all_types, at, configure, intent, put};
-use super::engines::identity;
+use super::engines::{identity, remote};
 use super::regions::Regions;
+use super::shown::conflicts;
 
 /// An engine that counts what is written to history and ledger, and what is read.
 #[derive(Default)]
@@ -22,11 +23,14 @@ struct Counting {
     inner: MemoryEngine,
     changes: AtomicUsize,
     reads: AtomicUsize,
+    entries_read: AtomicUsize,
 }
 
 impl Read for Counting {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         self.reads.fetch_add(1, Ordering::Relaxed);
+        self.entries_read
+            .fetch_add(usize::from(family == Family::Arrival), Ordering::Relaxed);
         self.inner.get(family, key)
     }
 
@@ -135,4 +139,29 @@ fn versions_in_flight_cost_as_much_as_there_are_of_them() {
     let (first, last) = (costs[0], costs[2]);
     assert!(last.0 <= first.0 + first.0 / 10, "changes grow: {costs:?}");
     assert!(last.1 <= first.1 + first.1 / 10, "reads grow: {costs:?}");
+}
+
+#[test]
+fn listing_the_ledger_reads_each_batch_once() {
+    let specs = all_types(&Policy::KeepSiblings, UpdateDelete::KeepBoth);
+    let mut regions = Regions::of(2, &specs);
+    let batch = |value: &str| {
+        Vec::from_iter((0..100).map(|key| intent("r", &format!("k{key}"), put(value))))
+    };
+    regions.write(0, 1, &batch("0"));
+    regions.write(1, 1, &batch("1"));
+    regions.settle();
+    regions.write(0, 2, &batch("2"));
+
+    let engine = Arc::new(Counting::default());
+    Region::form(&*engine, &identity(4)).unwrap();
+    let mut region = Region::open(Arc::clone(&engine) as Arc<dyn Engine>)
+        .unwrap()
+        .unwrap();
+    region
+        .apply(&[remote(0, regions.frames(0))], Bytes::new())
+        .unwrap();
+    engine.entries_read.store(0, Ordering::Relaxed);
+    assert_eq!(conflicts(&*engine, specs).len(), 100);
+    assert!((1..=3).contains(&engine.entries_read.load(Ordering::Relaxed)));
 }
