@@ -1,7 +1,7 @@
 //! Tracks whether the Raft log that a node found at startup has a change of users or access settings that is not applied yet.
 //!
-//! After a crash, the stored state can be older than the state that the node enforced, and replay needs a leader. Only a node with
-//! such a change has to reject clients. Any other node can serve stale reads without a quorum.
+//! After a crash, the stored state can be older than the state that the node enforced. The node reapplies the changes that it had
+//! marked as committed. Any later change needs a leader, and only a node with such a change has to reject clients.
 
 use std::io;
 use std::sync::Arc;

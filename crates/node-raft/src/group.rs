@@ -138,7 +138,11 @@ impl Group {
             let appended = Arc::clone(&log.appended);
             let (raft_log, vote_sync) = (Arc::clone(&log.log), log.vote_sync.clone());
             network.vote_sync = vote_sync.clone();
-            let machine = StateMachine::open(region, log.clone(), Arc::clone(&published), work)?;
+            let mut machine =
+                StateMachine::open(region, log.clone(), Arc::clone(&published), work)?;
+            Box::pin(machine.reapply_access())
+                .await
+                .map_err(|e| e.to_string())?;
             let raft = Raft::new(me, Arc::new(config), network.clone(), log, machine)
                 .await
                 .map_err(|e| e.to_string())?;

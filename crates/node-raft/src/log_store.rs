@@ -137,7 +137,12 @@ fn io_error(error: &RaftLogError) -> io::Error {
 impl LogStore {
     /// Entries from `from` on to before `to`, as many as are there; ends with the one that brings them to
     /// `bytes` or above.
-    fn entries(&self, from: u64, to: u64, bytes: usize) -> Result<Vec<Entry>, io::Error> {
+    pub(super) fn entries(
+        &self,
+        from: u64,
+        to: u64,
+        bytes: usize,
+    ) -> Result<Vec<Entry>, io::Error> {
         if let Some(entries) = self.recent().recall(from, to) {
             return Ok(entries);
         }
@@ -176,6 +181,21 @@ impl LogStore {
                 false => codec::read_entry(*index, bytes),
             });
         queued.collect()
+    }
+
+    /// Records a committed entry, up to which a restart can apply the log without a leader. Not synced.
+    pub(super) fn mark_committed(&self, id: &LogIdOf<TypeConfig>) -> io::Result<()> {
+        let mark = codec::log_id(id)?;
+        self.disk
+            .guard_append(|| self.log.save_committed(&mark))
+            .map_err(|e| io_error(&e))
+    }
+
+    /// The index of the marked entry, if the log still has that entry.
+    pub(super) fn marked_index(&self) -> Option<u64> {
+        let id = codec::read_log_id(&self.log.committed().ok()??).ok()?;
+        let (index, bytes) = self.log.read(id.index, id.index + 1).ok()?.pop()?;
+        (codec::read_log_id_of_entry(index, &bytes).ok()? == id).then_some(index)
     }
 
     /// The stored entry for one that Raft has queued. Entries are purged only after they were applied.

@@ -69,6 +69,33 @@ impl StateMachine {
         })
     }
 
+    /// Applies the log up to the last change of users that this node had applied, so that it can authenticate without a quorum.
+    /// Raft's own replay of committed entries would not bound its memory.
+    pub(super) async fn reapply_access(&mut self) -> io::Result<()> {
+        let mut next = self.place.applied.map_or(0, |id| id.index + 1);
+        let Some(last) = self.log.marked_index().filter(|last| *last >= next) else {
+            return Ok(());
+        };
+        while next <= last {
+            let end = (last + 1).min(next + GROUP_COMMANDS as u64);
+            let entries = self.log.entries(next, end, GROUP_BYTES)?;
+            if entries
+                .first()
+                .is_none_or(|entry| entry.log_id.index != next)
+            {
+                return Err(codec::invalid(format!(
+                    "committed entry {next} is missing from the Raft log"
+                )));
+            }
+            next += entries.len() as u64;
+            self.apply_all(entries.into_iter().map(|entry| (entry, None)).collect())?;
+            tokio::task::yield_now().await;
+        }
+        // Raft assumes that its initial state is on disk.
+        let mut flush = self.get_snapshot_builder().await;
+        flush.build_snapshot().await.map(drop)
+    }
+
     /// As one group, but for the commands that stand alone.
     fn apply_all(&mut self, mut group: Vec<EntryResponder<TypeConfig>>) -> io::Result<()> {
         let stands_alone = |(entry, _): &EntryResponder<TypeConfig>| matches!(&entry.payload, EntryPayload::Normal(proposal) if proposal.command.stands_alone());
@@ -113,6 +140,14 @@ impl StateMachine {
         let applied = applied.map_err(|e| codec::invalid(&e))?;
         if let Some(marker) = self.published.crash_marker.get() {
             marker.passed(indexes[1]);
+        }
+        // A region's only node needs no mark, because it applies its whole log at startup.
+        if !applied.access.is_empty()
+            && self.place.membership.membership().nodes().count() > 1
+            && let Some(id) = &self.place.applied
+            && let Err(error) = self.log.mark_committed(id)
+        {
+            tracing::warn!(%error, "cannot record a change of users as committed; after a crash, authentication will need a quorum");
         }
         let outcomes = self.published.publish(&self.region, applied);
         let ended = UnixNanos::now();

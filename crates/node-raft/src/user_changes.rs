@@ -56,6 +56,11 @@ impl UserChanges {
         self.note(None);
     }
 
+    /// Notifies subscribers of a change that is only in memory.
+    pub fn wake(&self) {
+        self.noted.send_replace(());
+    }
+
     pub fn subscribe(&self) -> watch::Receiver<()> {
         self.noted.subscribe()
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use atoll_api::http::header;
 use atoll_node::Running;
 use atoll_store::engine::Engine as _;
+use atoll_store::raft_log::RaftLog;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -91,14 +92,22 @@ impl Store {
         self.region.disks[0].flush().unwrap();
     }
 
+    fn log(&self) -> RaftLog {
+        RaftLog::open(Arc::<Slow>::clone(&self.region.disks[0])).unwrap()
+    }
+
     /// Restarts only node 0, which loses its unflushed state.
-    async fn crash(&mut self) {
+    async fn crash(&mut self, loses_commit_mark: bool) {
+        self.log().sync().unwrap();
         let inner = self.region.disks[0].inner.crash(0);
         self.stop().await;
         self.region.disks[0] = Arc::new(Slow {
             inner,
             ..Slow::default()
         });
+        if loses_commit_mark {
+            self.log().save_committed(b"").unwrap();
+        }
         self.nodes.push(self.region.start(0).await);
     }
 
@@ -110,7 +119,7 @@ impl Store {
 
     async fn assert_rejected_across_crash(&mut self, token: &str) {
         assert_eq!(self.stale_read(PAGE, token).await, 401);
-        self.crash().await;
+        self.crash(true).await;
         for path in [
             PAGE,
             "/v1/access/me",
@@ -173,7 +182,24 @@ async fn a_node_with_only_data_to_replay_serves_stale_reads_without_a_quorum() {
     store.close().await;
     store.flush();
     store.write(Method::PUT, PAGE, json!(2)).await;
-    store.crash().await;
+    store.crash(false).await;
     assert_eq!(store.stale_read(PAGE, &store.token).await, 200);
+    store.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_crashed_node_enforces_its_last_changes_and_logs_users_in_without_a_quorum() {
+    let mut store = Store::start().await;
+    store.flush();
+    store.close().await;
+    let created = store.write(Method::POST, TOKENS, json!({})).await;
+    store.crash(false).await;
+    assert_eq!(store.stale_read(PAGE, "").await, 401);
+    let login = store.request(
+        Method::POST,
+        "/v1/access/session",
+        created["token"].as_str().unwrap(),
+    );
+    assert_eq!(login.send().await.unwrap().status(), 200);
     store.stop().await;
 }
