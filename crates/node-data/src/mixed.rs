@@ -39,6 +39,7 @@ impl Trial<'_> {
         if let Err(refusal) = self.data.check_call(self.scope, &call) {
             return Ok(Reply::Error(format!("NOPERM {refusal}").into()));
         }
+        self.draft.scan_prefixes = self.data.scan_prefixes(self.scope, &call);
         let reply = self.draft.run(&call)?;
         // A wrong clock can make a write look like a no-op, so the leader must decide.
         let is_in_doubt = self.floor_ms.is_some_and(|ms| {
@@ -66,8 +67,27 @@ impl Trial<'_> {
 }
 
 impl Data {
-    /// Most writes tell something of their keys, so all need the right to read them.
+    /// A `SCAN` needs only some readable key, because its reply is filtered.
     pub fn check_call(&self, scope: &Scope, call: &Call) -> Result<(), DataError> {
+        match self.scan_prefixes(scope, call) {
+            Some(prefixes) if !prefixes.is_empty() => Ok(()),
+            _ => self.check_unfiltered_call(scope, call),
+        }
+    }
+
+    /// For a `SCAN` in a store that requires authentication, the prefixes that the caller may read.
+    fn scan_prefixes(&self, scope: &Scope, call: &Call) -> Option<Vec<String>> {
+        if call.command.name != "scan" {
+            return None;
+        }
+        match self.bounds() {
+            Ok(standing) => Some(standing?.rights.readable(scope.database.as_str())),
+            Err(_) => Some(Vec::new()),
+        }
+    }
+
+    /// Most writes tell something of their keys, so all need the right to read them.
+    fn check_unfiltered_call(&self, scope: &Scope, call: &Call) -> Result<(), DataError> {
         if self.access().lets_do_all(self.actor()) && !self.access().is_used() {
             return Ok(());
         }
@@ -87,13 +107,21 @@ impl Data {
 
     /// The replies of calls that change nothing, by what this node has.
     pub async fn read_batch(&self, batch: &Batch) -> Result<Vec<Bytes>, DataError> {
-        self.check_batch(batch)?;
+        for call in &batch.calls {
+            self.check_call(&batch.scope, call)?;
+        }
         let catalog = self.catalog();
         let run = move |data: &Data, read: &dyn Read, batch: &Batch| {
             Space::stored(read, &catalog).draft(
                 &batch.scope,
                 data.node().time().expiry_time(),
-                |mut draft| batch.run(&mut draft),
+                |mut draft| {
+                    draft.scan_prefixes = batch
+                        .calls
+                        .iter()
+                        .find_map(|call| data.scan_prefixes(&batch.scope, call));
+                    batch.run(&mut draft)
+                },
             )
         };
         if !batch.calls.iter().any(Call::may_take_long)
@@ -234,11 +262,12 @@ impl Data {
         self.node().members().counted().regions()
     }
 
+    /// Apply does not know the caller, and cannot filter replies.
     fn check_batch(&self, batch: &Batch) -> Result<(), DataError> {
         batch
             .calls
             .iter()
-            .try_for_each(|call| self.check_call(&batch.scope, call))
+            .try_for_each(|call| self.check_unfiltered_call(&batch.scope, call))
     }
 }
 

@@ -116,7 +116,12 @@ test("a closed store lets users reach their own keys, for as long as they are us
   assert.deepEqual(await codes(["get n", "info", "hello 3", "auth ann wrong", `auth ${token}`]), ["-NOAUTH", "-NOAUTH", "-NOAUTH", "-WRONGPASS", "+OK"]);
   assert.deepEqual(await codes(["rpush ann:l n", "set all:x 1", "exists all:x"]), ["1", "-NOPERM", "0"]);
   assert.deepEqual(await redis.pipeline(["scan 0 match ann:* count 100000", "keys ann:*"]), [["0", ["ann:l"]], ["ann:l"]]);
-  const others = ["get n", "copy n ann:n", "keys *", "scan 0 match ann:* match *", "scan 0 type match", "flushall", "sort ann:l by x get *", "psubscribe *", "publish all:x 1", "blpop jobs 1", "watch n"];
+  for (const line of ["scan 0 count 100000", "scan 0 match * count 100000", ["eval", "return redis.call('scan', 0, 'count', 100000)", 0]]) {
+    assert.deepEqual(await redis.pipeline([line]), [["0", ["ann:l"]]]);
+  }
+  // Apply runs this transaction, and cannot filter.
+  assert.match(String((await redis.pipeline(["multi", "set ann:x 1", "scan 0 match ann:* match *", "exec"])).at(-1)), /NOPERM/);
+  const others = ["get n", "copy n ann:n", "keys *", "flushall", "sort ann:l by x get *", "psubscribe *", "publish all:x 1", "blpop jobs 1", "watch n"];
   for (const line of [...others, ["eval", "return redis.call('get', 'n')", 0]]) assert.deepEqual(await codes([line]), ["-NOPERM"], line);
   const root = await store.client();
   await root(`auth ${store.token}`);

@@ -28,6 +28,8 @@ pub struct Draft<'a> {
     pub(super) effort: Rc<Effort>,
     keys: BTreeMap<SlotName, Box<KeyDraft<'a>>>,
     drawn: u64,
+    /// If set, `SCAN` lists only keys with these prefixes. Apply never sets this.
+    pub scan_prefixes: Option<Vec<String>>,
 }
 
 /// Bounds the time and memory of a draft, alike on every node.
@@ -108,6 +110,7 @@ impl<'a> Draft<'a> {
             }),
             keys: BTreeMap::new(),
             drawn: 0,
+            scan_prefixes: None,
         }
     }
 

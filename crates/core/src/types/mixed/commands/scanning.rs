@@ -126,7 +126,15 @@ fn answer(cursor: u64, found: Vec<Bytes>) -> Reply {
 pub(super) fn scan(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome<Reply> {
     let mut scan = Scan::from_cursor(args.next()?)?;
     scan.read_options(args)?;
-    let Page { rows, cursor } = scan.page(|span| draft.key_rows(&span))?;
+    let Page { mut rows, cursor } = scan.page(|span| draft.key_rows(&span))?;
+    if let Some(prefixes) = &draft.scan_prefixes {
+        let is_listed = |key: Key| {
+            prefixes
+                .iter()
+                .any(|prefix| key.as_str().starts_with(prefix.as_str()))
+        };
+        rows.retain(|row| key_in(row).is_some_and(is_listed));
+    }
     Ok(answer(cursor, scan.names(draft, &rows)?))
 }
 
