@@ -1,13 +1,15 @@
 """Users, credentials and per-user keys of 0.3.0 work after an upgrade, even if sources of identities overlap."""
 
 import base64
+import http.client
 import json
 import subprocess
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 from features import PASSWORD, require_authentication
-from nodes import Node, key_path, until
+from nodes import HOST, Node, key_path, until
 
 OWN_KEYS = [{"collections": ["pages"], "keys": "{subject}:", "verbs": ["Read", "Write"]}]
 SIGNER = (Path(__file__).resolve().parents[2] / "tests/features/access/people.mjs").as_uri()
@@ -21,7 +23,7 @@ def survive_upgrade(root: Path, old: Path, level: int, new: Path) -> None:
         node.ready()
         require_authentication([node])
         issuer, jwt = sign("kim")
-        credentials = declare(node, issuer) | {"kim:jwt": f"Bearer {jwt}"}
+        credentials = declare(node, issuer) | {"kim:jwt": f"Bearer {jwt}", "ann:cookie": f"Bearer {log_in(node)}"}
         for key, header in credentials.items():
             node.call("PUT", key_path("pages", key), key, {"authorization": header})
         prefixed = issuer | {"subjectPrefix": "sso-"}
@@ -43,7 +45,7 @@ def survive_upgrade(root: Path, old: Path, level: int, new: Path) -> None:
         read_own_keys(node, credentials)
     finally:
         node.kill()
-    print("Tokens, passwords and JWTs reach their keys after an upgrade and a rollback.\n")
+    print("Tokens, passwords, cookies and JWTs reach their keys after an upgrade and a rollback.\n")
 
 
 def sign(subject: str) -> tuple[dict[str, Any], str]:
@@ -66,6 +68,14 @@ def declare(node: Node, issuer: dict[str, Any]) -> dict[str, str]:
     node.call("PUT", "/v1/access/users/ann/password", {"password": PASSWORD})
     token = node.call("POST", "/v1/access/users/ann/tokens", {})["token"]
     return {"ann:token": f"Bearer {token}", "ann:password": "Basic " + base64.b64encode(f"ann:{PASSWORD}".encode()).decode()}
+
+
+def log_in(node: Node) -> str:
+    """Returns the value of a session cookie."""
+    with closing(http.client.HTTPConnection(HOST, node.port, timeout=10)) as connection:
+        body = json.dumps({"user": "ann", "password": PASSWORD})
+        connection.request("POST", "/v1/access/session", body, {"content-type": "application/json"})
+        return connection.getresponse().headers["set-cookie"].split(";")[0].partition("=")[2]
 
 
 def read_own_keys(node: Node, credentials: dict[str, str]) -> None:

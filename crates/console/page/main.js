@@ -23,7 +23,10 @@ function showHeader() {
   const link = (/** @type {string} */ page) => element("a", { href: `#${page}`, "aria-current": page === current && "page" }, page);
   const choose = (/** @type {string} */ region) => ((connection.region = region), show());
   const regions = host.regions && select(Object.fromEntries(host.regions.map((name) => [name, name])), connection.region ?? "", choose);
-  const signOut = async () => (await ask("DELETE", "access/session", { isQuiet: true }), location.reload());
+  const signOut = async () => {
+    await ask("DELETE", "access/session", { isQuiet: true }).catch((error) => alert(`Signing out is not confirmed: ${error.message}`));
+    location.reload();
+  };
   const maySignIn = !host.regions && (isSignedOut() || (me.closed && !me.name));
   document.title = [current, storeName, "Atoll"].filter(Boolean).join(" · ");
   update(

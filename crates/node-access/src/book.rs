@@ -39,6 +39,7 @@ pub struct Book {
     pub(crate) local_keys: BTreeMap<String, LocalKeys>,
     /// Logouts that this node knows of, but that may not be stored yet. By owner.
     pub(crate) pending_logouts: BTreeMap<String, crate::SessionList>,
+    pub(crate) keyring: crate::session::Keyring,
 }
 
 /// A user that no version removes.

@@ -11,8 +11,9 @@ use crate::actor::{NoAccess, Proof};
 use crate::book::{self, Book, Trusted};
 use crate::jwt::{self, Jwk};
 use crate::records::{
-    Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS, PasswordRecord, REVOKED,
-    SETTINGS, Settings, TOKENS, TokenRecord, USERS, UserRecord, digest, hex, token_key,
+    COOKIE_KEYS, Edit, ISSUERS, IssuerRecord, KEYS, KeysRecord, LogPosition, PASSWORDS,
+    PasswordRecord, REVOKED, SETTINGS, Settings, TOKENS, TokenRecord, USERS, UserRecord, digest,
+    hex, token_key,
 };
 
 const DAY_MS: u64 = 86_400_000;
@@ -353,6 +354,7 @@ impl Book {
         let over = self.names(TOKENS, "").filter(is_over);
         over.map(|rest| Edit::delete(format!("{TOKENS}{rest}")))
             .chain(self.clear_session_lists(now_ms))
+            .chain(self.clear_cookie_keys(now_ms))
             .take(count_max)
             .collect()
     }
@@ -425,7 +427,7 @@ impl Book {
             Some(user) => {
                 !editors.contains(user) || (edit.value.is_some() && !edit.key.starts_with(USERS))
             }
-            None => false,
+            None => edit.key.starts_with(COOKIE_KEYS),
         };
         if edits.iter().all(spares_editors) {
             return Ok(());

@@ -75,6 +75,17 @@ fn put_user(book: &mut Book, name: &str, keys: &str, fields: &Value) -> bool {
     is_accepted
 }
 
+fn minting(seed: u8, created_by: Vec<String>) -> Minting {
+    Minting {
+        request: TokenRequest::default(),
+        secret: [seed; 32],
+        now_ms: 0,
+        until_ms: None,
+        rests_on: None,
+        created_by,
+    }
+}
+
 fn everybody_of(issuer: &str) -> Value {
     json!({"identities": [{"issuer": issuer}]})
 }
@@ -219,7 +230,11 @@ fn the_claim_shapes_of_common_providers_match() {
         ),
     ] {
         let mut book = Book::default();
-        put_issuer(&mut book, "a", &json!({"audiences": ["mobile"]}));
+        put_issuer(
+            &mut book,
+            "a",
+            &json!({"audiences": ["mobile"], "clientIdAsAudience": true}),
+        );
         put_user(
             &mut book,
             "team",
@@ -288,15 +303,7 @@ fn a_cascade_revokes_descendants_that_arrive_later() {
     };
     let (mut lineage, mut created) = (Vec::new(), Vec::new());
     for seed in 0..4 {
-        let minting = Minting {
-            request: TokenRequest::default(),
-            secret: [seed; 32],
-            now_ms: 0,
-            until_ms: None,
-            rests_on: None,
-            created_by: lineage,
-        };
-        let (edits, token) = book.add_token("staff", minting).unwrap();
+        let (edits, token) = book.add_token("staff", minting(seed, lineage)).unwrap();
         apply(&mut book, edits.clone());
         lineage = book.standing(&proof(&token.id)).unwrap().lineage;
         created.push(edits);
@@ -311,4 +318,50 @@ fn a_cascade_revokes_descendants_that_arrive_later() {
         .iter()
         .map(|id| other_region.standing(&proof(id)).is_ok());
     assert_eq!(Vec::from_iter(valid), [true, false, false, false]);
+}
+
+#[test]
+fn client_id_is_no_audience_by_default() {
+    let claims = json!({"aud": null, "client_id": "atoll"});
+    assert_eq!(authenticate(&staffed(), "a", &claims), None);
+}
+
+#[test]
+fn a_credential_adds_an_overlap_unless_the_namesake_may_act_as_that_user() {
+    let subject = |name: &str| json!({"identities": [{"issuer": "a", "claims": {"sub": name}}]});
+    for (fields, is_accepted) in [
+        (everybody_of("a"), true),
+        (subject("kim"), true),
+        (subject("7"), false),
+        (everybody_of("b"), false),
+    ] {
+        let mut book = staffed();
+        assert!(put_issuer(&mut book, "b", &json!({"subjectPrefix": "b-"})));
+        assert!(put_user(&mut book, "kim", "{subject}/", &fields));
+        assert_eq!(
+            book.check_token_overlaps("kim").is_ok(),
+            is_accepted,
+            "{fields}"
+        );
+        assert_eq!(
+            book.check_password_overlaps("kim").is_ok(),
+            is_accepted,
+            "{fields}"
+        );
+
+        // A token from an older version is reported, and can be replaced.
+        let (edits, _) = book.add_token("kim", minting(0, Vec::new())).unwrap();
+        apply(&mut book, edits);
+        assert_eq!(book.subject_overlaps().is_empty(), is_accepted);
+        book.check_token_overlaps("kim").unwrap();
+    }
+}
+
+#[test]
+fn a_proof_with_a_newer_key_names_the_issuer_to_fetch() {
+    let proof = jwt::verify(&sign("a", &json!({})), &staffed().all_trusted(), 0).unwrap();
+    let (proof, mut leader) = (Proof::Jwt(Box::new(proof)), staffed());
+    assert_eq!(leader.issuer_of_unknown_key(&proof), None);
+    put_issuer(&mut leader, "a", &json!({"jwks": key_set(&[2])}));
+    assert_eq!(leader.issuer_of_unknown_key(&proof).unwrap(), "a");
 }

@@ -188,7 +188,7 @@ impl Jwk {
 
     /// Another one once the key, or what its issuer has to say, is another.
     pub(crate) fn stamp(&self, issuer: &IssuerDefinition) -> String {
-        // Without further audiences, the stamp equals that of version 0.3.0.
+        // Without the newer settings, the stamp equals that of version 0.3.0.
         let mut text = serde_json::json!([self, issuer.url, issuer.audience]).to_string();
         text.extend(
             issuer
@@ -196,6 +196,7 @@ impl Jwk {
                 .iter()
                 .flat_map(|audience| ["\0", audience.as_str()]),
         );
+        text.extend(issuer.client_id_as_audience.then_some("\nclient_id"));
         digest(&text)
     }
 }
@@ -219,7 +220,11 @@ impl Parts<'_> {
 
     /// Amazon Cognito's access tokens have `client_id` and no `aud`.
     fn is_for(&self, issuer: &IssuerDefinition) -> bool {
-        let claim = self.claims.get("aud").or(self.claims.get("client_id"));
+        let client_id = self
+            .claims
+            .get("client_id")
+            .filter(|_| issuer.client_id_as_audience);
+        let claim = self.claims.get("aud").or(client_id);
         let audiences = claim.map(claims::texts).unwrap_or_default();
         audiences
             .iter()

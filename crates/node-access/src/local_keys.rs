@@ -2,6 +2,7 @@
 //!
 //! A node that cannot write must still follow its provider. A node that has lost its provider must still follow replication.
 
+use crate::actor::Proof;
 use crate::book::{Book, Trusted, source};
 use crate::jwt::Jwk;
 
@@ -29,10 +30,11 @@ impl Book {
         self.local_keys.insert(of.name.clone(), local);
     }
 
-    /// Replaces all records, and keeps the fetched keys and pending logouts of this node.
+    /// Replaces all records, and keeps what this node has only in memory.
     pub fn replace_records(&mut self, mut new: Book) {
         new.local_keys = std::mem::take(&mut self.local_keys);
         new.pending_logouts = std::mem::take(&mut self.pending_logouts);
+        new.keyring = std::mem::take(&mut self.keyring);
         *self = new;
     }
 
@@ -45,6 +47,18 @@ impl Book {
             replicated != local.fetched && !self.issuer_versions(name).is_empty()
         });
         self.local_keys = all;
+        self.prune_announced_keys();
+    }
+
+    /// The issuer of a verified JWT whose signing key this node lacks. Another node may have fetched newer keys.
+    pub fn issuer_of_unknown_key(&self, proof: &Proof) -> Option<String> {
+        let Proof::Jwt(jwt) = proof.credential() else {
+            return None;
+        };
+        let Trusted { name, issuer, keys } = self.trusted(&jwt.issuer)?;
+        keys.iter()
+            .all(|key| key.stamp(&issuer) != jwt.stamp)
+            .then_some(name)
     }
 
     /// The keys that this node accepts.

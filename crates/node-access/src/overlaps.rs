@@ -13,7 +13,7 @@ use atoll_core::permission::includes;
 use crate::actor::NoAccess;
 use crate::book::Book;
 use crate::key_space::KeySpace;
-use crate::records::{ISSUERS, USERS};
+use crate::records::{ISSUERS, USERS, token_key};
 
 const REPORTED_MAX: usize = 100;
 
@@ -81,6 +81,35 @@ impl Book {
         self.check_none_added(&after.overlaps(self.names(USERS, "")))
     }
 
+    /// Rejects a password that would add an overlap.
+    pub fn check_password_overlaps(&self, name: &str) -> Result<(), NoAccess> {
+        self.check_credential_overlaps(name, Credential::Password)
+    }
+
+    /// Rejects a token that would add an overlap. A manager is exempt, because it must replace its users' tokens after a restore.
+    pub fn check_token_overlaps(&self, name: &str) -> Result<(), NoAccess> {
+        match self.user(name, 0).and_then(|user| user.managed_by) {
+            Some(_) => Ok(()),
+            None => self.check_credential_overlaps(name, Credential::Token),
+        }
+    }
+
+    fn check_credential_overlaps(&self, name: &str, new: Credential) -> Result<(), NoAccess> {
+        let after = Declarations {
+            new_credential: Some((name, new)),
+            ..Declarations::of(self)
+        };
+        let has_identities = after
+            .versions(name)
+            .iter()
+            .any(|spec| !spec.identities.is_empty());
+        // Any other user counts as local from its declaration.
+        if !(has_identities || self.is_role(name)) {
+            return Ok(());
+        }
+        self.check_none_added(&after.overlaps(std::iter::once(name)))
+    }
+
     fn check_none_added(&self, after: &BTreeSet<Overlap>) -> Result<(), NoAccess> {
         if after.is_empty() {
             return Ok(());
@@ -99,6 +128,15 @@ impl Book {
         Err(NoAccess::new(Reason::InvalidValue, detail))
     }
 }
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Credential {
+    Token,
+    Password,
+}
+
+/// The users and roles that hold permissions for external identities, each with the issuers that use it as a role.
+type Templates = BTreeMap<String, BTreeSet<Source>>;
 
 /// Who assigns a subject.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -130,6 +168,7 @@ struct Declarations<'a> {
     book: &'a Book,
     issuers: BTreeMap<String, IssuerDefinition>,
     changed_user: Option<(&'a str, &'a UserSpec)>,
+    new_credential: Option<(&'a str, Credential)>,
 }
 
 impl<'a> Declarations<'a> {
@@ -141,6 +180,7 @@ impl<'a> Declarations<'a> {
             book,
             issuers: issuers.collect(),
             changed_user: None,
+            new_credential: None,
         }
     }
 
@@ -152,9 +192,17 @@ impl<'a> Declarations<'a> {
             return overlaps;
         }
         for user in users.filter(|user| *user != ANONYMOUS) {
-            if !templates.contains(user) || self.book.password(user).is_some() {
-                self.add_local_reaches(user, &mut reaches);
-            }
+            let linked = match templates
+                .get(user)
+                .map(|heirs| (heirs, self.credential(user)))
+            {
+                // Nobody can authenticate under this name.
+                Some((_, None)) => continue,
+                // The operator gives roles a token too.
+                Some((heirs, Some(Credential::Token))) => heirs.iter().cloned().collect(),
+                Some((_, Some(Credential::Password))) | None => Vec::new(),
+            };
+            self.add_local_reaches(user, linked, &mut reaches);
         }
         // In sorted order, the spaces whose start is a prefix of the current start form a stack.
         let mut enclosing = Vec::<&Reach>::new();
@@ -170,9 +218,25 @@ impl<'a> Declarations<'a> {
         overlaps
     }
 
-    /// Also returns the users and roles that hold permissions for external identities. Their own names do not denote people.
-    fn external_reaches(&self) -> (BTreeSet<Reach>, BTreeSet<String>) {
-        let (mut reaches, mut templates) = (BTreeSet::new(), BTreeSet::new());
+    /// A password takes precedence.
+    fn credential(&self, user: &str) -> Option<Credential> {
+        let prefix = token_key(user, "");
+        let has_token = self
+            .book
+            .names(&prefix, "")
+            .any(|id| self.book.token(user, id).is_some());
+        let password = self.book.password(user).map(|_| Credential::Password);
+        let new = self
+            .new_credential
+            .filter(|(name, _)| *name == user)
+            .map(|(_, new)| new);
+        password
+            .max(new)
+            .max(has_token.then_some(Credential::Token))
+    }
+
+    fn external_reaches(&self) -> (BTreeSet<Reach>, Templates) {
+        let (mut reaches, mut templates) = (BTreeSet::new(), Templates::new());
         let changed = self
             .changed_user
             .filter(|(_, spec)| !spec.identities.is_empty());
@@ -184,13 +248,19 @@ impl<'a> Declarations<'a> {
         {
             let (versions, stored) = (self.versions(user), self.stored_versions(user));
             // The stored versions count too, so that removing an identity or a role is never rejected.
-            templates.extend(
-                versions
-                    .iter()
-                    .chain(&stored)
-                    .flat_map(|spec| spec.roles.clone()),
-            );
-            templates.insert(user.to_owned());
+            for spec in versions.iter().chain(&stored) {
+                for role in &spec.roles {
+                    let issuers = spec
+                        .identities
+                        .iter()
+                        .filter_map(|identity| identity.issuer.clone());
+                    templates
+                        .entry(role.clone())
+                        .or_default()
+                        .extend(issuers.map(Source::Issuer));
+                }
+            }
+            templates.entry(user.to_owned()).or_default();
             for permission in self
                 .personal_permissions(user)
                 .iter()
@@ -212,14 +282,27 @@ impl<'a> Declarations<'a> {
         (reaches, templates)
     }
 
-    fn add_local_reaches(&self, user: &str, reaches: &mut BTreeSet<Reach>) {
+    fn add_local_reaches(
+        &self,
+        user: &str,
+        mut linked: Vec<Source>,
+        reaches: &mut BTreeSet<Reach>,
+    ) {
         let versions = self
             .versions(user)
             .into_iter()
             .chain(self.stored_versions(user));
         let identities = versions.flat_map(|spec| spec.identities);
-        let linked =
-            Vec::from_iter(identities.filter_map(|identity| identity.issuer.map(Source::Issuer)));
+        linked.extend(identities.filter_map(|identity| {
+            let issuer = identity.issuer?;
+            let prefix = self.issuers.get(&issuer)?.prefix();
+            // An identity for a subject with another name does not admit the user's namesake.
+            let admits_namesake = identity
+                .claims
+                .get("sub")
+                .is_none_or(|subject| user.strip_prefix(prefix) == Some(subject.as_str()));
+            admits_namesake.then_some(Source::Issuer(issuer))
+        }));
         for permission in self.personal_permissions(user) {
             reaches.extend(permission.collections.iter().map(|collections| Reach {
                 keys: KeySpace::of_subject(&permission, user),

@@ -7,7 +7,7 @@
 //! | `password/NAME` | [`PasswordRecord`] |
 //! | `token/NAME/ID` | [`TokenRecord`] |
 //! | `revoked/ID` | `true`: this token and all tokens that it created are revoked, including those that have yet to replicate |
-//! | `cookie-key/ID` | a secret key that signs cookies |
+//! | `cookie-key/KEY` | the age and revocation of a public key that verifies cookies |
 //! | `logins/NAME`, `logouts/NAME` | [`SessionList`](crate::SessionList) |
 //! | `issuer/NAME` | [`IssuerRecord`] |
 //! | `keys/NAME` | [`KeysRecord`]: apart, so that fetching keys never meets a person's change |
@@ -143,10 +143,7 @@ impl Edit {
 
     /// What the edit grants, for the audit log. Contains no secret or hash.
     pub fn granted(&self) -> Option<serde_json::Value> {
-        let mut record: serde_json::Value = serde_json::from_slice(self.value.as_deref()?).ok()?;
-        if let Some(secret) = record.pointer_mut("/issuer/sso/clientSecret") {
-            *secret = json!("(redacted)");
-        }
+        let record: serde_json::Value = serde_json::from_slice(self.value.as_deref()?).ok()?;
         let (kind, name) = self.key.split_at(self.key.find('/')? + 1);
         let expires_at = record["untilMs"].as_u64().map(Moment::from_millis);
         match kind {

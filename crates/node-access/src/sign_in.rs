@@ -77,6 +77,13 @@ impl Shown<'_> {
             .is_ok_and(|read| read.secret.starts_with(TOKEN_PREFIX))
     }
 
+    /// The text of a signed cookie, which may be invalid.
+    pub fn signed_cookie(self) -> Option<String> {
+        self.secret()
+            .ok()
+            .filter(|secret| secret.starts_with(session::PREFIX))
+    }
+
     /// How it signs in, as metrics say it.
     pub fn by(self) -> &'static str {
         match self.read() {
@@ -171,10 +178,14 @@ impl Access {
             }
         };
         let actor = Actor::new(proof);
-        self.own_standing(&actor).map_err(|refusal| NotSignedIn {
-            is_final: matches!(actor.proof(), Proof::Session(session) if refusal.is_expired || self.book().is_logged_out(session)),
-            ..NotSignedIn::from(refusal)
-        })?;
+        if let Err(refusal) = self.own_standing(&actor) {
+            let book = self.book();
+            return Err(NotSignedIn {
+                is_final: matches!(actor.proof(), Proof::Session(session) if refusal.is_expired || book.is_logged_out(session)),
+                lacks_key_of: book.issuer_of_unknown_key(actor.proof()),
+                refusal,
+            });
+        }
         Ok(self.known.insert(fingerprint, actor))
     }
 

@@ -1,7 +1,7 @@
 //! `_session`, and `userCtx`: who asks, as CouchDB says it.
 
 use axum::extract::Request;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use http::header::SET_COOKIE;
 use http::{HeaderValue, Method};
 use serde_json::{Value as Json, json};
@@ -70,10 +70,21 @@ pub(super) async fn answer(http: &Http, mut request: Request) -> Result<Response
                 cookie,
             ))
         }
-        Method::DELETE => Ok(with_cookie(
-            json!({"ok": true}),
-            session::end(http, request, cookie::OF_COUCHDB).await?,
-        )),
+        Method::DELETE => {
+            let (outcome, cookie) = session::end(http, request, cookie::OF_COUCHDB).await;
+            let mut response = match outcome {
+                Ok(()) => out::json(200, &json!({"ok": true})),
+                // The general message for an unknown outcome is about documents.
+                Err(Refused(problem)) if problem.status == 503 => {
+                    Error::new(503, "service_unavailable", problem.detail).into_response()
+                }
+                Err(refused) => Error::from(refused).into_response(),
+            };
+            response
+                .headers_mut()
+                .extend(cookie.map(|cookie| (SET_COOKIE, cookie)));
+            Ok(response)
+        }
         _ => Err(route::not_allowed("DELETE,GET,HEAD,POST")),
     }
 }

@@ -141,6 +141,7 @@ impl Data {
         };
         let write = message::decode_write(message)?;
         let data = self.acting_for_writer(&write);
+        data.fetch_key_of_caller().await;
         let result =
             Within::new(write.request.trace, Box::pin(data.commit_if_leading(write))).await;
         Some(message::encode_outcome(&result, &self.node().vector()))

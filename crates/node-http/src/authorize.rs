@@ -121,7 +121,7 @@ impl Visit {
         let is_certified = arrival.is_some_and(|arrival| arrival.certified.is_some());
         let has_credentials = match self.matter {
             Some(Matter::Data | Matter::State | Matter::Administration) => {
-                is_certified || self.shown(http, request).is_some()
+                is_certified || credentials(http, request).is_some()
             }
             Some(Matter::Probe | Matter::Link | Matter::Region) | None => false,
         };
@@ -150,7 +150,7 @@ impl Visit {
         if self.awaits_replay() {
             return Ok(Admitted::NotYet);
         }
-        let known = match (self.by_door(request), self.shown(http, request)) {
+        let known = match (self.by_door(request), credentials(http, request)) {
             (Some(actor), _) => Some(self.data.acting_for(actor)),
             (None, Some(shown)) => self.data.recognise(shown, self.address()),
             (None, None) => self
@@ -177,7 +177,7 @@ impl Visit {
         // A body cannot be shared between threads, so the head waits alone.
         let (head, body) = std::mem::take(request).into_parts();
         let head = http::Request::from_parts(head, ());
-        let signed_in = match (self.by_door(&head), self.shown(http, &head)) {
+        let signed_in = match (self.by_door(&head), credentials(http, &head)) {
             (Some(actor), _) => Ok(self.data.acting_for(actor)),
             (None, Some(shown)) => {
                 self.tried = Some(shown.by());
@@ -200,6 +200,7 @@ impl Visit {
             signed_in => signed_in?,
         };
         self.data = data.clone();
+        data.fetch_key_of_caller().await;
         if let Err(error) = data.check_current(|data| self.check(data)).await {
             // An open store says what it has always said.
             if !data.access().is_closed() && matches!(data.actor().proof(), Proof::Anonymous) {
@@ -244,14 +245,6 @@ impl Visit {
             }
             _ => None,
         }
-    }
-
-    fn shown<'a, B>(&self, http: &Http, request: &'a http::Request<B>) -> Option<Shown<'a>> {
-        let header = request
-            .headers()
-            .get(header::AUTHORIZATION)
-            .map(|header| Shown::Header(header.as_bytes()));
-        header.or_else(|| cookie::of(http, request).map(Shown::Secret))
     }
 
     fn certified(&self) -> Option<Actor> {
@@ -397,6 +390,15 @@ impl Visit {
             }))
         })
     }
+}
+
+/// The credentials in a request's headers.
+pub(super) fn credentials<'a, B>(http: &Http, request: &'a http::Request<B>) -> Option<Shown<'a>> {
+    let header = request
+        .headers()
+        .get(header::AUTHORIZATION)
+        .map(|header| Shown::Header(header.as_bytes()));
+    header.or_else(|| cookie::of(http, request).map(Shown::Secret))
 }
 
 /// Refuses who may ask for nothing of this kind. Rights to data are checked where it is read and written.

@@ -92,15 +92,28 @@ fn report(parts: &Parts, who: Option<String>, by: &'static str) {
     }
 }
 
-/// Answers with `Set-Cookie`.
+/// Returns the outcome, and `Set-Cookie`. The browser must forget its cookie even if the logout could not be stored.
 pub async fn end(
     http: &Http,
     request: Request,
     name: &str,
-) -> Result<Option<HeaderValue>, Refused> {
+) -> (Result<(), Refused>, Option<HeaderValue>) {
     let (parts, _) = request.into_parts();
-    Box::pin(http.data().end_session()).await?;
-    Ok(cookie::set(http, &parts, name, None))
+    let removal = cookie::set(http, &parts, name, None);
+    let head = http::Request::from_parts(parts, ());
+    let shown = super::authorize::credentials(http, &head);
+    // A node with incomplete state may not know a stored session.
+    let unverified = head
+        .extensions()
+        .get::<Refused>()
+        .filter(|refused| refused.0.status >= 500);
+    let outcome = match unverified {
+        Some(refused) if shown.and_then(Shown::signed_cookie).is_none() => Err(refused.clone()),
+        _ => Box::pin(http.data().end_session(shown))
+            .await
+            .map_err(Refused::from),
+    };
+    (outcome, removal)
 }
 
 fn read(body: &bytes::Bytes) -> Result<SignIn, Refused> {

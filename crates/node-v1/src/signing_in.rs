@@ -61,8 +61,8 @@ fn logged_in(data: &Data, cookie: Option<HeaderValue>) -> Answer {
 
 pub(super) async fn sign_out(http: V1, request: Request) -> Answer {
     query::none(request.uri())?;
-    let cookie = session::end(&http, request, &cookie::name(&http)).await?;
-    let mut response = StatusCode::NO_CONTENT.into_response();
+    let (outcome, cookie) = session::end(&http, request, &cookie::name(&http)).await;
+    let mut response = outcome.map(|()| StatusCode::NO_CONTENT).into_response();
     response
         .headers_mut()
         .extend(cookie.map(|cookie| (SET_COOKIE, cookie)));

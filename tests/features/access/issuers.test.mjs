@@ -1,5 +1,7 @@
 // JWTs: of a real provider where Go has built one, and wrong ones.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { test } from "node:test";
 
 import { needs } from "../../support/needs.mjs";
@@ -88,4 +90,26 @@ test("a wrong token is refused with its reason", async (t) => {
   const brief = right({ exp: Date.now() / 1000 + 2 });
   await assert.rejects(as(store, "eu", brief)("GET", "/v1/changes?follow=true"), /terminated/);
   assert.match((await write(brief)).json.detail, /expired/);
+});
+
+test("a partitioned read-only region follows the provider's keys, also for cookies", async (t) => {
+  const store = await closed(t, { ofNode: (/** @type {string} */ node) => (node === "ap" ? { role: "ReadOnly" } : {}) });
+  const [old, rotated, port] = [signer(), signer(), await takePort()];
+  let published = old.issuer.jwks;
+  const provider = createServer((_, response) => response.end(JSON.stringify(published)));
+  await once(provider.listen(port, "127.0.0.1"), "listening");
+  t.after(() => provider.close().closeAllConnections());
+  await store.call("PUT", "eu", "/v1/access/issuers/company", { url: old.issuer.url, audience: "atoll", jwksUrl: `http://127.0.0.1:${port}/` });
+  await store.call("PUT", "eu", "/v1/access/users/staff", { permissions: OWN, identities: [{ issuer: "company" }] });
+  await store.settle();
+  const status = async (/** @type {string | {cookie: string}} */ who) => (await as(store, "ap", who)("GET", "/v1/access/me")).status;
+  const logIn = async (/** @type {string} */ jwt) => ({ cookie: (await as(store, "eu", jwt)("POST", "/v1/access/session")).headers.get("set-cookie").split(";")[0] });
+  const before = await logIn(old.jwt());
+  await until("ap accepts the cookie", async () => (await status(before)) === 200);
+  await store.links("pause");
+
+  published = rotated.issuer.jwks;
+  const after = await until("eu accepts the new key", () => logIn(rotated.jwt()));
+  await until("ap accepts the new key", async () => (await status(after)) === 200);
+  assert.deepEqual([await status(before), await status(old.jwt())], [401, 401]);
 });

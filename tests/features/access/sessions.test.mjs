@@ -32,12 +32,17 @@ test("cookies work across a partition and in a read-only region, and end everywh
   const token = await admit(store, "kim", { permissions: OWN });
   await store.settle();
   assert.equal((await as(store, "ap", token)("PUT", key("pages", "kim/a"), 1)).status, 409);
+  const [first, listed] = [await logIn(store, "ap", token), await logIn(store, "eu", token)];
+  for (const cookie of [first, listed]) await until("us has the public key", async () => (await statusAt(store, "us", cookie)) === 200);
+  await until("a writable region stores the logout", async () => (await as(store, "ap", first)("DELETE", SESSION)).status === 204);
   await store.links("pause");
-  const cookies = [await logIn(store, "ap", token, COUCH_SESSION), await logIn(store, "eu", token), await logIn(store, "ap", token)];
+  const cookies = [await logIn(store, "ap", token, COUCH_SESSION), await logIn(store, "ap", token)];
   for (const cookie of cookies) assert.equal((await as(store, "us", cookie)("PUT", key("pages", "kim/a"), 1)).status, 200);
-  const [loggedOut, listed, unlisted] = cookies;
+  const [loggedOut, unlisted] = cookies;
 
-  assert.equal((await as(store, "ap", loggedOut)("DELETE", COUCH_SESSION)).status, 200);
+  const unstored = await as(store, "ap", loggedOut)("DELETE", COUCH_SESSION);
+  assert.equal(unstored.status, 503);
+  assert.match(unstored.headers.get("set-cookie"), /Max-Age=0/);
   assert.equal(await statusAt(store, "ap", loggedOut), 401);
   await store.links("resume");
   await endsEverywhere(store, loggedOut);
@@ -64,12 +69,14 @@ test("a node without a quorum logs users in and out, and audits failed logins", 
   const others = nodes.filter((node) => node !== survivor);
   for (const node of others) await store.kill(node);
   const [kept, ended] = await Promise.all([logIn(store, survivor, PASSWORD), logIn(store, survivor, PASSWORD)]);
-  assert.equal((await as(store, survivor, ended)("DELETE", SESSION)).status, 204);
+  const logOut = async () => (await as(store, survivor, ended)("DELETE", SESSION)).status;
+  assert.deepEqual([await logOut(), await logOut()], [503, 503]);
   assert.deepEqual(await Promise.all([kept, ended].map((cookie) => statusAt(store, survivor, cookie))), [200, 401]);
 
   for (const node of others) store.start(node);
   await store.ready();
   await endsEverywhere(store, ended);
+  assert.equal(await logOut(), 204);
   for (const node of nodes) assert.equal((await as(store, node, kept)("PUT", key("pages", "kim/a"), 1)).status, 200);
   await store.call("DELETE", "eu", `${SESSION}/keys`);
   await endsEverywhere(store, kept);

@@ -1,5 +1,8 @@
 // Single sign-on in Chromium against oidc-provider, or against Keycloak if KEYCLOAK_HOME is set.
 import assert from "node:assert/strict";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 
 import { until } from "../../support/store.mjs";
@@ -9,10 +12,13 @@ import { keycloak, oidcProvider } from "./providers.mjs";
 
 /** @param {import("node:test").TestContext} t @param {string[]} nodes @param {string} [clientSecret] */
 async function setUp(t, nodes, clientSecret) {
+  const secrets = (process.env.ATOLL_SSO_SECRETS_DIR = mkdtempSync(join(tmpdir(), "atoll-sso-")));
+  t.after(() => rmSync(secrets, { recursive: true }));
+  if (clientSecret) writeFileSync(join(secrets, "console"), `${clientSecret}\n`);
   const store = await closed(t, { nodes });
   const address = `${store.servers.eu}/console/`;
   const provider = await (process.env.KEYCLOAK_HOME ? keycloak : oidcProvider)(t, address, clientSecret);
-  await store.call("PUT", "eu", "/v1/access/issuers/company", { url: provider.url, audience: "console", sso: { clientId: "console", clientSecret, scopes: ["profile"] } });
+  await store.call("PUT", "eu", "/v1/access/issuers/company", { url: provider.url, audience: "console", sso: { clientId: "console", clientSecretFile: clientSecret && "console", scopes: ["profile"] } });
   await store.call("PUT", "eu", "/v1/access/users/staff", { permissions: [may("Read", "pages")], identities: [{ issuer: "company", claims: { groups: "staff" } }] });
   await store.settle();
   const page = await visit(t, address);

@@ -16,7 +16,7 @@ const PREFIX_BYTES_MAX: usize = 64;
 pub struct IssuerDefinition {
     /// The expected `iss` claim, and the base URL for OIDC discovery.
     pub url: String,
-    /// The expected `aud` claim, or the expected `client_id` claim of a JWT without `aud`.
+    /// The expected `aud` claim.
     pub audience: String,
     /// The URL of the key set, which replaces discovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -33,6 +33,9 @@ pub struct IssuerDefinition {
     /// Audiences that are accepted in addition to `audience`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub audiences: Vec<String>,
+    /// Whether `client_id` is the audience of a JWT without `aud`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub client_id_as_audience: bool,
     /// Prepended to the `sub` claim to form the caller's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject_prefix: Option<String>,

@@ -1,22 +1,20 @@
 //! Single sign-on by the OIDC authorization code flow: an issuer's settings, and the requests of a login.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FieldFault, Issuer, IssuerDefinition};
 
 /// The OAuth client with which the console logs in at an issuer.
-#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SsoClient {
     /// Must be one of the issuer's audiences.
     pub client_id: String,
-    /// Absent for a public client.
+    /// The name of the client secret's file in each node's `ATOLL_SSO_SECRETS_DIR`. Absent for a public client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub client_secret: Option<String>,
+    pub client_secret_file: Option<String>,
     /// Scopes to request in addition to `openid`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scopes: Vec<String>,
@@ -72,6 +70,9 @@ pub struct SsoCallback {
 }
 
 impl SsoClient {
+    /// The environment variable that names a node's directory of client secrets.
+    pub const DIRECTORY_VARIABLE: &str = "ATOLL_SSO_SECRETS_DIR";
+
     pub(super) fn faults(&self, issuer: &IssuerDefinition) -> Vec<FieldFault> {
         let mut faults = Vec::new();
         if !Issuer::is_safe(&issuer.url) {
@@ -86,11 +87,8 @@ impl SsoClient {
                 "is the audience of ID tokens: also set it as audience, or add it to audiences",
             ));
         }
-        if self.client_secret.as_deref() == Some("") {
-            faults.push(FieldFault::new(
-                "sso.clientSecret",
-                "must not be empty: omit it for a public client",
-            ));
+        if let Some(Err(why)) = self.client_secret_file.as_deref().map(super::check_name) {
+            faults.push(FieldFault::new("sso.clientSecretFile", why));
         }
         if self
             .scopes
@@ -103,14 +101,5 @@ impl SsoClient {
             ));
         }
         faults
-    }
-}
-
-impl fmt::Debug for SsoClient {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SsoClient")
-            .field("client_id", &self.client_id)
-            .field("scopes", &self.scopes)
-            .finish_non_exhaustive()
     }
 }

@@ -90,8 +90,12 @@ const USER: &[Row] = &[
 
 const ISSUER: &[Row] = &[
     (V0_3, "", "url audience jwksUrl jwks ca serviceAccounts"),
-    (V0_4, "", "audiences subjectPrefix sharedSubjects sso"),
-    (V0_4, ".sso", "clientId clientSecret scopes"),
+    (
+        V0_4,
+        "",
+        "audiences clientIdAsAudience subjectPrefix sharedSubjects sso",
+    ),
+    (V0_4, ".sso", "clientId clientSecretFile scopes"),
 ];
 
 impl Document {

@@ -46,11 +46,14 @@ pub struct IssuerSpec {
     pub name: String,
     /// Expected `iss` claim. Signing keys are fetched from this URL through OIDC discovery.
     pub url: String,
-    /// Required `aud` claim. A JWT without `aud` must have this value in `client_id`.
+    /// Required `aud` claim.
     pub audience: String,
     /// Audiences that are accepted in addition to `audience`. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub audiences: Vec<String>,
+    /// Use the `client_id` claim as the audience of a JWT without `aud`, such as an Amazon Cognito access token. Default: false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_id_as_audience: Option<bool>,
     /// Prefix for the `sub` claim, which keeps this provider's `{subject}` keys apart from those of other providers and local users.
     /// Changing the prefix does not move existing keys. Default: none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -236,16 +239,20 @@ pub struct UserPlace<'a> {
 }
 
 impl IssuerSpec {
-    /// All settings except the client secret, with the CA bundle from the Secret.
+    /// All settings, with the CA bundle from the Secret.
     #[must_use]
     pub fn definition(&self, ca: Option<String>) -> IssuerDefinition {
         IssuerDefinition {
             audiences: self.audiences.clone(),
+            client_id_as_audience: self.client_id_as_audience.unwrap_or_default(),
             subject_prefix: self.subject_prefix.clone(),
             shared_subjects: self.shared_subjects.unwrap_or_default(),
             sso: self.sso.as_ref().map(|sso| access::SsoClient {
                 client_id: sso.client_id.clone(),
-                client_secret: None,
+                client_secret_file: sso
+                    .client_secret_ref
+                    .as_ref()
+                    .map(|secret| secret.name.clone()),
                 scopes: sso.scopes.clone(),
             }),
             ..IssuerDefinition::from(self.issuer(ca))

@@ -199,7 +199,7 @@ pub(super) const ROUTES: &[Route] = &[
     here(Route {
         answers: &[Answer {
             status: 204,
-            meaning: "The cookie is removed, and this node rejects copies of it.",
+            meaning: "The cookie is removed, and the logout is stored.",
             content: Content::Nothing,
         }],
         ..change(

@@ -414,7 +414,7 @@ fn of_access() -> [(&'static str, Value); 20] {
     user.as_object_mut()
         .unwrap()
         .extend(spec.as_object().unwrap().clone());
-    let issuer = json!({"url": "https://a", "audience": "b", "jwksUrl": "https://c", "jwks": {}, "ca": "d", "serviceAccounts": true, "audiences": ["e"], "subjectPrefix": "f-", "sharedSubjects": true, "sso": {"clientId": "b", "clientSecret": "g", "scopes": ["groups"]}});
+    let issuer = json!({"url": "https://a", "audience": "b", "jwksUrl": "https://c", "jwks": {}, "ca": "d", "serviceAccounts": true, "audiences": ["e"], "clientIdAsAudience": true, "subjectPrefix": "f-", "sharedSubjects": true, "sso": {"clientId": "b", "clientSecretFile": "g", "scopes": ["groups"]}});
     let known = json!({"name": "company", "issuer": issuer, "keys": 1, "managedBy": "operator", "problem": "e"});
     let used = json!({"collection": "pages", "verb": "Read", "count": 1});
     // The released struct has no field for a supplied token.

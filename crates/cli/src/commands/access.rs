@@ -140,7 +140,7 @@ fn describe(explanation: &JwtExplanation) -> String {
 }
 
 async fn ask(target: &TargetArguments) -> Result<StoreAccess, Failure> {
-    let (mut issuers, mut regions) = (
+    let (issuers, mut regions) = (
         target.client().await?.stored_issuers().await?.issuers,
         Vec::new(),
     );
@@ -151,12 +151,6 @@ async fn ask(target: &TargetArguments) -> Result<StoreAccess, Failure> {
             error: state.as_ref().err().map(ToString::to_string),
             state: state.ok(),
         });
-    }
-    for client in issuers
-        .iter_mut()
-        .filter_map(|one| one.issuer.as_mut()?.sso.as_mut())
-    {
-        client.client_secret = None;
     }
     Ok(StoreAccess { regions, issuers })
 }

@@ -1,16 +1,17 @@
-//! The cookie format: `atoll_~PAYLOAD.KEY~SIGNATURE.KEY~SIGNATURE…`, with JSON and HMAC-SHA-256 in base64url.
+//! The cookie format: `atoll_~PAYLOAD.SIGNATURE[.SIGNATURE]`, with JSON and Ed25519 signatures in base64url.
 
 use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
-use ring::{digest, hmac};
+use ring::digest;
+use ring::signature::{ED25519, UnparsedPublicKey};
 use serde::{Deserialize, Serialize};
 
 use atoll_api::http::Reason;
 
 use super::Session;
-use super::keys::SIGNERS_MAX;
+use super::keys::SigningKey;
 use crate::{Book, NoAccess, Proof};
 
 /// Starts like a token, but no user name starts with a tilde.
@@ -21,6 +22,7 @@ const BYTES_MAX: usize = 3950;
 const PLAIN_BYTES_MAX: usize = 2048;
 /// Short digests suffice, because their salt is chosen after the claims.
 const DIGEST_BYTES: usize = 6;
+const SIGNERS_MAX: usize = 2;
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -32,13 +34,18 @@ struct Payload {
 }
 
 impl Book {
-    /// The cookie of a session. `None` if the store has no key yet.
+    /// The cookie of a session. `None` if this node has no key yet.
     pub fn sign_cookie(&self, session: &Session) -> Option<String> {
+        let keys = self.signing_keys();
+        let signers = keys.iter().map(|key| key.public.clone()).collect();
         let mut payload = Payload {
-            session: session.clone(),
+            session: Session {
+                signers,
+                ..session.clone()
+            },
             claim_digests: String::new(),
         };
-        let plain = self.sign_payload(&payload)?;
+        let plain = sign(&payload, &keys)?;
         if plain.len() > PLAIN_BYTES_MAX
             && let Proof::Jwt(jwt) = &mut payload.session.credential
         {
@@ -53,28 +60,33 @@ impl Book {
                 }
             }
             payload.claim_digests = BASE64.encode(digests);
-            return self.sign_payload(&payload);
+            return sign(&payload, &keys);
         }
         Some(plain)
     }
 
     /// `None` unless a known key has signed the cookie. The session may have ended.
-    pub(crate) fn verify_cookie(&self, cookie: &str) -> Option<Session> {
+    pub fn verify_cookie(&self, cookie: &str) -> Option<Session> {
         let (text, signatures) = cookie.strip_prefix(PREFIX)?.split_once('.')?;
-        let signer = |signature: &str| {
-            let (id, tag) = signature.split_once('~')?;
-            let key = self.cookie_key(id)?.hmac();
-            hmac::verify(&key, text.as_bytes(), &BASE64.decode(tag).ok()?).ok()?;
-            Some(id.to_owned())
-        };
-        let signers = Vec::from_iter(signatures.split('.').take(SIGNERS_MAX).filter_map(signer));
-        if signers.is_empty() {
-            return None;
-        }
         let Payload {
             mut session,
             claim_digests,
         } = serde_json::from_slice(&BASE64.decode(text).ok()?).ok()?;
+        let verify = |(public, signature): (&String, &str)| {
+            let key = BASE64
+                .decode(public)
+                .ok()
+                .filter(|_| self.knows_cookie_key(public))?;
+            UnparsedPublicKey::new(&ED25519, key)
+                .verify(text.as_bytes(), &BASE64.decode(signature).ok()?)
+                .ok()
+        };
+        session
+            .signers
+            .iter()
+            .zip(signatures.split('.'))
+            .take(SIGNERS_MAX)
+            .find_map(verify)?;
         // Not even a leaked key can produce the proof of a node or of a certificate.
         if !matches!(
             session.credential,
@@ -93,16 +105,7 @@ impl Book {
                 }
             }
         }
-        Some(Session { signers, ..session })
-    }
-
-    fn sign_payload(&self, payload: &Payload) -> Option<String> {
-        let text = BASE64.encode(serde_json::to_vec(payload).expect("a session is JSON"));
-        let signatures = Vec::from_iter(self.signing_keys().into_iter().map(|(id, key)| {
-            let tag = hmac::sign(&key.hmac(), text.as_bytes());
-            format!("{id}~{}", BASE64.encode(tag))
-        }));
-        (!signatures.is_empty()).then(|| format!("{PREFIX}{text}.{}", signatures.join(".")))
+        Some(session)
     }
 
     /// The names and values in all identities of an issuer.
@@ -127,6 +130,15 @@ pub fn check_cookie_size(cookie: &str) -> Result<(), NoAccess> {
         ));
     }
     Ok(())
+}
+
+fn sign(payload: &Payload, keys: &[&SigningKey]) -> Option<String> {
+    let text = BASE64.encode(serde_json::to_vec(payload).expect("a session is JSON"));
+    let signatures = Vec::from_iter(
+        keys.iter()
+            .map(|key| BASE64.encode(key.pair.sign(text.as_bytes()))),
+    );
+    (!signatures.is_empty()).then(|| format!("{PREFIX}{text}.{}", signatures.join(".")))
 }
 
 fn claim_digest(salt: &str, name: &str, value: &str) -> Vec<u8> {

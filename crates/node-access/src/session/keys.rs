@@ -1,87 +1,182 @@
-//! The replicated keys that sign cookies, and their rotation.
+//! The Ed25519 keys that sign cookies, and their rotation.
 //!
-//! A cookie has signatures of both old and new keys, and any one suffices. Regions therefore accept each other's cookies while
-//! they share a key, even if they rotate during a partition.
+//! Each node keeps its private keys in memory. Only public keys are stored, so no disk or backup can forge a cookie. A cookie is
+//! signed with the node's oldest and newest key, and either suffices, so a rotation during a partition changes nothing.
 
-use ring::hmac;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
+use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde::{Deserialize, Serialize};
 
 use super::DAY_MS;
-use crate::records::{COOKIE_KEYS, digest, hex};
+use crate::records::COOKIE_KEYS;
 use crate::{Book, Edit};
 
-const KEPT_MS: u64 = 7 * DAY_MS;
-pub(super) const SIGNERS_MAX: usize = 8;
+const SIGNS_FOR_MS: u64 = 7 * DAY_MS;
+/// Covers the key's last session, and a day of clock skew.
+const KEPT_MS: u64 = SIGNS_FOR_MS + 2 * DAY_MS;
 
-#[derive(PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct CookieKey {
-    secret: String,
+/// The creation time of each public key, which is in base64url.
+pub type PublicKeys = BTreeMap<String, u64>;
+
+/// The keys that a node has apart from the stored ones.
+#[derive(Clone, Default)]
+pub(crate) struct Keyring {
+    /// Oldest first.
+    own: Vec<SigningKey>,
+    /// From nodes that could not store their keys.
+    announced: PublicKeys,
+}
+
+#[derive(Clone)]
+pub(super) struct SigningKey {
+    pub(super) public: String,
+    pub(super) pair: Arc<Ed25519KeyPair>,
     created_ms: u64,
 }
 
-impl CookieKey {
-    pub(super) fn hmac(&self) -> hmac::Key {
-        hmac::Key::new(hmac::HMAC_SHA256, self.secret.as_bytes())
-    }
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct KeyRecord {
+    created_ms: u64,
+    revoked: bool,
 }
 
 impl Book {
-    pub fn lacks_cookie_key_after(&self, edits: &[Edit]) -> bool {
-        self.cookie_keys().next().is_none()
-            && !edits.iter().any(|edit| edit.key.starts_with(COOKIE_KEYS))
+    /// A key from the future, which a wrong clock created, does not stop the rotation.
+    pub fn needs_cookie_key(&self, now_ms: u64) -> bool {
+        self.own_keys()
+            .all(|key| key.created_ms.abs_diff(now_ms) >= DAY_MS)
     }
 
-    /// Adds a key once a day, and deletes week-old keys once no unexpired cookie depends on them. `secret` must be random.
-    pub fn rotate_cookie_keys(&self, secret: [u8; 32], now_ms: u64) -> Vec<Edit> {
-        // A key from the future, which a wrong clock created, must not stop the rotation.
-        let age_ms = |key: &CookieKey| key.created_ms.abs_diff(now_ms);
-        let mut edits = Vec::new();
-        if self.cookie_keys().all(|(_, key)| age_ms(&key) >= DAY_MS) {
-            edits.push(create(secret, now_ms));
+    /// Creates a key if one is needed, and forgets old keys. `seed` must be random.
+    pub fn rotate_cookie_keys(&mut self, seed: [u8; 32], now_ms: u64) {
+        if !self.needs_cookie_key(now_ms) {
+            return;
         }
-        if self
-            .cookie_keys()
-            .any(|(_, key)| (DAY_MS..KEPT_MS).contains(&age_ms(&key)))
-        {
-            let old = self.cookie_keys().filter(|(_, key)| age_ms(key) >= KEPT_MS);
-            edits.extend(old.map(|(id, _)| delete(id)));
-        }
-        edits
+        let pair = Ed25519KeyPair::from_seed_unchecked(&seed).expect("a seed has 32 bytes");
+        let mut own = Vec::from_iter(self.own_keys().cloned());
+        own.retain(|key| key.created_ms.abs_diff(now_ms) < SIGNS_FOR_MS);
+        own.push(SigningKey {
+            public: BASE64.encode(pair.public_key()),
+            pair: Arc::new(pair),
+            created_ms: now_ms,
+        });
+        self.keyring.own = own;
+        self.keyring
+            .announced
+            .retain(|_, created_ms| created_ms.abs_diff(now_ms) < KEPT_MS);
     }
 
-    /// Invalidates all signed cookies.
-    pub fn replace_cookie_keys(&self, secret: [u8; 32], now_ms: u64) -> Vec<Edit> {
-        let deletes = self.cookie_keys().map(|(id, _)| delete(id));
-        deletes.chain([create(secret, now_ms)]).collect()
+    /// Accepts other nodes' keys before they are stored.
+    pub fn add_announced_keys(&mut self, keys: PublicKeys) {
+        self.keyring.announced.extend(keys);
     }
 
-    pub(super) fn cookie_key(&self, id: &str) -> Option<CookieKey> {
-        self.agreed(&format!("{COOKIE_KEYS}{id}"))
+    /// The key may be revoked.
+    pub fn knows_cookie_key(&self, public: &str) -> bool {
+        self.key_records(public).next().is_some()
+            || self.keys_in_memory().any(|(known, _)| known == public)
     }
 
-    /// The oldest and the newest keys.
-    pub(super) fn signing_keys(&self) -> Vec<(&str, CookieKey)> {
-        let mut keys = Vec::from_iter(self.cookie_keys());
-        keys.sort_by_key(|(_, key)| key.created_ms);
-        if keys.len() > SIGNERS_MAX {
-            keys.drain(SIGNERS_MAX / 2..keys.len() - SIGNERS_MAX / 2);
-        }
-        keys
+    /// This node's keys take precedence.
+    pub fn unstored_cookie_keys(&self, count_max: usize) -> PublicKeys {
+        self.keys_in_memory()
+            .filter(|(public, _)| self.key_records(public).next().is_none())
+            .take(count_max)
+            .map(|(public, created_ms)| (public.to_owned(), created_ms))
+            .collect()
     }
 
-    fn cookie_keys(&self) -> impl Iterator<Item = (&str, CookieKey)> {
+    pub fn store_cookie_keys(&self, count_max: usize) -> Vec<Edit> {
+        let keys = self.unstored_cookie_keys(count_max).into_iter();
+        keys.map(|(public, created_ms)| {
+            put(
+                &public,
+                &KeyRecord {
+                    created_ms,
+                    revoked: false,
+                },
+            )
+        })
+        .collect()
+    }
+
+    /// Invalidates the cookies of all known keys. Their nodes then create new keys.
+    pub fn revoke_cookie_keys(&self, now_ms: u64) -> Vec<Edit> {
+        let record = KeyRecord {
+            created_ms: now_ms,
+            revoked: true,
+        };
+        let unstored = self.unstored_cookie_keys(usize::MAX);
         self.names(COOKIE_KEYS, "")
-            .filter_map(move |id| Some((id, self.cookie_key(id)?)))
+            .filter(|public| self.key_records(public).any(|key| !key.revoked))
+            .chain(unstored.keys().map(String::as_str))
+            .map(|public| put(public, &record))
+            .collect()
+    }
+
+    /// Deletes the keys whose cookies have all expired. `now_ms` must certainly have passed.
+    pub(crate) fn clear_cookie_keys(&self, now_ms: u64) -> Vec<Edit> {
+        self.names(COOKIE_KEYS, "")
+            .filter(|public| {
+                let created_ms = self.key_records(public).map(|key| key.created_ms).max();
+                created_ms.is_some_and(|ms| ms.saturating_add(KEPT_MS) <= now_ms)
+            })
+            .map(|public| Edit::delete(format!("{COOKIE_KEYS}{public}")))
+            .collect()
+    }
+
+    /// Keeps a deleted key from being stored again. Call this after records have changed.
+    pub(crate) fn prune_announced_keys(&mut self) {
+        let mut announced = std::mem::take(&mut self.keyring.announced);
+        announced.retain(|public, _| self.key_records(public).next().is_none());
+        self.keyring.announced = announced;
+    }
+
+    pub(super) fn is_cookie_key_revoked(&self, public: &str) -> bool {
+        self.key_records(public).any(|key| key.revoked)
+    }
+
+    pub(super) fn signing_keys(&self) -> Vec<&SigningKey> {
+        let mut keys = self.own_keys();
+        [keys.next(), keys.next_back()]
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    fn own_keys(&self) -> impl DoubleEndedIterator<Item = &SigningKey> {
+        self.keyring
+            .own
+            .iter()
+            .filter(move |key| !self.is_cookie_key_revoked(&key.public))
+    }
+
+    fn keys_in_memory(&self) -> impl Iterator<Item = (&str, u64)> {
+        let own = self
+            .keyring
+            .own
+            .iter()
+            .map(|key| (key.public.as_str(), key.created_ms));
+        own.chain(
+            self.keyring
+                .announced
+                .iter()
+                .map(|(public, created_ms)| (public.as_str(), *created_ms)),
+        )
+    }
+
+    fn key_records(&self, public: &str) -> impl Iterator<Item = KeyRecord> + use<> {
+        self.versions::<KeyRecord>(&format!("{COOKIE_KEYS}{public}"))
+            .into_iter()
+            .flatten()
     }
 }
 
-fn create(secret: [u8; 32], created_ms: u64) -> Edit {
-    let secret = hex(&secret);
-    let key = format!("{COOKIE_KEYS}{:.8}", digest(&secret));
-    Edit::put(key, &CookieKey { secret, created_ms })
-}
-
-fn delete(id: &str) -> Edit {
-    Edit::delete(format!("{COOKIE_KEYS}{id}"))
+fn put(public: &str, record: &KeyRecord) -> Edit {
+    Edit::put(format!("{COOKIE_KEYS}{public}"), record)
 }

@@ -12,6 +12,8 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::cookie::PREFIX;
 pub use self::cookie::check_cookie_size;
+pub(crate) use self::keys::Keyring;
+pub use self::keys::PublicKeys;
 pub use self::lists::SessionList;
 use crate::records::digest;
 use crate::{Book, NoAccess, Proof, Standing};
@@ -25,7 +27,7 @@ pub struct Session {
     /// The credential may expire earlier.
     until_ms: u64,
     credential: Proof,
-    /// The IDs of the keys whose signatures were verified.
+    /// The public keys that signed the cookie.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     signers: Vec<String>,
 }
@@ -73,10 +75,10 @@ impl Proof {
 impl Book {
     pub(crate) fn of_session(&self, session: &Session) -> Result<Standing, NoAccess> {
         if self.is_logged_out(session)
-            || !session
+            || session
                 .signers
                 .iter()
-                .any(|id| self.cookie_key(id).is_some())
+                .any(|public| self.is_cookie_key_revoked(public))
         {
             return Err(NoAccess::unauthorized(
                 "the session has ended; authenticate again",

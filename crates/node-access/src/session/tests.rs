@@ -34,10 +34,18 @@ fn put_password(book: &mut Book, hash: &str, until_ms: Option<u64>) {
     });
 }
 
-fn rotate(book: &mut Book, region: u8, day: u8) {
-    apply(book, |book| {
-        book.rotate_cookie_keys([100 * region + day; 32], u64::from(day) * DAY_MS)
-    });
+fn rotate(book: &mut Book, node: u8, day: u8) {
+    let now_ms = u64::from(day) * DAY_MS;
+    book.rotate_cookie_keys([100 * node + day; 32], now_ms);
+    apply(book, |book| book.store_cookie_keys(8));
+    apply(book, |book| book.clear_cookie_keys(now_ms));
+}
+
+/// Another node, or a backup.
+fn copy_of_records(book: &Book) -> Book {
+    let mut copy = Book::default();
+    copy.replace_records(book.clone());
+    copy
 }
 
 fn store() -> Book {
@@ -107,14 +115,15 @@ fn a_verified_session_ends_with_its_credential_or_its_keys() {
     assert!(book.of_session(&verified).is_err());
 
     let mut book = store();
-    apply(&mut book, |book| book.replace_cookie_keys([9; 32], 0));
+    apply(&mut book, |book| book.revoke_cookie_keys(0));
+    rotate(&mut book, 1, 0);
     assert!(book.of_session(&verified).is_err());
     assert!(accepts(&book, &cookie(&book, 2)));
 }
 
 #[test]
 fn partitioned_regions_accept_each_others_cookies_until_their_last_common_key_retires() {
-    let (mut eu, mut us) = (store(), store());
+    let (mut eu, mut us) = (store(), copy_of_records(&store()));
     for day in 1..20 {
         let earlier = cookie(&eu, 1);
         rotate(&mut eu, 0, day);
@@ -122,18 +131,44 @@ fn partitioned_regions_accept_each_others_cookies_until_their_last_common_key_re
         assert!(accepts(&eu, &earlier));
         assert_eq!(accepts(&us, &cookie(&eu, 1)), day < 7, "{day}");
     }
-    assert_eq!(eu.signing_keys().len(), 7);
+    assert_eq!(eu.revoke_cookie_keys(0).len(), 9);
 }
 
 #[test]
 fn a_clock_jump_ends_no_session_and_does_not_stop_the_rotation() {
     let mut book = store();
     let first = cookie(&book, 1);
-    for day in [90, 90, 1, 1] {
-        rotate(&mut book, 0, day);
+    for day in [90_u8, 1] {
+        let now_ms = u64::from(day) * DAY_MS;
+        assert!(book.needs_cookie_key(now_ms));
+        book.rotate_cookie_keys([day; 32], now_ms);
         assert!(accepts(&book, &first));
-        assert_eq!(book.signing_keys().len(), 2);
     }
+}
+
+#[test]
+fn the_stored_records_verify_cookies_but_cannot_sign_them() {
+    let mut book = store();
+    let mut copy = copy_of_records(&book);
+    assert!(accepts(&copy, &cookie(&book, 1)));
+    assert_eq!(copy.sign_cookie(&session(1)), None);
+
+    copy.rotate_cookie_keys([7; 32], 0);
+    let foreign = cookie(&copy, 1);
+    assert!(accepts(&copy, &foreign) && !accepts(&book, &foreign));
+    book.add_announced_keys(copy.unstored_cookie_keys(8));
+    assert!(accepts(&book, &foreign));
+}
+
+#[test]
+fn a_revocation_covers_cookies_that_a_partitioned_node_also_signed_with_a_newer_key() {
+    let mut book = store();
+    let revocation = book.revoke_cookie_keys(0);
+    rotate(&mut book, 0, 1);
+    let signed = cookie(&book, 1);
+    apply(&mut book, |_| revocation);
+    assert!(!accepts(&book, &signed));
+    assert!(accepts(&book, &cookie(&book, 2)));
 }
 
 #[test]

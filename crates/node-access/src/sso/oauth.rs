@@ -1,5 +1,6 @@
 //! The two OAuth 2.0 requests of a login, built by the `oauth2` crate and sent through Atoll's HTTP client.
 
+use std::path::Path;
 use std::pin::Pin;
 
 use bytes::Bytes;
@@ -14,7 +15,7 @@ use oauth2::{
 };
 use serde::{Deserialize, Serialize};
 
-use atoll_api::access::{SsoAttempt, SsoCallback};
+use atoll_api::access::{SsoAttempt, SsoCallback, SsoClient};
 use atoll_client::WebError;
 
 use super::{Provider, nonce};
@@ -58,9 +59,12 @@ impl Provider {
     pub(super) async fn exchange(&self, callback: &SsoCallback) -> Result<Option<String>, String> {
         let endpoint = TokenUrl::new(self.metadata.token_endpoint.clone())
             .map_err(|error| format!("token_endpoint: {error}"))?;
-        let client = self
+        let mut client = self
             .oauth_client(&callback.redirect_uri)?
             .set_token_uri(endpoint);
+        if let Some(name) = &self.client.client_secret_file {
+            client = client.set_client_secret(read_secret(name).await?);
+        }
         let response = client
             .exchange_code(AuthorizationCode::new(callback.code.clone()))
             .set_pkce_verifier(PkceCodeVerifier::new(callback.verifier.clone()))
@@ -80,14 +84,23 @@ impl Provider {
             .map_err(|error| format!("redirectUri: {error}"))?;
         let mut client =
             Client::new(ClientId::new(self.client.client_id.clone())).set_redirect_uri(redirect);
-        if let Some(secret) = &self.client.client_secret {
-            client = client.set_client_secret(ClientSecret::new(secret.clone()));
-        }
         if !self.accepts_basic_auth() {
             client = client.set_auth_type(AuthType::RequestBody);
         }
         Ok(client)
     }
+}
+
+/// Secrets are files, so that they stay out of the replicated state and its backups.
+async fn read_secret(name: &str) -> Result<ClientSecret, String> {
+    let variable = SsoClient::DIRECTORY_VARIABLE;
+    let directory = std::env::var_os(variable)
+        .filter(|directory| !directory.is_empty())
+        .ok_or_else(|| format!("this node has no client secrets; set {variable}"))?;
+    let text = tokio::fs::read_to_string(Path::new(&directory).join(name))
+        .await
+        .map_err(|error| format!("cannot read the client secret {name}: {error}"))?;
+    Ok(ClientSecret::new(text.trim().to_owned()))
 }
 
 impl<'c> AsyncHttpClient<'c> for Provider {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use atoll_node_access::{Trusted, fetch_keys};
+use atoll_node_access::{Proof, Trusted, fetch_keys};
 use atoll_node_host::chores;
 
 use super::users::Change;
@@ -130,6 +130,20 @@ impl Data {
             && is_full
     }
 
+    /// For a caller whom another node has verified, perhaps with a signing key that the region cannot store.
+    pub async fn fetch_key_of_caller(&self) {
+        let proof = self.actor().proof();
+        if !matches!(proof.credential(), Proof::Jwt(_))
+            || self.access().own_standing(self.actor()).is_ok()
+        {
+            return;
+        }
+        let issuer = self.access().book().issuer_of_unknown_key(proof);
+        if let Some(issuer) = issuer {
+            Box::pin(self.fetch_unless_fresh(&issuer)).await;
+        }
+    }
+
     pub(super) async fn fetch_unless_fresh(&self, name: &str) {
         let _one = self.0.users.fetching.lock().await;
         if !self.is_fresh(name, FETCHED_AT_MOST_EVERY) {
@@ -165,7 +179,7 @@ impl Data {
         if keys != trusted.keys {
             access.revise(|book| book.observe_keys(trusted, keys.clone()));
             // Wakes the streams and sockets that may depend on a withdrawn key.
-            node.raft().published.users.note_all();
+            node.raft().published.users.wake();
         }
         let edits = access
             .book()

@@ -150,8 +150,13 @@ impl Data {
     ) -> Result<(Receipt, NewToken), DataError> {
         self.check_is_or_grants(name)?;
         let minting = self.derived_token(request)?;
-        self.change_users(how, |book| book.add_token(name, minting))
-            .await
+        self.change_users(how, |book| {
+            if self.rejects_overlaps() {
+                book.check_token_overlaps(name)?;
+            }
+            book.add_token(name, minting)
+        })
+        .await
     }
 
     /// Adds a token that the caller chose. Users cannot do this for themselves, because they could bring back a revoked token.
@@ -164,8 +169,13 @@ impl Data {
     ) -> Result<(Receipt, NewToken), DataError> {
         self.check_administers(Administration::Grant)?;
         let minting = self.derived_token(request)?;
-        self.change_users(how, |book| book.import_token(name, token, minting))
-            .await
+        self.change_users(how, |book| {
+            if self.rejects_overlaps() {
+                book.check_token_overlaps(name)?;
+            }
+            book.import_token(name, token, minting)
+        })
+        .await
     }
 
     pub(super) fn minting(&self) -> Minting {
@@ -214,7 +224,11 @@ impl Data {
         how: Change,
     ) -> Changed {
         self.check_is_or_grants(name)?;
-        let mut until_ms = self.standing()?.credential_until_ms;
+        // A caller must not prolong their own access. A password that an administrator resets for somebody else is permanent.
+        let caller = self.standing()?;
+        let mut until_ms = caller
+            .credential_until_ms
+            .filter(|_| caller.users.contains(name));
         if let Some(password) = &new.old_password {
             let shown = self
                 .sign_in_strictly(
@@ -243,8 +257,13 @@ impl Data {
             return Err(NoAccess::new(Reason::Forbidden, detail).into());
         }
         let hash = self.access().hash(new.password).await?;
-        self.edit_users(how, |book| book.put_password(name, hash, until_ms))
-            .await
+        self.edit_users(how, |book| {
+            if self.rejects_overlaps() {
+                book.check_password_overlaps(name)?;
+            }
+            book.put_password(name, hash, until_ms)
+        })
+        .await
     }
 
     /// It stands also if its keys cannot be fetched now. [`Data::issuers`] says why.
@@ -317,16 +336,10 @@ impl Data {
         let context = node.vector();
         let (edits, answer) = {
             let book = self.access().book();
-            let (mut edits, answer) = decide(&book)?;
+            let (edits, answer) = decide(&book)?;
             // With certificates there is always an administrator.
             if node.host().tls.is_none() && editor.administration == Some(Administration::Grant) {
                 book.check_not_locked_out(&edits, &editor.users, node.host().clock.wall_ms())?;
-            }
-            // The first key is written with the first user, so every region that knows a user can sign cookies.
-            if editor.administration == Some(Administration::Grant)
-                && book.lacks_cookie_key_after(&edits)
-            {
-                edits.extend(self.cookie_key_edits(&book));
             }
             (edits, answer)
         };

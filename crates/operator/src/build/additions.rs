@@ -45,7 +45,7 @@ pub(super) fn add_to(pod: &mut Value, parts: &Parts<'_>) {
 }
 
 /// An item takes the place of one with the same `key`.
-fn extend(list: &mut Value, key: &str, more: Option<Value>) {
+pub(super) fn extend(list: &mut Value, key: &str, more: Option<Value>) {
     if let (Value::Array(list), Some(Value::Array(more))) = (list, more) {
         list.retain(|own| more.iter().all(|item| item[key] != own[key]));
         list.extend(more);

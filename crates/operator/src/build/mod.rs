@@ -12,6 +12,7 @@ mod node_config;
 pub(crate) mod secret;
 mod service;
 mod service_account;
+mod sso;
 mod stateful_set;
 
 use std::collections::BTreeMap;

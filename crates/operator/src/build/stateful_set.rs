@@ -8,14 +8,14 @@ use std::collections::BTreeMap;
 use atoll_api::manifest::{BackupSettings, DeletionPolicy, NodeTemplate, RestoreFromSpec};
 use serde_json::{Value, json};
 
-use super::{Built, Kind, Parts, additions, node_config, service_account};
+use super::{Built, Kind, Parts, additions, node_config, service_account, sso};
 use crate::certificates::files;
 use crate::names::{CONFIGURATION, DEFAULTS, JOINED, NODE_PORT, PORT, STORE, USED};
 
 /// Nobody's user id, also where the image has no such user. A template may name others.
 const USER: u32 = 65_532;
 /// To its user's group, and to nobody else: octal 440.
-const READABLE: u32 = 0o440;
+pub(super) const READABLE: u32 = 0o440;
 /// How long a node may take to hand over leadership and flush.
 const GRACE_SECONDS: u32 = 60;
 /// How long a start may take: state is rebuilt from the log.
@@ -92,6 +92,7 @@ fn pod(parts: &Parts<'_>, fingerprint: &str) -> Value {
         volumes.push(json!({ "name": "collector", "secret": secret }));
     }
     archive_secrets(parts).for_each(|secret| secret.add_to(&mut spec));
+    sso::add_to(&mut spec, &parts.declared.manifest.access.issuers);
     additions::add_to(&mut spec, parts);
     let scheduling = [
         ("affinity", affinity(parts)),

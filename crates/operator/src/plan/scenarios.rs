@@ -383,6 +383,16 @@ fn restarts_go_one_by_one_the_leader_last_the_canary_first() {
     assert!(next(["old", "old", "new"], "new").contains("restarting shop-eu-1, 1 of 3"));
     assert!(next(["old", "new", "new"], "new").contains("restarting shop-eu-0, 2 of 3"));
     assert_eq!(next(["new"; 3], "new"), "nothing");
+    // An overlap makes the store unhealthy, and does not hold the update.
+    let mut overlapping = world(&with(old, "new"));
+    overlapping.findings = Some(vec![atoll_api::http::Finding {
+        name: "SubjectsOverlap".to_owned(),
+        ..atoll_api::http::Finding::default()
+    }]);
+    assert_eq!(
+        told(&plan(&declared(STORE), &overlapping).next),
+        next(old, "new")
+    );
     // One that is down holds the others.
     let down = with(["old", "old", "new"], "new").replacen(
         "ip: 10.0.0.2, isReady: true",

@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use atoll_api::access::{Issuer, IssuerDefinition};
-use atoll_api::manifest::{AccessSpec, IssuerSpec};
+use atoll_api::manifest::AccessSpec;
 
 use crate::pass::Tools;
 use crate::validate::Declared;
@@ -42,49 +42,26 @@ impl Tools {
             BTreeMap::new(),
         );
         for one in &declared.manifest.access.issuers {
-            let issuer = Box::pin(self.issuer_with_secrets(&api, one)).await;
-            failures.extend(issuer.as_ref().err().cloned());
-            all.insert(one.name.clone(), issuer.ok());
+            let mut issuer = Some(one.definition(None));
+            if let Some(named) = &one.ca_secret_ref {
+                let secret = self
+                    .applier
+                    .call("reading a Secret", api.get(&named.name))
+                    .await
+                    .ok();
+                let ca = secret
+                    .and_then(|secret| String::from_utf8(secret.data?.remove("ca.crt")?.0).ok());
+                failures.extend(ca.is_none().then(|| {
+                    format!(
+                        "cannot read the CA bundle for issuer {}: check ca.crt in the Secret {}",
+                        one.name, named.name
+                    )
+                }));
+                issuer = ca.map(|ca| one.definition(Some(ca)));
+            }
+            all.insert(one.name.clone(), issuer);
         }
         all
-    }
-
-    async fn issuer_with_secrets(
-        &self,
-        api: &Api<Secret>,
-        spec: &IssuerSpec,
-    ) -> Result<IssuerDefinition, String> {
-        let unreadable = |what: &str, secret: &str, key: &str| {
-            format!(
-                "cannot read the {what} for issuer {}: check {key} in the Secret {secret}",
-                spec.name
-            )
-        };
-        let mut issuer = spec.definition(None);
-        if let Some(secret) = &spec.ca_secret_ref {
-            let ca = self.issuer_secret(api, &secret.name, "ca.crt").await;
-            issuer.ca = Some(ca.ok_or_else(|| unreadable("CA bundle", &secret.name, "ca.crt"))?);
-        }
-        let reference = spec
-            .sso
-            .as_ref()
-            .and_then(|sso| sso.client_secret_ref.as_ref());
-        if let (Some(secret), Some(client)) = (reference, &mut issuer.sso) {
-            let text = self.issuer_secret(api, &secret.name, "clientSecret").await;
-            let text =
-                text.ok_or_else(|| unreadable("client secret", &secret.name, "clientSecret"))?;
-            client.client_secret = Some(text.trim().to_owned());
-        }
-        Ok(issuer)
-    }
-
-    async fn issuer_secret(&self, api: &Api<Secret>, name: &str, key: &str) -> Option<String> {
-        let secret = self
-            .applier
-            .call("reading a Secret", api.get(name))
-            .await
-            .ok()?;
-        String::from_utf8(secret.data?.remove(key)?.0).ok()
     }
 
     /// The name and definition of the issuer of this cluster's service account tokens.
