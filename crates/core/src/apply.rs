@@ -10,11 +10,10 @@ use crate::content::{Class, Content};
 use crate::counter::{Discount, Floor, Position};
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::Dot;
-use crate::level::Level;
 use crate::path::Path;
 use crate::provenance::Provenance;
 use crate::slot::{ConflictMark, Slot, Superseded, Version};
-use crate::state::{BULK_INSERTS_MIN, BULK_REMOVALS_MIN, SlotName, WriteState};
+use crate::state::{BULK_INSERTS_MIN, SlotName, WriteState};
 use crate::version_vector::VersionVector;
 
 /// What applying an entry brought about, beyond the state.
@@ -116,11 +115,12 @@ impl EntryWrite<'_> {
             SlotWrite::Assign { clear, .. } => {
                 conflicts += self.assign(state, &at, self.version(write))?;
                 if *clear {
-                    self.clear_below(state, &at, false)?;
+                    self.clear_below(state, &at)?;
                 }
             }
             SlotWrite::Mark { .. } => self.mark(state, &at, self.version(write))?,
             SlotWrite::Drop { .. } => self.drop_covered(state, &at)?,
+            SlotWrite::DropElements { .. } => self.drop_elements(state, &at)?,
             SlotWrite::Add { delta, .. } => {
                 *index += 1;
                 let position = Position {
@@ -141,7 +141,9 @@ impl EntryWrite<'_> {
         Ok(conflicts)
     }
 
-    fn context(&self) -> &VersionVector {
+    /// The entries that the write has seen.
+    #[must_use]
+    pub fn context(&self) -> &VersionVector {
         self.operation
             .context
             .as_ref()
@@ -227,29 +229,25 @@ impl EntryWrite<'_> {
         slot.siblings = siblings;
     }
 
-    /// With `drops_elements`, versions that cannot conflict leave no history, as after a [`SlotWrite::Drop`].
-    fn clear_below<S: WriteState>(
+    fn clear_below<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
+        self.change_below(state, at, |state, below, slot| {
+            self.supersede(state, below, slot)
+        })
+    }
+
+    /// Changes the slots below `at` in which this write has seen a version, with one page in memory.
+    fn change_below<S: WriteState>(
         &self,
         state: &mut S,
         at: &SlotName,
-        drops_elements: bool,
+        change: impl Fn(&mut S, &SlotName, &mut Slot),
     ) -> Result<(), S::Error> {
         let mut page = state.page_below(at, None)?;
-        if drops_elements && (page.next.is_some() || page.slots.len() >= BULK_REMOVALS_MIN) {
-            state.remove_in_bulk(at, &|path, slot, stable| {
-                self.is_disposable(path, slot, stable)
-            })?;
-            page = state.page_below(at, None)?;
-        }
         loop {
             for (path, mut slot) in page.slots {
                 if slot.siblings.iter().any(|v| self.has_seen(v.dot)) {
                     let below = self.operation.slot(&path);
-                    if drops_elements && self.is_conflict_free(&path, &slot) {
-                        slot.siblings.retain(|v| !self.has_seen(v.dot));
-                    } else {
-                        self.supersede(state, &below, &mut slot);
-                    }
+                    change(state, &below, &mut slot);
                     state.put_slot(&below, slot);
                     state.release_memory()?;
                 }
@@ -269,11 +267,7 @@ impl EntryWrite<'_> {
         tombstones: &VersionVector,
     ) -> Result<(), S::Error> {
         // First, since a store reads the slot itself on the way.
-        self.clear_below(
-            state,
-            at,
-            at.path.is_root() && self.entry.version_level() >= Level::BULK_DELETES,
-        )?;
+        self.clear_below(state, at)?;
         let mut slot = state.slot(at)?;
         self.supersede(state, at, &mut slot);
         let trace = Superseded {

@@ -6,8 +6,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use bytes::Bytes;
-
 use crate::agreement::Statement;
 use crate::content::{Content, Value};
 use crate::counter::Floor;
@@ -76,9 +74,6 @@ pub struct Quote {
     pub conflict: ConflictId,
     /// As [`Entry::said`].
     pub value: Value,
-    /// The version as the key and value of a history record, for a region in which a concurrent sweep has left none. Set below the
-    /// root, from level 10 on.
-    pub record: Option<(Bytes, Bytes)>,
 }
 
 /// What an entry does to one key.
@@ -124,6 +119,11 @@ pub enum SlotWrite {
     /// Removes the marks that the context covers and leaves nothing: a concurrent mark survives.
     Drop {
         /// Where.
+        path: Path,
+    },
+    /// A [`SlotWrite::Drop`] of every [set member and list element](crate::Version::is_element) below a path; from level 10 on.
+    DropElements {
+        /// Its own slot does not change.
         path: Path,
     },
     /// Adds to a counter.
@@ -396,6 +396,7 @@ impl SlotWrite {
             SlotWrite::Assign { path, .. }
             | SlotWrite::Mark { path }
             | SlotWrite::Drop { path }
+            | SlotWrite::DropElements { path }
             | SlotWrite::Add { path, .. }
             | SlotWrite::Reset { path, .. }
             | SlotWrite::Retract { path, .. }
@@ -411,8 +412,18 @@ impl SlotWrite {
             } => here == path || *clear && path.as_bytes().starts_with(here.as_bytes()),
             SlotWrite::Mark { path: here } | SlotWrite::Drop { path: here } => here == path,
             SlotWrite::Sweep { path: here, .. } => path.as_bytes().starts_with(here.as_bytes()),
-            SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Retract { .. } => false,
+            // Only the ledger would ask about dropped elements, and they have no rows.
+            SlotWrite::DropElements { .. }
+            | SlotWrite::Add { .. }
+            | SlotWrite::Reset { .. }
+            | SlotWrite::Retract { .. } => false,
         }
+    }
+
+    /// Whether it changes the key's root slot.
+    #[must_use]
+    pub fn changes_root(&self) -> bool {
+        self.path().is_root() && !matches!(self, SlotWrite::DropElements { .. })
     }
 
     /// Whether it only says when a Counter, Set or Map expires.
@@ -427,6 +438,7 @@ impl SlotWrite {
         match self {
             SlotWrite::Assign { content, .. } => !content.is_live(),
             SlotWrite::Drop { .. }
+            | SlotWrite::DropElements { .. }
             | SlotWrite::Reset { .. }
             | SlotWrite::Sweep { .. }
             | SlotWrite::Retract { .. } => true,

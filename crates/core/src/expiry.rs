@@ -3,6 +3,8 @@
 //! Each version of a key's root slot says when it expires, or that it stays. Counters, Sets and Maps have no version there,
 //! and get a mark for it. The longest of concurrent expiries counts, and one version that stays keeps the key.
 
+pub mod parts;
+
 use crate::collection::DataType;
 use crate::content::Content;
 use crate::entry::{Entry, Operation, SlotWrite};
@@ -201,7 +203,7 @@ pub(crate) fn keep_staying<S: ReadState>(
     operation: &mut Operation,
 ) -> Result<(), S::Error> {
     let is_at_root = |write: &SlotWrite| {
-        write.path().is_root() && !matches!(write, SlotWrite::Add { .. } | SlotWrite::Reset { .. })
+        write.changes_root() && !matches!(write, SlotWrite::Add { .. } | SlotWrite::Reset { .. })
     };
     if operation.expires.is_none()
         && operation.lineage.is_none()

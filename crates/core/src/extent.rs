@@ -8,8 +8,9 @@ use std::cell::Cell;
 
 use crate::content::Content;
 use crate::entry::{Entry, Operation, SlotWrite};
+use crate::path::Path;
 use crate::rejection::Rejection;
-use crate::slot::Version;
+use crate::slot::{Slot, Version};
 use crate::state::{ReadState, SlotName};
 
 /// Largest entry, well below the 64 MiB that links take. The largest request, of the shortest fields, comes to 47 MiB.
@@ -66,6 +67,33 @@ impl Extent {
             return Err(Rejection::TooLarge(problem));
         }
         Ok(())
+    }
+}
+
+/// Rejects a growing list of writes once it cannot fit into an entry, so that its memory does not follow the size of a key.
+#[derive(Default)]
+pub(crate) struct SizeCheck {
+    extent: Extent,
+    counted: usize,
+}
+
+impl SizeCheck {
+    /// `writes` must start with those of the previous call.
+    pub(crate) fn check(&mut self, writes: &[SlotWrite]) -> Result<(), Rejection> {
+        let new = writes[self.counted..].iter();
+        self.counted = writes.len();
+        self.extent.add(
+            new.map(|write| FRAMING_BYTES + write.path().as_bytes().len())
+                .sum(),
+        )
+    }
+}
+
+/// About the bytes of the write that resets a slot's counter, if it needs one.
+pub(crate) fn reset_bytes(path: &Path, slot: &Slot) -> usize {
+    match slot.counter.floors().len() {
+        0 => 0,
+        floors => FRAMING_BYTES + path.as_bytes().len() + floors * FLOOR_BYTES,
     }
 }
 
@@ -138,6 +166,7 @@ pub(crate) fn size(operation: &Operation) -> usize {
             SlotWrite::Assign { .. }
             | SlotWrite::Mark { .. }
             | SlotWrite::Drop { .. }
+            | SlotWrite::DropElements { .. }
             | SlotWrite::Sweep { .. }
             | SlotWrite::Retract { .. }
             | SlotWrite::Add { .. } => 0,

@@ -89,7 +89,7 @@ impl Level {
     pub const IDENTITIES: Level = Level::TENTH;
     /// Collections can have `databaseAdmins`.
     pub const DATABASE_ADMINS: Level = Level::TENTH;
-    /// One sweep deletes a large key, and keeps no history of its stable versions. Quotes carry the versions that they name.
+    /// One write drops all elements of a large set or list, and a large expired key is removed in parts.
     pub const BULK_DELETES: Level = Level::TENTH;
     /// Repeated inserts at one place of a list do not exhaust its positions.
     pub const DENSE_POSITIONS: Level = Level::TENTH;

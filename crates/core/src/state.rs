@@ -1,6 +1,7 @@
 //! What apply reads and writes: slots, their history, the ledger. The store implements it over RocksDB,
 //! tests and the simulator over a map.
 
+use crate::apply::EntryWrite;
 use crate::content::Class;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::ids::{CollectionName, Dot, Key, ReplicaId};
@@ -11,11 +12,8 @@ use crate::version_vector::VersionVector;
 
 /// Fewer slots are not worth a call of [`WriteState::insert_in_bulk`].
 pub const BULK_INSERTS_MIN: usize = 32;
-/// The same for [`WriteState::remove_in_bulk`]. Stored bytes depend on this number.
-pub const BULK_REMOVALS_MIN: usize = 1024;
-
-/// Whether a slot may vanish without history, given the stable vector.
-pub type IsDisposable<'a> = dyn Fn(&Path, &Slot, &VersionVector) -> bool + 'a;
+/// The default of [`ReadState::bulk_deletes_min`]. Stored bytes depend on this number.
+pub const BULK_DELETES_MIN: usize = 1024;
 
 /// The full name of a slot.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -180,6 +178,11 @@ pub trait ReadState {
     /// When the storage fails.
     fn context_of(&self, at: &SlotName, dot: Dot) -> Result<Option<VersionVector>, Self::Error>;
 
+    /// The number of elements from which a key is deleted in bulk.
+    fn bulk_deletes_min(&self) -> usize {
+        BULK_DELETES_MIN
+    }
+
     /// Whether an operation has not seen a [drop](crate::drops) of its collection.
     fn is_void(&self, _entry: &Entry, _operation: &Operation) -> bool {
         false
@@ -216,16 +219,12 @@ pub trait WriteState: ReadState {
         Ok(vec![false; paths.len()])
     }
 
-    /// Lets the store remove the slots below `root` that `is_disposable` accepts, with their history. It removes none, or at least
-    /// [`BULK_REMOVALS_MIN`]. The caller handles the rest.
+    /// An optimisation: the store may remove any slots below `at` that hold only elements which the write has seen. The caller
+    /// handles the rest.
     ///
     /// # Errors
     /// When the storage fails.
-    fn remove_in_bulk(
-        &mut self,
-        _root: &SlotName,
-        _is_disposable: &IsDisposable<'_>,
-    ) -> Result<(), Self::Error> {
+    fn drop_in_bulk(&mut self, _at: &SlotName, _write: EntryWrite<'_>) -> Result<(), Self::Error> {
         Ok(())
     }
 

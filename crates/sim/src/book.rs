@@ -395,6 +395,7 @@ impl KeyBook {
                 self.clears.push((path.clone(), taking(false)));
             }
             SlotWrite::Drop { .. } => slot.takings.push(taking(true)),
+            SlotWrite::DropElements { path } => self.clears.push((path.clone(), taking(true))),
             SlotWrite::Add { delta, .. } => slot.additions.push(Addition {
                 dot,
                 delta: *delta,

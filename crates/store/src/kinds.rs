@@ -66,7 +66,8 @@ pub trait Kind {
     /// Whether the feed of changes tells of an operation.
     fn is_change(&self, operation: &Operation) -> bool {
         let first = operation.writes.first();
-        !first.is_some_and(|write| atoll_core::rights::is_gift(write.path()))
+        !operation.is_partial_expiry()
+            && !first.is_some_and(|write| atoll_core::rights::is_gift(write.path()))
     }
 
     /// Whether an operation has deleted its key, and not only fields or elements of it. No `lens`: it is not declared.
@@ -88,7 +89,7 @@ pub trait Kind {
         if !writes().all(|write| write.deletes()) {
             return Ok(false);
         }
-        let is_partial = operation.is_retraction() || writes().all(|write| !write.path().is_root());
+        let is_partial = operation.is_retraction() || writes().all(|write| !write.changes_root());
         let Some(lens) = lens.filter(|_| is_partial) else {
             return Ok(!operation.is_retraction());
         };

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use atoll_core::expand::Failure;
 use atoll_core::intent::{Refusal, Rejection};
-use atoll_core::state::{ReadState as _, SlotName};
+use atoll_core::state::{BULK_DELETES_MIN, ReadState as _, SlotName};
 use atoll_core::types::mixed::{Draft, Fault, Keyspace, Outcome, Scope, Span};
 use atoll_core::view::Lens;
 use atoll_core::{CollectionName, DataType, Path, Slot};
@@ -123,8 +123,11 @@ impl Keyspace for Space<'_> {
         self.through_transaction(|tx| tx.below(root))
     }
 
-    fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize> {
-        self.through_transaction(|tx| tx.each_below(root, visit))
+    fn bulk_deletes_min(&self) -> usize {
+        match self.state {
+            State::Stored(_) => BULK_DELETES_MIN,
+            State::Applying(tx) => tx.bulk_deletes_min,
+        }
     }
 
     fn record(&self, collection: &CollectionName, key: &[u8]) -> Outcome<Option<Vec<u8>>> {

@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
-use atoll_core::state::LedgerRow;
+use atoll_core::state::{BULK_DELETES_MIN, LedgerRow};
 use atoll_core::{CollectionSpec, Level, MemberState, ReplicaId, StoreId, view};
 
 use crate::catalog::{Catalog, by_name};
@@ -34,6 +34,7 @@ mod dropping;
 mod entries;
 mod expired_holders;
 mod expiring;
+mod expiring_parts;
 mod fields;
 mod generated;
 mod idempotency;
@@ -64,6 +65,7 @@ pub struct Region {
     recovery: Arc<Recovery>,
     is_alone: bool,
     limits: Limits,
+    bulk_deletes_min: usize,
     hot: HotRecords,
 }
 
@@ -142,6 +144,7 @@ impl Region {
             catalog: Arc::new(catalog),
             is_alone: true,
             limits: Limits::DEFAULT,
+            bulk_deletes_min: BULK_DELETES_MIN,
             hot: HotRecords::default(),
         }))
     }
@@ -154,6 +157,7 @@ impl Region {
         if let Some(region) = Region::open(Arc::clone(&self.engine))? {
             *self = Region {
                 limits: self.limits,
+                bulk_deletes_min: self.bulk_deletes_min,
                 ..region
             };
         }
@@ -174,6 +178,11 @@ impl Region {
     /// Sets about how many slots a group keeps decoded. That changes no result either.
     pub fn set_decoded_max(&mut self, slots: usize) {
         self.limits.decoded_bytes = slots.saturating_mul(2 * ITEM_BYTES);
+    }
+
+    /// For tests: sets the number of elements from which a key counts as large. All nodes of a region need the same number.
+    pub fn set_bulk_deletes_min(&mut self, elements: usize) {
+        self.bulk_deletes_min = elements.max(1);
     }
 
     /// Whose state it is.
@@ -378,7 +387,7 @@ impl<'a> Work<'a> {
             entry_bytes: 0,
         };
         work.tx.drops = Arc::clone(&region.catalog.dropped.drops);
-        work.tx.stable.clone_from(&region.applied.stable);
+        work.tx.bulk_deletes_min = region.bulk_deletes_min;
         work.tx.limit(region.limits, Some(&*region.engine));
         work.tx.damage().is_tolerated = region.is_alone;
         if work.catalog.level >= Level::SEVENTH {
@@ -455,7 +464,6 @@ impl<'a> Work<'a> {
                 self.next
                     .stable
                     .merge(&self.catalog.agreement.bound(vector));
-                self.tx.stable.clone_from(&self.next.stable);
                 Outcome::Done
             }
             Command::Trim { before, rows_max } => {

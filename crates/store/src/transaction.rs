@@ -7,6 +7,7 @@
 
 mod below;
 mod bulk;
+mod bulk_drop;
 mod due;
 mod entries;
 mod forgotten;
@@ -31,13 +32,14 @@ use bytes::Bytes;
 
 use std::sync::Arc;
 
+use atoll_core::apply::EntryWrite;
 use atoll_core::conflict;
 use atoll_core::content::{Class, Content};
 use atoll_core::drops::Drops;
 use atoll_core::expiry::Expires;
 use atoll_core::slot::Superseded;
 use atoll_core::state::{
-    ConflictId, IsDisposable, LedgerRow, ReadState, SlotName, SlotPage, WriteState,
+    BULK_DELETES_MIN, ConflictId, LedgerRow, ReadState, SlotName, SlotPage, WriteState,
 };
 use atoll_core::{Dot, Entry, Path, ReplicaId, Slot, Timestamp, VersionVector};
 
@@ -68,8 +70,9 @@ pub(crate) struct Transaction<'a> {
     pub(crate) pushed: Vec<SlotName>,
     /// As the catalog has them.
     pub(crate) drops: Arc<Drops>,
-    /// The stable vector when the current command began.
-    pub(crate) stable: VersionVector,
+    /// The entries before the current one. `None` while the region drafts an entry, which depends on them all.
+    pub(crate) applied: Option<VersionVector>,
+    pub(crate) bulk_deletes_min: usize,
     /// Set once the entry at hand has spilled.
     before_entry: Option<spill::Mark>,
     /// The leader's clock when it proposed: when new ledger rows were seen here.
@@ -128,7 +131,8 @@ impl<'a> Transaction<'a> {
             catalog: None,
             pushed: Vec::new(),
             drops: Arc::default(),
-            stable: VersionVector::new(),
+            applied: None,
+            bulk_deletes_min: BULK_DELETES_MIN,
             before_entry: None,
             now_ms,
             slots: RefCell::default(),
@@ -536,6 +540,10 @@ impl ReadState for Transaction<'_> {
         }))
     }
 
+    fn bulk_deletes_min(&self) -> usize {
+        self.bulk_deletes_min
+    }
+
     fn is_void(&self, entry: &Entry, operation: &atoll_core::Operation) -> bool {
         self.drops.voids(entry, operation)
     }
@@ -559,12 +567,8 @@ impl WriteState for Transaction<'_> {
         self.insert_absent(root, paths, make)
     }
 
-    fn remove_in_bulk(
-        &mut self,
-        root: &SlotName,
-        is_disposable: &IsDisposable<'_>,
-    ) -> Result<(), StoreError> {
-        self.remove_disposable(root, is_disposable)
+    fn drop_in_bulk(&mut self, at: &SlotName, write: EntryWrite<'_>) -> Result<(), StoreError> {
+        self.drop_elements(at, write)
     }
 
     fn put_slot(&mut self, at: &SlotName, slot: Slot) {

@@ -3,11 +3,8 @@
 use std::borrow::Cow;
 
 use super::EntryWrite;
-use crate::retries::is_mark;
-use crate::slot::Version;
-use crate::state::WriteState;
-use crate::types::mixed::Kind;
-use crate::{Path, Slot, SlotWrite, VersionVector};
+use crate::state::{SlotName, WriteState};
+use crate::{Path, Slot, SlotWrite, Version};
 
 /// Writes that are offered to the store at once.
 const INSERTS_MAX: usize = 10_240;
@@ -59,39 +56,31 @@ impl EntryWrite<'_> {
         Ok(conflicts)
     }
 
-    /// Whether the slot holds list elements or set members, which have no ledger rows.
-    pub(super) fn is_conflict_free(&self, path: &Path, slot: &Slot) -> bool {
-        // A Document's objects of level 1 look like marks, but no client deletes a Document with a sweep.
-        let is_delete = matches!(self.operation.writes.first(), Some(SlotWrite::Drop { .. }));
-        Kind::is_conflict_free(path) || (is_delete && slot.siblings.iter().all(is_mark))
+    pub(super) fn drop_elements<S: WriteState>(
+        &self,
+        state: &mut S,
+        at: &SlotName,
+    ) -> Result<(), S::Error> {
+        state.drop_in_bulk(at, *self)?;
+        self.change_below(state, at, |_, below, slot| {
+            slot.siblings
+                .retain(|version| !self.drops(&below.path, version));
+        })
     }
 
-    /// Whether this sweep empties the slot, and the ledger needs none of its history. Only a narrowed context can still conflict with
-    /// a stable version, and that entry [quotes](crate::Quote) the version.
-    pub(super) fn is_disposable(&self, path: &Path, slot: &Slot, stable: &VersionVector) -> bool {
-        let Slot {
-            siblings,
-            history,
-            counter,
-            swept,
-            is_due,
-            is_damaged,
-        } = slot;
-        let is_conflict_free = self.is_conflict_free(path, slot);
-        let may_vanish = |version: &Version| {
-            self.has_seen(version.dot)
-                && version.content.is_live()
-                && version.conflict.partner.is_none()
-                && (is_conflict_free || stable.covers(version.dot))
-        };
-        // A conflict in history makes the slot due.
-        !(*is_due || *is_damaged || siblings.is_empty())
-            && siblings.iter().all(may_vanish)
-            && history
-                .iter()
-                .all(|end| end.first == end.last.seq && stable.covers(end.last))
-            && counter.is_empty()
-            && swept.is_empty()
+    /// Whether a [`SlotWrite::DropElements`] above the slot leaves nothing of it.
+    #[must_use]
+    pub fn empties(&self, path: &Path, slot: &Slot) -> bool {
+        slot.siblings
+            .iter()
+            .all(|version| self.drops(path, version))
+            && slot.history.is_empty()
+            && slot.counter.is_empty()
+            && !(slot.is_due || slot.is_damaged)
+    }
+
+    fn drops(&self, path: &Path, version: &Version) -> bool {
+        version.is_element(path) && self.has_seen(version.dot)
     }
 }
 

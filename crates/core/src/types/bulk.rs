@@ -1,77 +1,80 @@
-//! Deletes a large key with one sweep, instead of one write for each element.
+//! Replaces the many [`SlotWrite::Drop`]s of a large set or list with one [`SlotWrite::DropElements`].
 //!
-//! A sweep removes only what its context covers, so concurrent writes survive. It leaves no tombstones.
+//! Both forms remove the same versions in every region. Delivery is causal, so an element that the context covers and that a region
+//! still has was also present at the origin, which would have named it. Values and counters always need their own writes: see
+//! docs/develop/large-keys.md.
 
 use super::mixed::Kind;
 use crate::retries::is_mark;
-use crate::state::ReadState;
-use crate::writer::{Failure, Keyed};
-use crate::{Level, Path, Slot, SlotWrite, VersionVector};
+use crate::{Level, Path, Slot, SlotWrite, Version};
 
-/// A sweep leaves a trace to clean up, which costs more than dropping a few elements.
-const ELEMENTS_MIN: u64 = 1024;
-/// A key of this size keeps its tombstones, so that the ledger reports concurrent updates.
-const TOMBSTONES_MAX: u64 = 10_000;
-/// So many do not fit into an entry, so the delete is rejected, and further ones need no memory.
-const RESETS_MAX: usize = 1 << 20;
+/// So many bytes of a value count as one more element.
+const ELEMENT_BYTES: usize = 4096;
 
-/// The writes of a delete. They must precede the operation's other writes.
-pub(super) struct Delete {
-    pub(super) writes: Vec<SlotWrite>,
+/// The elements that a delete of everything below one path has met.
+pub(super) struct BulkDrop {
+    /// How many more make it a bulk delete. `None` if the level has no such deletes.
+    missing: Option<usize>,
+    /// Those that came before the threshold.
+    named: Vec<Path>,
 }
 
-impl Delete {
-    pub(super) fn new() -> Delete {
-        // An entry that starts with a sweep would count as garbage collection, not as a client's write.
-        let writes = vec![
-            SlotWrite::Drop { path: Path::root() },
-            SlotWrite::Sweep {
-                path: Path::root(),
-                tombstones: VersionVector::new(),
-            },
-        ];
-        Delete { writes }
+impl BulkDrop {
+    pub(super) fn new(level: Level, elements_min: usize) -> BulkDrop {
+        BulkDrop {
+            missing: (level >= Level::BULK_DELETES).then_some(elements_min),
+            named: Vec::new(),
+        }
     }
 
-    /// A sweep leaves counters alone, so each needs its own write.
-    pub(super) fn reset(&mut self, path: Path, slot: &Slot) {
-        if slot.counter.is_live() && self.writes.len() < RESETS_MAX {
-            let floors = slot.counter.floors();
-            self.writes.push(SlotWrite::Reset { path, floors });
+    /// Whether the threshold was reached, so that further elements need not be read.
+    pub(super) fn is_active(&self) -> bool {
+        self.missing == Some(0)
+    }
+
+    /// Counts a slot that is to be removed. Returns `false` if the caller has to write its removal.
+    pub(super) fn absorbs(&mut self, path: &Path, slot: &Slot) -> bool {
+        let Some(missing) = self.missing else {
+            return false;
+        };
+        if !(slot.has_live_sibling() && slot.has_only_elements(path)) {
+            return false;
+        }
+        let bytes: usize = slot
+            .siblings
+            .iter()
+            .map(|version| version.content.value_bytes())
+            .sum();
+        self.missing = Some(missing.saturating_sub(1 + bytes / ELEMENT_BYTES));
+        if !self.is_active() {
+            self.named.push(path.clone());
+        }
+        self.is_active()
+    }
+
+    /// The bulk write comes first, so that it spares the elements which `writes` add.
+    pub(super) fn finish(mut self, below: Path, writes: &mut Vec<SlotWrite>) {
+        if self.is_active() {
+            self.named.sort_unstable();
+            writes.retain(|write| self.named.binary_search(write.path()).is_err());
+            writes.insert(0, SlotWrite::DropElements { path: below });
         }
     }
 }
 
-/// Whether a key is large enough. `has_values` says that some of its elements would otherwise get a tombstone.
-pub(super) fn is_large(elements: u64, has_values: bool) -> bool {
-    if has_values {
-        elements > TOMBSTONES_MAX
-    } else {
-        elements >= ELEMENTS_MIN
+impl Version {
+    /// Whether it is a set member's mark or a list element, given its path below the root. Removing one leaves neither a tombstone
+    /// nor history.
+    #[must_use]
+    pub fn is_element(&self, path: &Path) -> bool {
+        is_mark(self) || Kind::of(path) == Some(Kind::List)
     }
 }
 
-/// The writes that delete a key, if it is large. Unless `updates_win` against deletes, values need their tombstones.
-pub(super) fn delete<S: ReadState>(
-    keyed: &Keyed<'_, S>,
-    updates_win: bool,
-) -> Result<Option<Vec<SlotWrite>>, Failure<S::Error>> {
-    if keyed.entry.level < Level::BULK_DELETES || keyed.narrowed {
-        return Ok(None);
+impl Slot {
+    pub(crate) fn has_only_elements(&self, path: &Path) -> bool {
+        !self.siblings.is_empty()
+            && self.counter.is_empty()
+            && self.siblings.iter().all(|version| version.is_element(path))
     }
-    let (mut delete, mut elements, mut has_values) = (Delete::new(), 0_u64, false);
-    let mut visit = |path: Path, slot: Slot| {
-        elements += u64::from(slot.has_live_sibling() || slot.counter.is_live());
-        has_values |= !(Kind::is_conflict_free(&path) || slot.siblings.iter().all(is_mark));
-        delete.reset(path, &slot);
-    };
-    keyed
-        .state
-        .each_below(&keyed.root, &mut visit)
-        .map_err(Failure::State)?;
-    // Settling moves a repeated write to its first place in the entry, which could be before the sweep.
-    let is_swept = is_large(elements, has_values)
-        && (updates_win || !has_values)
-        && keyed.entry.operations_on(&keyed.root).next().is_none();
-    Ok(is_swept.then_some(delete.writes))
 }

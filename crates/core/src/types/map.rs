@@ -11,8 +11,8 @@ use serde_json::Value as Json;
 use super::fields::{self, Node, tree, write_fields, write_name};
 use super::parse::{Fields, elements, integer, json_content, operations, too_many, unknown};
 use super::rules::Rules;
-use super::{bulk, counter, element, set};
-use crate::collection::{DataType, UpdateDelete};
+use super::{counter, element, set};
+use crate::collection::DataType;
 use crate::content::Content;
 use crate::entry::SlotWrite;
 use crate::extent;
@@ -49,8 +49,7 @@ impl Rules for Map {
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-        let updates_win = keyed.lens.spec.update_delete == UpdateDelete::UpdateWins;
-        bulk::delete(keyed, updates_win)?.map_or_else(|| clear(keyed), Ok)
+        clear(keyed)
     }
 
     fn is_present(lens: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {
@@ -187,18 +186,18 @@ fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
 
 /// Removes every field seen.
 fn clear<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-    let mut fields: Vec<Vec<u8>> = Vec::new();
+    let (mut writes, mut size) = (Vec::new(), extent::SizeCheck::default());
+    let mut previous: Option<Vec<u8>> = None;
+    let mut outcome: Result<(), Failure<S::Error>> = Ok(());
     keyed.each_below(&Path::root(), &mut |path, _| {
-        let first = path.segments().swap_remove(0);
-        if fields.last() != Some(&first) {
-            fields.push(first);
+        let field = path.segments().swap_remove(0);
+        if outcome.is_ok() && previous.as_ref() != Some(&field) {
+            outcome = remove(keyed, &String::from_utf8_lossy(&field), false, &mut writes)
+                .and_then(|()| size.check(&writes).map_err(Failure::Rejected));
+            previous = Some(field);
         }
     })?;
-    let mut writes = Vec::new();
-    for field in fields {
-        remove(keyed, &String::from_utf8_lossy(&field), false, &mut writes)?;
-    }
-    Ok(writes)
+    outcome.map(|()| writes)
 }
 
 /// Removes what is seen of a field. A register that is `put` again in the same write needs no tombstone:

@@ -20,7 +20,6 @@ mod whole;
 
 use std::sync::{Mutex, PoisonError};
 
-use super::bulk;
 use super::rules::Rules;
 use crate::intent::{Action, Rejection};
 use crate::state::ReadState;
@@ -76,7 +75,7 @@ impl Rules for Mixed {
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-        bulk::delete(keyed, true)?.map_or_else(|| whole::replace(keyed, None), Ok)
+        whole::replace(keyed, None)
     }
 
     fn touch<S: ReadState>(_: &Keyed<'_, S>) -> Writes<S> {

@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 
 use serde_json::Value as Json;
 
+use super::bulk::BulkDrop;
+use super::element;
 use super::parse::{Fields, elements, operations, unknown};
 use super::rules::Rules;
-use super::{bulk, element};
 use crate::collection::DataType;
 use crate::content::Value;
 use crate::entry::SlotWrite;
@@ -39,7 +40,7 @@ impl Rules for Set {
     }
 
     fn delete<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-        bulk::delete(keyed, false)?.map_or_else(|| clear(keyed, &Path::root()), Ok)
+        clear(keyed, &Path::root())
     }
 
     fn is_present(_: &Lens<'_>, slots: &[(Path, Slot)]) -> bool {
@@ -112,8 +113,12 @@ pub(super) fn change<S: ReadState>(
 /// Removes all elements seen in the set at `path`.
 pub(super) fn clear<S: ReadState>(keyed: &Keyed<'_, S>, path: &Path) -> Writes<S> {
     let mut writes = Vec::new();
+    let mut bulk = BulkDrop::new(keyed.entry.level, keyed.state.bulk_deletes_min());
     keyed.each_below(path, &mut |path, slot| {
-        writes.extend(keyed.sees_live(&slot).then_some(SlotWrite::Drop { path }));
+        if keyed.sees_live(&slot) && !bulk.absorbs(&path, &slot) {
+            writes.push(SlotWrite::Drop { path });
+        }
     })?;
+    bulk.finish(path.clone(), &mut writes);
     Ok(writes)
 }

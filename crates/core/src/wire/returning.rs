@@ -26,12 +26,6 @@ pub(super) mod pb {
         /// The value.
         #[prost(message, required, tag = "3")]
         pub value: crate::wire::pb::Value,
-        /// The key of the version's history record.
-        #[prost(bytes = "bytes", optional, tag = "4")]
-        pub record_key: Option<bytes::Bytes>,
-        /// That record.
-        #[prost(bytes = "bytes", optional, tag = "5")]
-        pub record: Option<bytes::Bytes>,
     }
 
     /// An entry that is brought back.
@@ -113,39 +107,21 @@ pub fn decode_times(frame: &[u8]) -> Result<Times, BadFrame> {
 }
 
 impl From<&Quote> for pb::Quote {
-    fn from(
-        Quote {
-            conflict,
-            value,
-            record,
-        }: &Quote,
-    ) -> Self {
+    fn from(Quote { conflict, value }: &Quote) -> Self {
         let [high, low] = halves(conflict.0);
-        let (record_key, record) = record.clone().unzip();
         pb::Quote {
             high,
             low,
             value: value.into(),
-            record_key,
-            record,
         }
     }
 }
 
 impl From<pb::Quote> for Quote {
-    fn from(
-        pb::Quote {
-            high,
-            low,
-            value,
-            record_key,
-            record,
-        }: pb::Quote,
-    ) -> Self {
+    fn from(pb::Quote { high, low, value }: pb::Quote) -> Self {
         Quote {
             conflict: ConflictId(u128::from(high) << 64 | u128::from(low)),
             value: value.into(),
-            record: record_key.zip(record),
         }
     }
 }

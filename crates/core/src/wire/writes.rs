@@ -23,7 +23,7 @@ pub(super) mod pb {
         #[prost(bytes = "bytes", tag = "1")]
         pub path: Bytes,
         /// What to do.
-        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 12, 20")]
+        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 12, 20, 30")]
         pub kind: Option<slot_write::Kind>,
         /// Assign: take what was seen below.
         #[prost(bool, tag = "9")]
@@ -71,6 +71,9 @@ pub(super) mod pb {
             /// Retract a version or an addition.
             #[prost(message, tag = "20")]
             Retract(super::Retraction),
+            /// Drop the elements below.
+            #[prost(bool, tag = "30")]
+            DropElements(bool),
         }
     }
 
@@ -194,6 +197,7 @@ impl From<&SlotWrite> for pb::SlotWrite {
             }
             SlotWrite::Mark { .. } => plain(Kind::Mark(true)),
             SlotWrite::Drop { .. } => plain(Kind::Drop(true)),
+            SlotWrite::DropElements { .. } => plain(Kind::DropElements(true)),
             SlotWrite::Add { path: _, delta } => plain(Kind::Add(*delta)),
             SlotWrite::Reset { path: _, floors } => plain(Kind::Reset(pb::Reset {
                 floors: floors.iter().map(Into::into).collect(),
@@ -238,6 +242,7 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
                 },
                 Kind::Mark(_) => SlotWrite::Mark { path },
                 Kind::Drop(_) => SlotWrite::Drop { path },
+                Kind::DropElements(_) => SlotWrite::DropElements { path },
                 Kind::Add(delta) => SlotWrite::Add { path, delta },
                 Kind::Reset(reset) => {
                     let floors = reset

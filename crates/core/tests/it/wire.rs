@@ -78,6 +78,7 @@ fn any_write() -> impl Strategy<Value = SlotWrite> {
         ),
         any_path().prop_map(|path| SlotWrite::Mark { path }),
         any_path().prop_map(|path| SlotWrite::Drop { path }),
+        any_path().prop_map(|path| SlotWrite::DropElements { path }),
         (any_path(), any::<i64>()).prop_map(|(path, delta)| SlotWrite::Add { path, delta }),
         (any_path(), prop::collection::vec(any_floor(), 0..3))
             .prop_map(|(path, floors)| SlotWrite::Reset { path, floors }),

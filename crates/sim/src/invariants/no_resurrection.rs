@@ -50,7 +50,7 @@ impl Gone {
             for write in &operation.writes {
                 let clears = match write {
                     SlotWrite::Assign { clear, .. } => *clear,
-                    SlotWrite::Sweep { .. } => true,
+                    SlotWrite::Sweep { .. } | SlotWrite::DropElements { .. } => true,
                     SlotWrite::Mark { .. } | SlotWrite::Drop { .. } => false,
                     SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Retract { .. } => {
                         continue;

@@ -51,6 +51,7 @@ impl Shown {
                         *known = position.max(*known);
                     }
                     SlotWrite::Reset { .. }
+                    | SlotWrite::DropElements { .. }
                     | SlotWrite::Sweep { .. }
                     | SlotWrite::Retract { .. } => {}
                 }

@@ -20,7 +20,7 @@ impl Kind for Mixed {
         if of.is_retraction() {
             return Keys.deletes_key(read, lens, of);
         }
-        let at_root = of.writes.stream().filter(|write| write.path().is_root());
+        let at_root = of.writes.stream().filter(|write| write.changes_root());
         Ok(at_root.last().is_some_and(|write| write.deletes()))
     }
 }

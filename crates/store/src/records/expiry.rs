@@ -1,6 +1,6 @@
-//! Keys in order of their expiry. Family `meta`, key: `expiry/` · origin (8) · milliseconds (8) · key of the root slot; no value.
+//! Keys in order of their expiry. Family `meta`, key: `expiry/` · origin (8) · milliseconds (8) · key of the root slot.
 //!
-//! The records are a function of the root slots.
+//! The keys are a function of the root slots. The value is empty, or the last path that this region has removed of a large key.
 
 use std::ops::ControlFlow;
 

@@ -35,11 +35,6 @@ pub fn origin_prefix(slot_key: &[u8], class: Class, origin: ReplicaId) -> Vec<u8
     out
 }
 
-/// The key of the slot that a superseded version's key belongs to.
-pub(crate) fn slot_of(key: &[u8]) -> &[u8] {
-    &key[..key.len().saturating_sub(SUFFIX_BYTES)]
-}
-
 /// The bytes of a superseded version.
 #[must_use]
 pub fn encode(version: &Superseded) -> Vec<u8> {

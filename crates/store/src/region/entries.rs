@@ -126,6 +126,7 @@ impl Work<'_> {
         self.check_stock_has_not_expired(now, &intents)?;
         self.clear_expired(now, &mut intents, deletes_expired)?;
         self.tx.catalog = Some(Arc::clone(&self.catalog));
+        self.tx.applied = None;
         let mut entry = self.next_entry(now);
         entry.idempotency = idempotency.cloned();
         if request.generates_key
@@ -333,6 +334,12 @@ impl Work<'_> {
     pub(super) fn apply_whole(&mut self, entry: &Entry) -> Result<Effects, StoreError> {
         self.tx.begin();
         self.take_drops(entry)?;
+        self.apply_operations(entry)
+    }
+
+    /// A rollback undoes these together with the changes before them.
+    pub(super) fn apply_operations(&mut self, entry: &Entry) -> Result<Effects, StoreError> {
+        self.tx.applied = Some(self.next.vector.clone());
         self.tx.catalog = (!entry.operations.is_empty()).then(|| Arc::clone(&self.catalog));
         let watched = self.watch(
             entry
@@ -340,7 +347,6 @@ impl Work<'_> {
                 .iter()
                 .map(|operation| (&operation.collection, &operation.key)),
         )?;
-        self.tx.restore_quoted(entry)?;
         let effects = apply::apply(&mut self.tx, entry)?;
         self.reindex(&watched, entry.time, Writer::Store)?;
         Ok(effects)
@@ -370,7 +376,7 @@ impl Work<'_> {
             return Ok(());
         }
         if sender.is_none() {
-            entry.quotes = self.tx.quotes(entry.level)?;
+            entry.quotes = self.tx.quotes()?;
         }
         self.note_number(&entry)?;
         self.note_remade(&entry);
@@ -381,7 +387,7 @@ impl Work<'_> {
     }
 
     /// Moves the group's entries out of memory if they are large. The last one stays, so that the group still reports progress.
-    fn spill_entries(&mut self) -> Result<(), StoreError> {
+    pub(super) fn spill_entries(&mut self) -> Result<(), StoreError> {
         let arrivals = &mut self.group.arrivals;
         if self.entry_bytes <= self.region.limits.entry_bytes
             || self.drafts_as.is_some()

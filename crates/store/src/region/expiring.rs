@@ -11,6 +11,7 @@ use atoll_core::intent::{Action, Intent, Precondition, Rejection};
 use atoll_core::state::{ReadState as _, SlotName};
 use atoll_core::{Dot, Entry, Level, Operation, Timestamp, expiry, view};
 
+use super::expiring_parts::{LargeKeys, Step};
 use super::{Outcome, Work};
 use crate::error::StoreError;
 use crate::records::{self, slot_key};
@@ -18,6 +19,8 @@ use atoll_core::sweep;
 
 /// Slots that one command sweeps; the last key may go beyond.
 const SLOTS_MAX: usize = 16_384;
+/// So many bytes of a path in the entry count as one more slot.
+const SLOT_PATH_BYTES: usize = 256;
 
 impl Work<'_> {
     /// Sweeps the keys of these records, unless they were renewed. Without records it writes an empty entry.
@@ -31,15 +34,32 @@ impl Work<'_> {
         let (mut operations, mut slots, mut outcome) =
             (Vec::with_capacity(due.len()), 0, Outcome::Done);
         for record in due {
-            if slots >= SLOTS_MAX {
+            // Without progress, the next command would stop at the same key.
+            if slots >= SLOTS_MAX
+                && !(operations.is_empty() && self.catalog.level >= Level::BULK_DELETES)
+            {
                 outcome = Outcome::Unfinished;
                 break;
             }
             let (expires, root) = records::expiry::decode_key(record)?;
             let (root, damage_met) = (slot_key::decode(root)?, self.tx.damage().times);
             if self.tx.expires(&root)? == Some(expires) {
+                match self.expire_part(now, record, &root, operations.is_empty())? {
+                    Step::Sweep => {}
+                    Step::Keep => continue,
+                    Step::Repeat => {
+                        outcome = Outcome::Unfinished;
+                        break;
+                    }
+                }
                 let (operation, swept) = expiry::sweep(&self.tx, &root, expires.at)?;
                 slots += swept;
+                if self.catalog.level >= Level::BULK_DELETES {
+                    let writes = operation.writes.iter();
+                    slots += writes
+                        .map(|write| write.path().as_bytes().len() / SLOT_PATH_BYTES)
+                        .sum::<usize>();
+                }
                 let goes = self.is_expiry_stable(&root)?
                     && !self.keeps_expired(&root)?
                     && self.tx.damage().times == damage_met;
@@ -83,7 +103,7 @@ impl Work<'_> {
     }
 
     /// A region that lacks a version of the root does not know that the key has expired, and may still renew it.
-    fn is_expiry_stable(&self, root: &SlotName) -> Result<bool, StoreError> {
+    pub(super) fn is_expiry_stable(&self, root: &SlotName) -> Result<bool, StoreError> {
         let slot = self.tx.slot(root)?;
         let mut versions = slot.siblings.iter();
         Ok(self.catalog.level < Level::EIGHTH
@@ -107,7 +127,7 @@ impl Work<'_> {
         }
         let (mut operations, mut idle, damage_met) =
             (Vec::<Operation>::new(), Vec::new(), self.tx.damage().times);
-        let mut swept = BTreeSet::new();
+        let (mut swept, mut large) = (BTreeSet::new(), LargeKeys::default());
         for (place, intent) in intents.iter().enumerate() {
             let spec = self.catalog.collections.get(&intent.collection);
             if spec.is_some_and(|spec| {
@@ -133,10 +153,16 @@ impl Work<'_> {
                     && self.may_sell_elsewhere(intent));
             if intent.action != Action::Check && (intent.action != Action::Delete || is_deleted) {
                 let purges = spec.is_some_and(|spec| spec.data_type.purges_expired());
-                operations.push(
-                    expiry::make_way(&self.tx, &root, expires.at, purges)
+                let last_part = if purges {
+                    None
+                } else {
+                    self.split_removal(&root, &mut large)?
+                };
+                operations.push(match last_part {
+                    Some(operation) => operation,
+                    None => expiry::make_way(&self.tx, &root, expires.at, purges)
                         .map_err(Failure::State)?,
-                );
+                });
                 swept.insert(root);
             }
         }
@@ -157,7 +183,7 @@ impl Work<'_> {
             (intent.action, intent.precondition, intent.context) = (Action::Check, None, None);
         }
         if !operations.is_empty() && self.tx.damage().times == damage_met {
-            self.sweep_before_write(now, operations)
+            self.sweep_before_write(now, operations, large.keys)
                 .map_err(Failure::State)?;
         }
         Ok(())

@@ -4,6 +4,7 @@
 //! key is therefore drafted twice: first on a removal that is not logged, and again only if that draft is accepted.
 
 use atoll_core::expand::Failure;
+use atoll_core::expiry::parts::ExpiredKey;
 use atoll_core::{Entry, Level, Operation, Timestamp};
 
 use super::Work;
@@ -13,8 +14,8 @@ use crate::records::applied::Applied;
 /// How the current draft removes expired keys.
 pub(super) enum Sweeps {
     Final,
-    /// Holds the removal, and the position before it, once the draft has met an expired key.
-    Tentative(Option<Box<(Entry, Applied)>>),
+    /// Holds the removal, its large keys, and the position before it, once the draft has met an expired key.
+    Tentative(Option<Box<(Entry, Vec<ExpiredKey>, Applied)>>),
 }
 
 impl Work<'_> {
@@ -33,7 +34,7 @@ impl Work<'_> {
         else {
             return drafted;
         };
-        let (entry, before) = *removal;
+        let (entry, _, before) = *removal;
         self.tx.roll_back();
         self.tx.forget_entry(entry.dot);
         self.tx.begin();
@@ -53,8 +54,10 @@ impl Work<'_> {
         &mut self,
         now: Timestamp,
         operations: Vec<Operation>,
+        large: Vec<ExpiredKey>,
     ) -> Result<(), StoreError> {
         if matches!(self.sweeps, Sweeps::Final) {
+            self.write_parts(now, &large)?;
             self.sweep_expired(now, operations)?;
             self.tx.begin();
             return Ok(());
@@ -66,11 +69,11 @@ impl Work<'_> {
             },
             self.next.clone(),
         );
-        self.apply_whole(&entry)?;
+        self.try_removal(&entry, &large)?;
         self.next.vector.raise(entry.dot);
         self.next.time = entry.time;
         self.tx.remember(entry.clone());
-        self.sweeps = Sweeps::Tentative(Some(Box::new((entry, before))));
+        self.sweeps = Sweeps::Tentative(Some(Box::new((entry, large, before))));
         Ok(())
     }
 
@@ -78,8 +81,8 @@ impl Work<'_> {
     pub(super) fn roll_back_draft(&mut self) -> Result<(), StoreError> {
         self.tx.roll_back();
         if let Sweeps::Tentative(Some(removal)) = &self.sweeps {
-            let entry = removal.0.clone();
-            self.apply_whole(&entry)?;
+            let (entry, large) = (removal.0.clone(), removal.1.clone());
+            self.try_removal(&entry, &large)?;
         }
         Ok(())
     }

@@ -17,7 +17,8 @@ use crate::records::{slot, slot_key};
 pub(super) const PAGE_BYTES: usize = 1 << 20;
 
 impl Transaction<'_> {
-    pub(super) fn read_below(
+    /// The page ends at the same slot on all nodes only if no slot has changed since the last spill.
+    pub(crate) fn read_below(
         &self,
         at: &SlotName,
         after: Option<&Path>,

@@ -36,6 +36,7 @@ impl Transaction<'_> {
                         self.forgotten(collection)?.swept.merge(tombstones);
                     }
                     SlotWrite::Drop { .. }
+                    | SlotWrite::DropElements { .. }
                     | SlotWrite::Retract {
                         retraction: Retraction::Version(_, Retracted::Removed),
                         ..

@@ -5,22 +5,17 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use bytes::Bytes;
-
 use atoll_core::content::Class;
-use atoll_core::slot::{ConflictMark, Superseded};
-use atoll_core::state::{ConflictId, ReadState, SlotName, WriteState};
-use atoll_core::{Content, Dot, Entry, Level, Path, Quote, Value};
+use atoll_core::state::{ConflictId, ReadState, SlotName};
+use atoll_core::{Content, Dot, Quote, Value};
 
 use super::{CachedRow, Transaction};
 use crate::engine::{Batch, Family};
 use crate::error::StoreError;
-use crate::records::{ledger_values, slot_key, superseded};
+use crate::records::ledger_values;
 
 /// Bytes of quotes in one entry, which must fit into a link's frame.
 const QUOTED_BYTES_MAX: usize = 8 << 20;
-/// Bytes of their history records, in addition.
-const RECORD_BYTES_MAX: usize = 4 << 20;
 /// What a quote takes beside its value and media type, at most.
 const QUOTE_BYTES: usize = 40;
 
@@ -33,8 +28,8 @@ pub(super) struct Values {
 
 impl Transaction<'_> {
     /// What the origin of the entry that was just applied has to quote.
-    pub(crate) fn quotes(&self, level: Level) -> Result<Vec<Quote>, StoreError> {
-        let (mut quotes, mut bytes, mut record_bytes) = (Vec::new(), 0, 0);
+    pub(crate) fn quotes(&self) -> Result<Vec<Quote>, StoreError> {
+        let (mut quotes, mut bytes) = (Vec::new(), 0);
         for &conflict in &self.values.fresh {
             // The entry is later than all that its origin has.
             if let Some(row) = self.peek_row(conflict)?
@@ -44,79 +39,10 @@ impl Transaction<'_> {
                 if bytes > QUOTED_BYTES_MAX {
                     break;
                 }
-                let has_record = level >= Level::BULK_DELETES
-                    && !row.at.path.is_root()
-                    && record_bytes < RECORD_BYTES_MAX;
-                let record = if has_record {
-                    self.history_record(&row.at, row.first.dot)?
-                } else {
-                    None
-                };
-                record_bytes += record
-                    .as_ref()
-                    .map_or(0, |(key, value)| key.len() + value.len());
-                quotes.push(Quote {
-                    conflict,
-                    value,
-                    record,
-                });
+                quotes.push(Quote { conflict, value });
             }
         }
         Ok(quotes)
-    }
-
-    /// A sibling as history would keep it, without its conflicts.
-    fn history_record(
-        &self,
-        at: &SlotName,
-        dot: Dot,
-    ) -> Result<Option<(Bytes, Bytes)>, StoreError> {
-        let mut siblings = self.slot(at)?.siblings.into_iter();
-        Ok(siblings.find(|version| version.dot == dot).map(|version| {
-            let past = Superseded {
-                conflict: ConflictMark::default(),
-                ..version.superseded(dot)
-            };
-            let key = superseded::key(&slot_key::encode(at), past.class, dot);
-            (Bytes::from(key), Bytes::from(superseded::encode(&past)))
-        }))
-    }
-
-    /// Before an entry is applied: puts the versions that it quotes into history, if a concurrent sweep has removed them in bulk.
-    pub(crate) fn restore_quoted(&mut self, entry: &Entry) -> Result<(), StoreError> {
-        for (key, record) in entry
-            .quotes
-            .iter()
-            .filter_map(|quote| quote.record.as_ref())
-        {
-            // Links do not validate these bytes, and a peer's fault must not stop this region.
-            let (Ok(at), Ok(past)) = (
-                slot_key::decode(superseded::slot_of(key)),
-                superseded::decode(key, record.clone()),
-            ) else {
-                continue;
-            };
-            let mut ends = self.slot(&at.at(Path::root()))?.history.into_iter();
-            let Some(sweep) =
-                ends.find(|end| end.class == Class::Swept && !entry.dependencies.covers(end.last))
-            else {
-                continue;
-            };
-            let mut slot = self.slot(&at)?;
-            if slot.siblings.iter().all(|version| version.dot != past.dot)
-                && self.version_in_history(key)?.is_none()
-            {
-                let past = Superseded {
-                    by: sweep.last,
-                    ..past
-                };
-                slot.note_history(&past);
-                self.put_history(&at, &past);
-                self.put_slot(&at, slot);
-                self.spill_if_large()?;
-            }
-        }
-        Ok(())
     }
 
     /// Copies the values of the rows that the last entry has made. It must be remembered by now.

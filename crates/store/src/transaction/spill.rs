@@ -110,7 +110,7 @@ impl<'a> Transaction<'a> {
     }
 
     /// Afterwards nothing is decoded, and the overlay's upper layer holds the current entry's changes.
-    pub(super) fn spill(&mut self) -> Result<(), StoreError> {
+    pub(crate) fn spill(&mut self) -> Result<(), StoreError> {
         if let Some(catalog) = self.catalog.clone() {
             self.index_mixed(&catalog)?;
         }

@@ -63,11 +63,17 @@ impl Transaction<'_> {
                 if deletes_text
                     || matches!(
                         write,
-                        SlotWrite::Sweep { .. } | SlotWrite::Assign { clear: true, .. }
+                        SlotWrite::Sweep { .. }
+                            | SlotWrite::DropElements { .. }
+                            | SlotWrite::Assign { clear: true, .. }
                     )
                 {
                     let mut below = Vec::new();
-                    self.each_below(&at, &mut |path, _| below.push(path))?;
+                    self.each_below(&at, &mut |path, slot| {
+                        if !(slot.siblings.is_empty() && slot.counter.is_empty()) {
+                            below.push(path);
+                        }
+                    })?;
                     self.twins.unchecked_of(operation).extend(below);
                 }
                 if matches!(write, SlotWrite::Reset { .. }) {

@@ -69,13 +69,10 @@ impl Kind {
         }
     }
 
-    /// Whether the slot is a list element or a set's mark, whose versions never conflict.
-    pub(crate) fn is_conflict_free(path: &Path) -> bool {
-        match Kind::of(path) {
-            Some(Kind::List) => true,
-            Some(Kind::Set) => !is_long(path.as_bytes()) || !is_long(&id_in(path)),
-            Some(Kind::String | Kind::Hash | Kind::SortedSet) | None => false,
-        }
+    /// The bytes that start the paths of this kind, and no others.
+    #[must_use]
+    pub fn path_prefix(self) -> [u8; 2] {
+        [SIGN, b'0' + self as u8]
     }
 
     /// As `TYPE` says it.

@@ -10,9 +10,10 @@ use super::element::{self, Edit, Element, Kind};
 use super::index::{self, Summary};
 use super::{Change, Outcome};
 use crate::expiry::Expiry;
+use crate::extent::SizeCheck;
 use crate::intent::{Action, Intent, Parsed, Refusal};
 use crate::state::SlotName;
-use crate::types::bulk;
+use crate::types::bulk::BulkDrop;
 use crate::view::Lens;
 use crate::{CollectionName, Level, Path, Slot, SlotWrite};
 
@@ -24,8 +25,8 @@ pub trait Keyspace {
     fn slot(&self, at: &SlotName) -> Outcome<Slot>;
     /// The slots below a key's root.
     fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>>;
-    /// Visits the same slots without holding them all.
-    fn each_below(&self, root: &SlotName, visit: &mut dyn FnMut(Path, Slot)) -> Outcome<usize>;
+    /// As [`ReadState::bulk_deletes_min`](crate::state::ReadState::bulk_deletes_min).
+    fn bulk_deletes_min(&self) -> usize;
     /// One record of a collection's [`index`].
     fn record(&self, collection: &CollectionName, key: &[u8]) -> Outcome<Option<Vec<u8>>>;
     /// What follows `prefix` in the keys of its records.
@@ -176,25 +177,15 @@ impl<'a> MixedKey<'a> {
             .clone()
             .map_or_else(|| self.read_summary(), Ok)?;
         let level = self.space.lens(&self.root.collection)?.level;
-        let elements = summary.parts.iter().map(|part| part.length).sum();
-        let has_values = [Kind::String, Kind::Hash, Kind::SortedSet]
-            .into_iter()
-            .any(|kind| summary.has(kind));
-        if level >= Level::BULK_DELETES && bulk::is_large(elements, has_values) {
-            let mut delete = bulk::Delete::new();
-            if has_values {
-                self.space
-                    .each_below(&self.root, &mut |path, slot| delete.reset(path, &slot))?;
-            }
-            writes.splice(..0, delete.writes);
-            return Ok(());
-        }
+        let mut bulk = BulkDrop::new(level, self.space.bulk_deletes_min());
+        let mut size = SizeCheck::default();
         for (kind, part) in Kind::ALL
             .into_iter()
             .zip(summary.parts)
             .filter(|(_, part)| part.length > 0)
         {
-            if part.length > REMOVED_MAX {
+            let has_elements = matches!(kind, Kind::Set | Kind::List);
+            if part.length > REMOVED_MAX && !(has_elements && level >= Level::BULK_DELETES) {
                 let problem = format!(
                     "one write can remove at most {REMOVED_MAX} elements of a key; remove them in parts, or let the key expire"
                 );
@@ -206,21 +197,32 @@ impl<'a> MixedKey<'a> {
                 is_backward: false,
                 count: PAGE_ROWS,
             };
-            loop {
+            // All rows of a set are read, because a member with a long name is a value.
+            while !(kind == Kind::List && bulk.is_active()) {
                 let rows = self.rows(kind, &span)?;
                 for row in &rows {
-                    let removal = Edit::replacing(index::id_in(kind, row), None);
-                    let path = kind.path(&removal.name);
-                    if !edited.contains(&path) {
-                        self.write(kind, &path, &removal, writes)?;
+                    let id = index::id_in(kind, row);
+                    let is_element = has_elements && (kind == Kind::List || !element::is_long(&id));
+                    if is_element && bulk.is_active() {
+                        continue;
+                    }
+                    let path = kind.path(&id);
+                    if edited.contains(&path) {
+                        continue;
+                    }
+                    let slot = self.space.slot(&self.root.at(path.clone()))?;
+                    if !bulk.absorbs(&path, &slot) {
+                        Edit::replacing(id, None).write(kind, &path, &slot, writes);
                     }
                 }
+                size.check(writes)?;
                 let Some(last) = rows.get(PAGE_ROWS - 1) else {
                     break;
                 };
                 span.pass(last);
             }
         }
+        bulk.finish(Path::root(), writes);
         Ok(())
     }
 

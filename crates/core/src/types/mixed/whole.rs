@@ -7,8 +7,10 @@ use serde_json::{Value as Json, json};
 
 use super::element::{self, Edit, Element, Kind};
 use super::{index, names, numbers, position};
+use crate::extent::SizeCheck;
 use crate::intent::Rejection;
 use crate::state::ReadState;
+use crate::types::bulk::BulkDrop;
 use crate::writer::{Keyed, Writes};
 use crate::{Level, Path, Slot, SlotWrite, Value};
 
@@ -140,9 +142,15 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
     }
     // Merges the edits with the removals, in path order.
     let (mut writes, empty) = (Vec::new(), Slot::default());
+    let mut bulk = BulkDrop::new(keyed.entry.level, keyed.state.bulk_deletes_min());
+    let (mut size, mut fits) = (SizeCheck::default(), Ok::<(), Rejection>(()));
     let mut write = |path: &Path, edit: &Edit, slot: &Slot| {
-        if let Some(kind) = Kind::of(path) {
+        if let Some(kind) = Kind::of(path)
+            && fits.is_ok()
+            && (edit.assigned.is_some() || !bulk.absorbs(path, slot))
+        {
             edit.write(kind, path, slot, &mut writes);
+            fits = size.check(&writes);
         }
     };
     let mut edits = edits.into_iter().peekable();
@@ -158,6 +166,8 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
     for (new, edit) in edits {
         write(&new, &edit, &empty);
     }
+    fits?;
+    bulk.finish(Path::root(), &mut writes);
     let path = Path::root();
     writes.extend(match whole {
         Some(_) => Some(SlotWrite::Mark { path }),

@@ -78,6 +78,7 @@ impl Oracle {
             SlotWrite::Mark { .. } => (Some(Content::Object), false, false, true),
             SlotWrite::Sweep { .. } => (None, false, true, false),
             SlotWrite::Drop { .. } => (None, false, false, true),
+            SlotWrite::DropElements { .. } => (None, false, true, true),
             SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Retract { .. } => return,
         };
         // Within an entry a set's marks come and go in order; other slots are written once.

@@ -108,6 +108,11 @@ impl Seat {
         self.region.as_mut().unwrap().set_memory(bytes);
     }
 
+    /// Until it restarts.
+    pub(crate) fn set_bulk_deletes_min(&mut self, elements: usize) {
+        self.region.as_mut().unwrap().set_bulk_deletes_min(elements);
+    }
+
     /// Ends in order and starts again.
     pub(crate) fn restart(&mut self) {
         self.region = None;

@@ -8,20 +8,22 @@ use bytes::Bytes;
 use atoll_core::expiry::{Expires, Expiry};
 use atoll_core::intent::{Action, Intent, PARTS_MAX, Precondition, Rejection};
 use atoll_core::types::mixed::{self, Batch, Call, Protocol, Scope};
-use atoll_core::{DataType, Level, Policy, UpdateDelete, VersionVector};
-use atoll_store::engine::Family;
+use atoll_core::{DataType, Level, Policy, UpdateDelete};
+use atoll_store::engine::{self, Family};
 use atoll_store::records::expiry;
-use atoll_store::{Command, Outcome, Upkeep};
+use atoll_store::{Command, Outcome, Request, Upkeep};
 
-use super::commands::{
-    at, configure, having_seen, intent, name, ops, provided, put, request, spec,
-};
+use super::commands::{at, configure, intent, name, ops, provided, put, request, spec};
 use super::engines::{Kind, Seat, count, identity};
 use super::regions::Regions;
 use super::shown::shown;
 
 fn two_regions(level: Level) -> Regions {
-    let mut regions = Regions::at_level_three(2);
+    regions_with(2, level, UpdateDelete::UpdateWins)
+}
+
+pub(super) fn regions_with(count: usize, level: Level, update_delete: UpdateDelete) -> Regions {
+    let mut regions = Regions::at_level_three(count);
     regions.apply(0, Command::Level { now: at(0), level });
     regions.settle();
     let specs = [
@@ -30,15 +32,8 @@ fn two_regions(level: Level) -> Regions {
         ("s", DataType::Set),
         ("m", DataType::Map),
     ]
-    .map(|(name, data_type)| {
-        spec(
-            name,
-            data_type,
-            Policy::LastWriterWins,
-            UpdateDelete::UpdateWins,
-        )
-    });
-    for place in 0..2 {
+    .map(|(name, data_type)| spec(name, data_type, Policy::LastWriterWins, update_delete));
+    for place in 0..count {
         regions.apply(place, configure(specs.to_vec()));
     }
     regions
@@ -46,12 +41,16 @@ fn two_regions(level: Level) -> Regions {
 
 /// Semicolons separate the commands of a transaction.
 fn redis(lines: &str) -> Vec<Intent> {
+    seeded_redis(lines, 1)
+}
+
+pub(super) fn seeded_redis(lines: &str, seed: u64) -> Vec<Intent> {
     let call = |line: &str| {
         let mut words = line.split(' ').map(|word| Bytes::from(word.to_owned()));
         Call {
             command: mixed::Command::named(&words.next().unwrap()).unwrap(),
             arguments: words.collect(),
-            seed: 1,
+            seed,
         }
     };
     let batch = Batch {
@@ -75,12 +74,12 @@ fn document(key: &str, fields: usize, value: usize) -> Intent {
     intent("d", key, put(&format!("{{{}}}", fields.join(","))))
 }
 
-fn map_fields(prefix: &str, fields: usize, value: usize) -> Intent {
-    let fields = Vec::from_iter((0..fields).map(|n| format!(r#""{prefix}{n}": {value}"#)));
+fn map_fields(operation: &str, fields: usize) -> Intent {
+    let fields = Vec::from_iter((0..fields).map(|n| format!(r#""{n:01000}": 1"#)));
     intent(
         "m",
         "k",
-        ops(&format!(r#"{{"put": {{{}}}}}"#, fields.join(","))),
+        ops(&format!(r#"{{"{operation}": {{{}}}}}"#, fields.join(","))),
     )
 }
 
@@ -96,8 +95,25 @@ fn stabilize(regions: &mut Regions) {
     }
 }
 
-fn records(regions: &Regions, family: Family) -> [usize; 2] {
-    [0, 1].map(|place: usize| count(&**regions.seats[place].engine(), family))
+/// Runs one command of garbage collection on all keys whose expiry this region has set. Returns whether work remains.
+pub(super) fn expire(regions: &mut Regions, place: usize, ms: u64) -> bool {
+    let until = Expires {
+        at: u64::MAX,
+        origin: identity(place).replica,
+    };
+    let due = expiry::due(&**regions.seats[place].engine(), until, b"").unwrap();
+    let group = regions.apply(place, Command::Upkeep(Upkeep::Expire { now: at(ms), due }));
+    matches!(group.outcomes[0], Outcome::Unfinished)
+}
+
+/// The number of slots below a root that have a version or a live counter.
+fn elements_left(seat: &Seat) -> usize {
+    let slots = shown(&**seat.engine()).slots.into_iter();
+    slots
+        .filter(|(name, (versions, counter))| {
+            !name.path.is_root() && (!versions.is_empty() || counter.is_live())
+        })
+        .count()
 }
 
 /// Replays each region's commands with little memory, and compares all bytes.
@@ -171,11 +187,7 @@ fn deleting_a_large_list_or_set_is_a_small_entry_that_spares_concurrent_writes()
         regions.settle();
         check_replay(&regions, Kind::Memory, 256 << 10);
         for seat in &mut regions.seats {
-            assert_eq!(
-                count(&**seat.engine(), Family::State),
-                2,
-                "the root and one element"
-            );
+            assert_eq!(elements_left(seat), 1);
             assert!(
                 count(&**seat.engine(), Family::Meta) < 50,
                 "the index rows are gone"
@@ -213,89 +225,84 @@ fn inserting_in_bulk_stores_the_same_bytes_among_existing_slots() {
 }
 
 #[test]
-fn a_large_key_of_any_type_is_deleted_without_a_record_for_each_element() {
-    let pairs = numbers(20_020, 1);
-    let delete = |collection: &str| vec![intent(collection, "k", Action::Delete)];
-    for (fill, overwrite, concurrent, delete) in [
-        (
-            redis(&format!("hset k {pairs}")),
-            redis("hset k 2 x;hincrby k 4 1"),
-            redis("hset k 6 x"),
-            redis("del k"),
-        ),
-        (
-            redis(&format!("zadd k {pairs}")),
-            redis("zadd k 0 3"),
-            redis("zadd k 0 5"),
-            delete("cache"),
-        ),
-        (
-            vec![set_elements(2000)],
-            vec![set_elements(2)],
-            vec![set_elements(1)],
-            delete("s"),
-        ),
-        (
-            vec![map_fields("a", 5001, 0), map_fields("b", 5001, 0)],
-            vec![map_fields("a", 50, 1)],
-            vec![map_fields("b", 1, 1)],
-            delete("m"),
-        ),
-    ] {
-        let mut regions = two_regions(Level::BULK_DELETES);
-        regions.write(0, 1, &fill);
-        regions.write(0, 2, &overwrite);
-        stabilize(&mut regions);
-        let survivor = regions.write(1, 3, &concurrent).unwrap();
-        regions.write(0, 3, &delete);
-        assert!(regions.written.last().unwrap().len() < 300);
-        regions.settle();
-        for family in [Family::State, Family::History] {
-            assert!(records(&regions, family).iter().all(|count| *count <= 3));
-        }
-        for seat in &regions.seats {
-            let mut dots = Vec::new();
-            for (versions, counter) in shown(&**seat.engine()).slots.into_values() {
-                assert!(!counter.is_live());
-                dots.extend(versions.iter().map(|version| version.0));
-            }
-            assert_eq!(dots, [survivor]);
-        }
+fn deleting_a_large_list_does_not_read_its_elements() {
+    let mut regions = two_regions(Level::BULK_DELETES);
+    regions.write(0, 1, &redis(&format!("rpush k {}", numbers(1500, 1))));
+    regions.settle();
+    regions.write(1, 2, &redis("rpush k concurrent"));
+    for seat in &regions.seats {
+        let mut slots = seat.everything();
+        slots.retain(|(family, ..)| *family == Family::State);
+        let mut unreadable = engine::Batch::new();
+        unreadable.put(Family::State, &slots[1200].1, b"not a slot");
+        seat.engine().commit(&unreadable).unwrap();
     }
+    regions.write(0, 3, &redis("del k"));
+    regions.settle();
+    assert!(regions.seats.iter().all(|seat| elements_left(seat) == 1));
 }
 
 #[test]
-fn a_large_key_expires_in_bulk_and_the_ledgers_stay_equal() {
-    for (fill, stale) in [
-        (map_fields("a", 1500, 0), Some(map_fields("a", 2, 1))),
-        (document("k", 1500, 0), None),
-        (set_elements(1500), None),
-    ] {
-        let mut regions = two_regions(Level::BULK_DELETES);
-        let expiring = Intent {
-            expiry: Some(Expiry::After(500)),
-            ..fill
-        };
-        let origin = regions.write(0, 1, &[expiring]).unwrap().replica;
-        stabilize(&mut regions);
-        let rows = stale.map_or(0, |stale| {
-            regions.write(1, 2, &[having_seen(VersionVector::new(), stale)]);
-            2
-        });
-        let until = Expires {
-            at: u64::MAX,
-            origin,
-        };
-        let due = expiry::due(&**regions.seats[0].engine(), until, b"").unwrap();
-        let now = at(20_000);
-        regions.apply(0, Command::Upkeep(Upkeep::Expire { now, due }));
-        regions.settle();
+fn a_bulk_delete_removes_every_copy_of_a_retried_addition() {
+    let mut regions = two_regions(Level::NEWEST);
+    regions.seats[0].set_bulk_deletes_min(2);
+    for place in 0..2 {
+        let requests = vec![Request {
+            idempotency: "a".parse().ok(),
+            ..request(&[set_elements(5)])
+        }];
+        regions.apply(
+            place,
+            Command::Write {
+                now: at(1),
+                requests,
+            },
+        );
+    }
+    regions.write(0, 2, &[intent("s", "k", Action::Delete)]);
+    // In this direction the delete arrives after both copies.
+    regions.deliver(0, 1, usize::MAX);
+    assert_eq!(elements_left(&regions.seats[1]), 0);
+}
 
-        assert_eq!(records(&regions, Family::State), [1 + rows; 2]);
-        let [first, second] = [0, 1].map(|place: usize| shown(&**regions.seats[place].engine()));
-        assert_eq!(first.ledger.len(), rows);
-        assert_eq!(first, second);
-        check_replay(&regions, Kind::Memory, 64 << 10);
+#[test]
+fn an_expired_key_of_many_counters_or_values_is_removed_with_small_entries() {
+    for (operation, is_rewritten) in [("increment", false), ("increment", true), ("put", false)] {
+        let mut regions = two_regions(Level::BULK_DELETES);
+        let fill = Intent {
+            expiry: Some(Expiry::After(500)),
+            ..map_fields(operation, 2000)
+        };
+        regions.write(0, 1, &[fill]);
+        stabilize(&mut regions);
+        regions.written.clear();
+        if is_rewritten {
+            let write = map_fields(operation, 1);
+            let failing = provided(Precondition::Present, document("absent", 1, 0));
+            let requests = vec![request(&[write.clone(), failing])];
+            regions.apply(
+                0,
+                Command::Write {
+                    now: at(20_000),
+                    requests,
+                },
+            );
+            assert_eq!(
+                elements_left(&regions.seats[0]),
+                2000,
+                "a rejected write removes nothing"
+            );
+            regions.write(0, 20_000, &[write]);
+        } else {
+            let unfinished = (0..10).take_while(|_| expire(&mut regions, 0, 20_000));
+            assert_eq!(unfinished.count(), 2);
+        }
+        assert!(regions.written.iter().all(|frame| frame.len() < 1 << 20));
+        regions.settle();
+        for seat in &regions.seats {
+            assert_eq!(elements_left(seat), usize::from(is_rewritten));
+        }
+        check_replay(&regions, Kind::Memory, 1 << 20);
     }
 }
 

@@ -10,6 +10,7 @@
 )]
 
 mod budget;
+mod bulk_deletes;
 mod commands;
 mod conflicts;
 mod consensus;

@@ -1,0 +1,202 @@
+//! Drops the elements of a large set or list with range deletes, whose space compaction reclaims in the background.
+//!
+//! Invariant: the stored result depends only on the state and the log, not on memory, grouping or page boundaries.
+
+use std::collections::BTreeSet;
+use std::mem::take;
+use std::ops::Bound;
+
+use atoll_core::apply::EntryWrite;
+use atoll_core::state::SlotName;
+use atoll_core::types::mixed::{Kind, index as shapes};
+use atoll_core::{Dot, Entry, Path, SlotWrite};
+
+use super::Transaction;
+use super::bulk::PART_BYTES;
+use crate::engine::{Batch, Family, Read as _};
+use crate::error::StoreError;
+use crate::records::index::end_of;
+use crate::records::slot_key;
+
+/// Each deleted range slows reads until it is compacted, so only a few long runs of slots become one.
+const RANGES_MAX: usize = 64;
+/// With more concurrent entries, or more bytes in them, the list is read instead of the log.
+const CONCURRENT_ENTRIES_MAX: u64 = 8192;
+const CONCURRENT_BYTES_MAX: usize = 8 << 20;
+/// What a write counts beside its path and value.
+const WRITE_BYTES: usize = 64;
+
+impl Transaction<'_> {
+    pub(super) fn drop_elements(
+        &mut self,
+        at: &SlotName,
+        write: EntryWrite<'_>,
+    ) -> Result<(), StoreError> {
+        let Some(catalog) = self.catalog.clone() else {
+            return Ok(());
+        };
+        // Afterwards no slot is cached, and a rollback reaches the overlay.
+        self.spill()?;
+        if at.path.is_root() {
+            self.drop_list(at, write)?;
+        }
+        self.drop_scanned(at, write)?;
+        let Some(index) = catalog.mixed_index(&at.collection) else {
+            return Ok(());
+        };
+        let [first, .., last] =
+            Kind::ALL.map(|kind| index.key(&[&shapes::rows_prefix(&at.key, kind)]));
+        let mut rows = Batch::new();
+        rows.delete_range(Family::Meta, &first, &end_of(&last));
+        self.base.write(rows)?;
+        self.index_key(index, &at.key)
+    }
+
+    /// Deletes a list without reading it, except for the slots of concurrent writes. Does nothing unless the log names those.
+    fn drop_list(&mut self, root: &SlotName, write: EntryWrite<'_>) -> Result<(), StoreError> {
+        let mut from = slot_key::encode(root);
+        from.extend(Kind::List.path_prefix());
+        let to = end_of(&from);
+        if self.is_vacant(Family::State, &from, Bound::Excluded(&to[..]))? {
+            return Ok(());
+        }
+        let Some(concurrent) = self.concurrent_elements(root, write)? else {
+            return Ok(());
+        };
+        let mut batch = Batch::new();
+        batch.delete_range(Family::State, &from, &to);
+        // Only a sweep leaves history here, and no ledger row needs it.
+        if !self.is_vacant(Family::History, &from, Bound::Excluded(&to[..]))? {
+            batch.delete_range(Family::History, &from, &to);
+        }
+        for path in concurrent {
+            let at = root.at(path);
+            if !self
+                .slots
+                .get_mut()
+                .peek(&self.base, &at)?
+                .history
+                .is_empty()
+            {
+                return Ok(());
+            }
+            let key = slot_key::encode(&at);
+            if let Some(record) = self.base.get(Family::State, &key)? {
+                batch.put(Family::State, &key, &record);
+            }
+        }
+        Ok(self.base.write(batch)?)
+    }
+
+    /// The list elements that the applied entries outside the write's context have added to a key.
+    fn concurrent_elements(
+        &self,
+        root: &SlotName,
+        write: EntryWrite<'_>,
+    ) -> Result<Option<BTreeSet<Path>>, StoreError> {
+        let applied = self.applied.as_ref().unwrap_or(&write.entry.dependencies);
+        let context = write.context();
+        if applied.ahead_of(context) > CONCURRENT_ENTRIES_MAX {
+            return Ok(None);
+        }
+        let (mut paths, mut bytes) = (BTreeSet::new(), 0);
+        for (replica, last) in applied.iter() {
+            for before in context.get(replica)..last {
+                let is_usable = self.with_entry(Dot::new(replica, before + 1), |entry| {
+                    // Whether a carrier is found under its own dot depends on grouping.
+                    entry.returns.is_none() && collect_elements(entry, root, &mut paths, &mut bytes)
+                })?;
+                if is_usable != Some(true) {
+                    return Ok(None);
+                }
+            }
+        }
+        Ok(Some(paths))
+    }
+
+    /// Reads the slots below `at` once, and deletes those that the write empties.
+    fn drop_scanned(&mut self, at: &SlotName, write: EntryWrite<'_>) -> Result<(), StoreError> {
+        let mut deletes = Deletes {
+            prefix: slot_key::encode(&at.at(Path::root())),
+            range_slots_min: self.bulk_deletes_min,
+            ..Deletes::default()
+        };
+        self.with_pages_below(at, |tx, page| {
+            for (path, slot) in page {
+                if write.empties(&path, &slot) {
+                    deletes.add(path);
+                } else {
+                    deletes.end_run();
+                }
+            }
+            if deletes.ready.size_bytes() >= PART_BYTES {
+                tx.base.write(take(&mut deletes.ready))?;
+            }
+            Ok(())
+        })?;
+        deletes.end_run();
+        Ok(self.base.write(deletes.ready)?)
+    }
+}
+
+/// Adds the paths of an entry's list elements, and the size of all its writes. Returns `false` once that size is too large.
+fn collect_elements(
+    entry: &Entry,
+    root: &SlotName,
+    paths: &mut BTreeSet<Path>,
+    bytes: &mut usize,
+) -> bool {
+    for operation in &entry.operations {
+        let is_on_key = operation.key == root.key && operation.collection == root.collection;
+        for write in operation.writes.stream() {
+            *bytes += WRITE_BYTES + write.path().as_bytes().len();
+            if let SlotWrite::Assign { path, content, .. } = &*write {
+                *bytes += content.value_bytes();
+                if is_on_key && Kind::of(path) == Some(Kind::List) {
+                    paths.insert(path.clone());
+                }
+            }
+            if *bytes > CONCURRENT_BYTES_MAX {
+                return false;
+            }
+        }
+    }
+    true
+}
+
+/// Turns the slots of one key, in order, into deletes.
+#[derive(Default)]
+struct Deletes {
+    prefix: Vec<u8>,
+    range_slots_min: usize,
+    ready: Batch,
+    ranges: usize,
+    /// Consecutive slots. Once they suffice for a range, each further one replaces the last.
+    run: Vec<Path>,
+}
+
+impl Deletes {
+    fn add(&mut self, path: Path) {
+        self.run.truncate(self.range_slots_min);
+        self.run.push(path);
+        if self.ranges == RANGES_MAX {
+            self.end_run();
+        }
+    }
+
+    fn end_run(&mut self) {
+        let key = |path: &Path| [&self.prefix[..], path.as_bytes()].concat();
+        if let [first, .., last] = &self.run[..]
+            && self.run.len() >= self.range_slots_min
+        {
+            self.ready
+                .delete_range(Family::State, &key(first), &shapes::after(&key(last)));
+            self.ranges += 1;
+        } else {
+            for path in &self.run {
+                self.ready.delete(Family::State, &key(path));
+            }
+        }
+        self.run.clear();
+    }
+}
