@@ -231,7 +231,7 @@ impl EntryWrite<'_> {
 
     fn clear_below<S: WriteState>(&self, state: &mut S, at: &SlotName) -> Result<(), S::Error> {
         self.change_below(state, at, |state, below, slot| {
-            self.supersede(state, below, slot)
+            self.supersede(state, below, slot);
         })
     }
 

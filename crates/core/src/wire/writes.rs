@@ -23,7 +23,7 @@ pub(super) mod pb {
         #[prost(bytes = "bytes", tag = "1")]
         pub path: Bytes,
         /// What to do.
-        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 12, 20, 30")]
+        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 12, 20, 26")]
         pub kind: Option<slot_write::Kind>,
         /// Assign: take what was seen below.
         #[prost(bool, tag = "9")]
@@ -72,7 +72,7 @@ pub(super) mod pb {
             #[prost(message, tag = "20")]
             Retract(super::Retraction),
             /// Drop the elements below.
-            #[prost(bool, tag = "30")]
+            #[prost(bool, tag = "26")]
             DropElements(bool),
         }
     }
