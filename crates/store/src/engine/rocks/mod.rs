@@ -6,6 +6,7 @@
 
 mod checkpoint;
 mod figures;
+mod gaps;
 mod open;
 mod options;
 mod stage;
@@ -64,6 +65,7 @@ pub struct RocksEngine {
     previous: RwLock<Previous>,
     /// Keeps the copying of a stage from starting while a checkpoint is taken.
     checkpointing: Mutex<()>,
+    gaps: gaps::Gaps,
     wal_truncations: u64,
     _lock: File,
 }
@@ -103,7 +105,7 @@ impl RocksEngine {
         family: Family,
         (from, to): (Bound<&[u8]>, Bound<&[u8]>),
         direction: Direction,
-        options: ReadOptions,
+        options: fn() -> ReadOptions,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
         let guard = self.previous();
@@ -111,13 +113,19 @@ impl RocksEngine {
             drop(guard);
             return previous.scan(family, from, to, direction, visit);
         }
+        if family == gaps::FAMILY {
+            // Jumping over gaps takes several iterators, which must see the same state.
+            let snapshot = Snapshot::of(self);
+            drop(guard);
+            return snapshot.scan(family, (from, to), direction, options, visit);
+        }
         let mut guard = Some(guard);
         scan(
             &self.database,
             family,
             (from, to),
             direction,
-            options,
+            options(),
             &mut |key, value| {
                 drop(guard.take());
                 visit(key, value)
@@ -133,7 +141,10 @@ impl RocksEngine {
         if batch.borrow().is_empty() {
             return Ok(());
         }
-        self.write(batch, None, &self.unlogged).map(drop)
+        self.gaps.begin_commit(batch.borrow());
+        let written = self.write(batch, None, &self.unlogged);
+        self.gaps.end_commit();
+        written.map(drop)
     }
 
     /// Answers with the size of what was written.
@@ -197,8 +208,13 @@ impl Read for RocksEngine {
         to: Bound<&[u8]>,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        let (forward, options) = (Direction::Forward, options::uncached());
-        self.scan_committed(family, (from, to), forward, options, visit)
+        self.scan_committed(
+            family,
+            (from, to),
+            Direction::Forward,
+            options::uncached,
+            visit,
+        )
     }
 
     fn scan(
@@ -209,7 +225,7 @@ impl Read for RocksEngine {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.scan_committed(family, (from, to), direction, ReadOptions::default(), visit)
+        self.scan_committed(family, (from, to), direction, ReadOptions::default, visit)
     }
 
     fn short_scan(
@@ -220,7 +236,7 @@ impl Read for RocksEngine {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        self.scan_committed(family, (from, to), direction, options::short_scan(), visit)
+        self.scan_committed(family, (from, to), direction, options::short_scan, visit)
     }
 }
 
@@ -228,14 +244,11 @@ impl Engine for RocksEngine {
     fn with_snapshot(&self, read: &mut dyn FnMut(&dyn Read)) {
         let (previous, snapshot) = {
             let guard = self.previous();
-            (guard.clone(), self.database.snapshot())
+            (guard.clone(), Snapshot::of(self))
         };
-        let mut options = ReadOptions::default();
-        options.set_snapshot(&snapshot);
         let view = View {
-            database: &self.database,
             snapshot: &snapshot,
-            options,
+            options: snapshot.at_its_instant(ReadOptions::default()),
         };
         match previous {
             Some(state) => read(&stage::PreviousView {
@@ -376,30 +389,83 @@ impl Engine for RocksEngine {
 }
 
 /// The database at one instant.
-struct View<'a> {
-    database: &'a Database,
-    snapshot: &'a rocksdb::SnapshotWithThreadMode<'a, Database>,
-    options: ReadOptions,
+struct Snapshot<'a> {
+    engine: &'a RocksEngine,
+    epoch: gaps::Epoch,
+    inner: rocksdb::SnapshotWithThreadMode<'a, Database>,
 }
 
-impl View<'_> {
+impl<'a> Snapshot<'a> {
+    fn of(engine: &'a RocksEngine) -> Self {
+        let epoch = engine.gaps.epoch();
+        Snapshot {
+            engine,
+            epoch,
+            inner: engine.database.snapshot(),
+        }
+    }
+
     fn at_its_instant(&self, mut options: ReadOptions) -> ReadOptions {
-        options.set_snapshot(self.snapshot);
+        options.set_snapshot(&self.inner);
         options
     }
+
+    fn scan(
+        &self,
+        family: Family,
+        bounds: (Bound<&[u8]>, Bound<&[u8]>),
+        direction: Direction,
+        options: fn() -> ReadOptions,
+        visit: &mut Visit<'_>,
+    ) -> Result<(), EngineError> {
+        let database = &self.engine.database;
+        let (gaps::FAMILY, (Bound::Included(from), Bound::Excluded(to))) = (family, bounds) else {
+            return scan(
+                database,
+                family,
+                bounds,
+                direction,
+                self.at_its_instant(options()),
+                visit,
+            );
+        };
+        self.engine.gaps.scan(
+            self.epoch,
+            from.to_vec()..to.to_vec(),
+            direction,
+            &|keys, skipped_max, visit| {
+                let mut options = self.at_its_instant(options());
+                if let Some(records) = skipped_max {
+                    options.set_max_skippable_internal_keys(records);
+                }
+                let bounds = (
+                    Bound::Included(&keys.start[..]),
+                    Bound::Excluded(&keys.end[..]),
+                );
+                scan(database, family, bounds, direction, options, visit)
+            },
+            visit,
+        )
+    }
+}
+
+/// A snapshot, with the options that its lookups share.
+struct View<'a> {
+    snapshot: &'a Snapshot<'a>,
+    options: ReadOptions,
 }
 
 impl Read for View<'_> {
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        get(self.database, family, key, &self.options)
+        get(&self.snapshot.engine.database, family, key, &self.options)
     }
 
     fn get_uncached(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         get(
-            self.database,
+            &self.snapshot.engine.database,
             family,
             key,
-            &self.at_its_instant(options::uncached()),
+            &self.snapshot.at_its_instant(options::uncached()),
         )
     }
 
@@ -410,8 +476,13 @@ impl Read for View<'_> {
         to: Bound<&[u8]>,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        let (forward, options) = (Direction::Forward, self.at_its_instant(options::uncached()));
-        scan(self.database, family, (from, to), forward, options, visit)
+        self.snapshot.scan(
+            family,
+            (from, to),
+            Direction::Forward,
+            options::uncached,
+            visit,
+        )
     }
 
     fn scan(
@@ -422,8 +493,8 @@ impl Read for View<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        let options = self.at_its_instant(ReadOptions::default());
-        scan(self.database, family, (from, to), direction, options, visit)
+        self.snapshot
+            .scan(family, (from, to), direction, ReadOptions::default, visit)
     }
 
     fn short_scan(
@@ -434,8 +505,8 @@ impl Read for View<'_> {
         direction: Direction,
         visit: &mut Visit<'_>,
     ) -> Result<(), EngineError> {
-        let options = self.at_its_instant(options::short_scan());
-        scan(self.database, family, (from, to), direction, options, visit)
+        self.snapshot
+            .scan(family, (from, to), direction, options::short_scan, visit)
     }
 }
 

@@ -42,6 +42,7 @@ pub(super) fn open(directory: &Path, settings: &Settings) -> Result<RocksEngine,
     .map_err(|error| open_error(directory, error))?;
     let engine = RocksEngine {
         database,
+        gaps: super::gaps::Gaps::default(),
         directory: directory.into(),
         settings: settings.clone(),
         default_read: ReadOptions::default(),
