@@ -131,6 +131,11 @@ impl EntryWrite<'_> {
             }
             SlotWrite::Reset { floors, .. } => self.reset(state, &at, floors)?,
             SlotWrite::Sweep { tombstones, .. } => self.sweep(state, &at, tombstones)?,
+            SlotWrite::Collect { sums, .. } => {
+                let mut slot = state.slot(&at)?;
+                slot.counter.collect(sums);
+                state.put_slot(&at, slot);
+            }
             SlotWrite::Retract { retraction, .. } => {
                 let mut slot = state.slot(&at)?;
                 retraction.apply(&mut slot);
@@ -323,6 +328,9 @@ impl EntryWrite<'_> {
         delta: i64,
     ) -> Result<(), S::Error> {
         let mut slot = state.slot(at)?;
+        if self.entry.level >= Level::COUNTER_GC {
+            slot.counter.start_sum(self.entry.version_dot());
+        }
         slot.counter
             .add(self.entry.version_dot().replica, position, delta);
         state.put_slot(at, slot);
@@ -336,7 +344,14 @@ impl EntryWrite<'_> {
         floors: &[Floor],
     ) -> Result<(), S::Error> {
         let mut slot = state.slot(at)?;
-        slot.counter.reset(floors);
+        if self.entry.level >= Level::COUNTER_GC {
+            let mut floors = floors.to_vec();
+            floors.retain(|floor| slot.counter.has_sum(floor.replica));
+            slot.counter.reset(&floors);
+            slot.swept.raise(self.entry.dot);
+        } else {
+            slot.counter.reset(floors);
+        }
         state.put_slot(at, slot);
         Ok(())
     }

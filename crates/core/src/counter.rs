@@ -5,6 +5,8 @@
 //! resets merge by the greater position; increments concurrent with a reset survive it. After the
 //! PN-counter of Shapiro et al., "A comprehensive study of CRDTs" (2011).
 
+pub mod gc;
+
 use crate::ids::ReplicaId;
 
 /// Where in an origin's sequence a contribution lies: its entry and the addition within it.

@@ -147,6 +147,15 @@ pub enum SlotWrite {
         /// The dots of the tombstones there.
         tombstones: VersionVector,
     },
+    /// [Garbage-collects](crate::counter::gc) a counter's sums that were reset; from level 10 on.
+    Collect {
+        /// Where.
+        path: Path,
+        /// Covers the additions of those sums.
+        sums: VersionVector,
+        /// Covers the resets, which leave no other trace.
+        resets: VersionVector,
+    },
     /// Cancels a copy of a [retried request](crate::retries); from level 10 on.
     Retract {
         /// Where.
@@ -224,7 +233,8 @@ impl Entry {
     /// Whether a client wrote it, and not the store itself.
     #[must_use]
     pub fn changes_data(&self) -> bool {
-        let first = self.operations.first().and_then(|o| o.writes.first());
+        let operation = self.operations.first().filter(|o| !o.is_counter_gc());
+        let first = operation.and_then(|o| o.writes.first());
         first.is_some_and(|write| {
             !matches!(write, SlotWrite::Sweep { .. } | SlotWrite::Retract { .. })
         }) || self.drops.is_some()
@@ -399,6 +409,7 @@ impl SlotWrite {
             | SlotWrite::DropElements { path }
             | SlotWrite::Add { path, .. }
             | SlotWrite::Reset { path, .. }
+            | SlotWrite::Collect { path, .. }
             | SlotWrite::Retract { path, .. }
             | SlotWrite::Sweep { path, .. } => path,
         }
@@ -416,6 +427,7 @@ impl SlotWrite {
             SlotWrite::DropElements { .. }
             | SlotWrite::Add { .. }
             | SlotWrite::Reset { .. }
+            | SlotWrite::Collect { .. }
             | SlotWrite::Retract { .. } => false,
         }
     }
@@ -441,6 +453,7 @@ impl SlotWrite {
             | SlotWrite::DropElements { .. }
             | SlotWrite::Reset { .. }
             | SlotWrite::Sweep { .. }
+            | SlotWrite::Collect { .. }
             | SlotWrite::Retract { .. } => true,
             SlotWrite::Mark { .. } | SlotWrite::Add { .. } => false,
         }

@@ -203,7 +203,11 @@ pub(crate) fn keep_staying<S: ReadState>(
     operation: &mut Operation,
 ) -> Result<(), S::Error> {
     let is_at_root = |write: &SlotWrite| {
-        write.changes_root() && !matches!(write, SlotWrite::Add { .. } | SlotWrite::Reset { .. })
+        write.changes_root()
+            && !matches!(
+                write,
+                SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Collect { .. }
+            )
     };
     if operation.expires.is_none()
         && operation.lineage.is_none()

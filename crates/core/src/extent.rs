@@ -168,6 +168,7 @@ pub(crate) fn size(operation: &Operation) -> usize {
             | SlotWrite::Drop { .. }
             | SlotWrite::DropElements { .. }
             | SlotWrite::Sweep { .. }
+            | SlotWrite::Collect { .. }
             | SlotWrite::Retract { .. }
             | SlotWrite::Add { .. } => 0,
         };

@@ -91,6 +91,10 @@ impl Level {
     pub const DATABASE_ADMINS: Level = Level::TENTH;
     /// One write drops all elements of a large set or list, and a large expired key is removed in parts.
     pub const BULK_DELETES: Level = Level::TENTH;
+    /// Deleted and expired counters are garbage-collected.
+    pub const COUNTER_GC: Level = Level::TENTH;
+    /// Mixed keys can be streams.
+    pub const STREAMS: Level = Level::TENTH;
     /// Repeated inserts at one place of a list do not exhaust its positions.
     pub const DENSE_POSITIONS: Level = Level::TENTH;
     /// A Document's root does not count as a field, and Redis commands stop as soon as their values cannot fit into an entry.

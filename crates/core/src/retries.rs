@@ -127,7 +127,7 @@ impl Retraction {
                     Arc::make_mut(changes).copies.merge(copies);
                 }
             }
-            Retraction::Addition(discount) => slot.counter.discount(discount),
+            Retraction::Addition(discount) => slot.counter.discount_if_present(discount),
             Retraction::Version(dot, how) => slot.siblings.retain_mut(|version| {
                 if version.dot != dot {
                     return true;

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use crate::content::Content;
+use crate::counter::gc;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::expiry;
 use crate::hlc::Timestamp;
@@ -73,6 +74,7 @@ pub fn carry<S: ReadState>(
         dropping.seen = Some(without_forks(seen, forks, entry.dot).meet(&entry.dependencies));
     }
     entry.operations = old.operations;
+    let origin = entry.version_dot().replica;
     for operation in &mut entry.operations {
         let was_packed = operation.writes.packed_bytes().is_some();
         // An earlier carrier added these. They are decided again, for the twins that this store has.
@@ -89,6 +91,9 @@ pub fn carry<S: ReadState>(
         }
         for i in 0..operation.writes.len() {
             let at = operation.slot(operation.writes[i].path());
+            if entry.level >= Level::COUNTER_GC {
+                gc::adapt_carried(state, &at, origin, &mut operation.writes[i])?;
+            }
             if let SlotWrite::Reset { floors, .. } = &mut operation.writes[i]
                 && floors
                     .extract_if(.., |f| is_forked(Dot::new(f.replica, f.position.seq)))

@@ -102,7 +102,7 @@ pub struct Slot {
     pub history: Vec<HistoryEnd>,
     /// The sums of a counter; empty for every other type.
     pub counter: Counter,
-    /// At the root of a Document: covers the swept tombstones of its fields.
+    /// At the root of a Document: covers the swept tombstones of its fields. In a counter's slot: covers the resets, from level 10 on.
     pub swept: VersionVector,
     /// Whether it is on its region's due list.
     pub is_due: bool,

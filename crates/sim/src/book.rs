@@ -73,6 +73,8 @@ pub(crate) struct SlotBook {
     pub(crate) takings: Vec<Taking>,
     pub(crate) additions: Vec<Addition>,
     pub(crate) resets: Vec<Reset>,
+    /// Covers the additions that some region has garbage-collected.
+    pub(crate) collected: VersionVector,
     /// Each with the entry that made it.
     pub(crate) retractions: Vec<(Dot, Retraction)>,
 }
@@ -396,6 +398,7 @@ impl KeyBook {
             }
             SlotWrite::Drop { .. } => slot.takings.push(taking(true)),
             SlotWrite::DropElements { path } => self.clears.push((path.clone(), taking(true))),
+            SlotWrite::Collect { sums, .. } => slot.collected.merge(sums),
             SlotWrite::Add { delta, .. } => slot.additions.push(Addition {
                 dot,
                 delta: *delta,

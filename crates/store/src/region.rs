@@ -29,6 +29,7 @@ mod agreeing;
 mod awaiting;
 mod backfill;
 mod copying;
+mod counter_gc;
 mod data_types;
 mod dropping;
 mod entries;

@@ -95,7 +95,7 @@ pub(super) fn retractions<S: TwinState>(
     only: Option<Dot>,
 ) -> Result<Vec<SlotWrite>, S::Error> {
     let mut writes = Vec::new();
-    if counter.contributions.iter().all(|sum| sum.floor.seq == 0) {
+    if counter.contributions.iter().all(|sum| sum.floor.index == 0) {
         return Ok(writes);
     }
     for sum in counter

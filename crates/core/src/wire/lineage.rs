@@ -22,7 +22,7 @@ pub(super) mod pb {
     }
 
     /// A dot.
-    #[derive(Clone, Copy, PartialEq, Message)]
+    #[derive(Clone, Copy, PartialEq, Eq, Message)]
     pub struct Dot {
         /// Origin.
         #[prost(fixed64, tag = "1")]

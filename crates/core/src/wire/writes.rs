@@ -23,7 +23,10 @@ pub(super) mod pb {
         #[prost(bytes = "bytes", tag = "1")]
         pub path: Bytes,
         /// What to do.
-        #[prost(oneof = "slot_write::Kind", tags = "2, 3, 4, 5, 6, 7, 8, 12, 20, 26")]
+        #[prost(
+            oneof = "slot_write::Kind",
+            tags = "2, 3, 4, 5, 6, 7, 8, 12, 20, 26, 30"
+        )]
         pub kind: Option<slot_write::Kind>,
         /// Assign: take what was seen below.
         #[prost(bool, tag = "9")]
@@ -74,6 +77,9 @@ pub(super) mod pb {
             /// Drop the elements below.
             #[prost(bool, tag = "26")]
             DropElements(bool),
+            /// Garbage-collect sums.
+            #[prost(message, tag = "30")]
+            Collect(super::Collect),
         }
     }
 
@@ -109,6 +115,17 @@ pub(super) mod pb {
         /// Changes: the copies to record in the version. Empty for the other kinds.
         #[prost(message, repeated, tag = "6")]
         pub(super) copies: Vec<crate::wire::changes::CopyPb>,
+    }
+
+    /// The garbage collection of a counter.
+    #[derive(Clone, PartialEq, Message)]
+    pub struct Collect {
+        /// Covers the collected additions.
+        #[prost(message, required, tag = "1")]
+        pub sums: crate::wire::pb::Vector,
+        /// Covers their resets.
+        #[prost(message, required, tag = "2")]
+        pub resets: crate::wire::pb::Vector,
     }
 
     /// A counter's reset.
@@ -195,6 +212,10 @@ impl From<&SlotWrite> for pb::SlotWrite {
             SlotWrite::Retract { retraction, .. } => {
                 plain(Kind::Retract(retraction.clone().into()))
             }
+            SlotWrite::Collect { sums, resets, .. } => plain(Kind::Collect(pb::Collect {
+                sums: sums.into(),
+                resets: resets.into(),
+            })),
             SlotWrite::Mark { .. } => plain(Kind::Mark(true)),
             SlotWrite::Drop { .. } => plain(Kind::Drop(true)),
             SlotWrite::DropElements { .. } => plain(Kind::DropElements(true)),
@@ -239,6 +260,11 @@ impl TryFrom<pb::SlotWrite> for SlotWrite {
                 Kind::Retract(retraction) => SlotWrite::Retract {
                     path,
                     retraction: retraction.into(),
+                },
+                Kind::Collect(pb::Collect { sums, resets }) => SlotWrite::Collect {
+                    path,
+                    sums: sums.try_into()?,
+                    resets: resets.try_into()?,
                 },
                 Kind::Mark(_) => SlotWrite::Mark { path },
                 Kind::Drop(_) => SlotWrite::Drop { path },

@@ -52,7 +52,10 @@ impl Gone {
                     SlotWrite::Assign { clear, .. } => *clear,
                     SlotWrite::Sweep { .. } | SlotWrite::DropElements { .. } => true,
                     SlotWrite::Mark { .. } | SlotWrite::Drop { .. } => false,
-                    SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Retract { .. } => {
+                    SlotWrite::Add { .. }
+                    | SlotWrite::Reset { .. }
+                    | SlotWrite::Collect { .. }
+                    | SlotWrite::Retract { .. } => {
                         continue;
                     }
                 };

@@ -53,6 +53,7 @@ impl Shown {
                     SlotWrite::Reset { .. }
                     | SlotWrite::DropElements { .. }
                     | SlotWrite::Sweep { .. }
+                    | SlotWrite::Collect { .. }
                     | SlotWrite::Retract { .. } => {}
                 }
             }
@@ -118,7 +119,10 @@ impl ShownKey {
             let counter = slot(path).map(|slot| &slot.counter);
             let counted =
                 counter.and_then(|c| c.contributions.iter().find(|c| c.replica == *replica));
-            if counted.is_none_or(|c| c.position < *position) {
+            let written = book.key(key).and_then(|key| key.slots.get(path));
+            let is_collected =
+                written.is_some_and(|slot| slot.collected.covers(Dot::new(*replica, position.seq)));
+            if counted.map_or(!is_collected, |c| c.position < *position) {
                 let what = format!(
                     "r{region} shows a session the counter {}/{}{} with {counted:?}, after {position:?}",
                     key.0,

@@ -32,6 +32,17 @@ pub struct Retained {
     pub backfill: Option<Backfill>,
     /// As [`atoll_core::awaited::Awaited::known`].
     pub known_to_removed: VersionVector,
+    /// Set until the counters that were deleted before level 10 are on the due list.
+    pub(crate) counter_scan: Option<CounterScan>,
+}
+
+#[derive(Clone, PartialEq, Eq, Message)]
+pub(crate) struct CounterScan {
+    /// The first entry of level 10.
+    #[prost(message, required, tag = "1")]
+    pub(crate) raised_by: pb::Dot,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(crate) from: Bytes,
 }
 
 /// How far the walk over the records of earlier levels has come.
@@ -65,6 +76,7 @@ pub(crate) fn encode(retained: &Retained) -> Vec<u8> {
         before_raise,
         backfill,
         known_to_removed,
+        counter_scan,
     } = retained;
     super::encode(&RetainedPb {
         dropped: *dropped,
@@ -74,6 +86,7 @@ pub(crate) fn encode(retained: &Retained) -> Vec<u8> {
         raised_at: *raised_at,
         before_raise: before_raise.into(),
         backfill: backfill.clone(),
+        counter_scan: counter_scan.clone(),
         known_to_removed: (!known_to_removed.is_empty()).then(|| known_to_removed.into()),
     })
 }
@@ -88,6 +101,7 @@ pub(crate) fn decode(bytes: Bytes) -> Result<Retained, BadRecord> {
         raised_at: record.raised_at,
         before_raise: vector(KIND, record.before_raise)?,
         backfill: record.backfill,
+        counter_scan: record.counter_scan,
         known_to_removed: vector(KIND, record.known_to_removed.unwrap_or_default())?,
     })
 }
@@ -110,4 +124,6 @@ struct RetainedPb {
     backfill: Option<Backfill>,
     #[prost(message, optional, tag = "8")]
     known_to_removed: Option<pb::Vector>,
+    #[prost(message, optional, tag = "9")]
+    counter_scan: Option<CounterScan>,
 }

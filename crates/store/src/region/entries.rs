@@ -7,6 +7,7 @@ use bytes::Bytes;
 use atoll_core::apply::{self, Effects, EntryWrite};
 use std::sync::Arc;
 
+use atoll_core::counter::gc;
 use atoll_core::expand::Failure;
 use atoll_core::extent::{self, Extent};
 use atoll_core::field;
@@ -247,6 +248,9 @@ impl Work<'_> {
             .lens_to_write(&intent.collection)
             .ok_or_else(|| Rejection::UnknownCollection(intent.collection.to_string()))?;
         let mut operation = self.expand(lens, entry, request, intent, place, extent, output)?;
+        if self.drafts_as.is_some() && entry.level >= Level::COUNTER_GC {
+            gc::restart_sums(&self.tx, entry.dot, &mut operation).map_err(Failure::State)?;
+        }
         if lens.spec.keeps_ancestors() {
             let stable = &self.next.stable;
             merge::add_ancestors(&self.tx, &lens, &mut operation, origin, stable, extent)?;

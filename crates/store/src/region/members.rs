@@ -157,6 +157,9 @@ impl Work<'_> {
             if entry.level >= Level::SEVENTH {
                 self.tx.add_checksums();
             }
+            if self.catalog.level < Level::COUNTER_GC && entry.level >= Level::COUNTER_GC {
+                self.begin_counter_scan(*dot);
+            }
             std::sync::Arc::make_mut(&mut self.catalog).level = entry.level;
         }
         if let Some(declaration) = entry.declares.as_deref() {

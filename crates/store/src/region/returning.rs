@@ -160,6 +160,8 @@ impl Work<'_> {
         // Without the sweep that made way for a write, the old key would show through, or its expiry would take the new one.
         let is_of_client = old.changes_data();
         let returns = is_of_client
+// The totals in later resets assume that these sums were collected.
+|| old.operations.iter().any(Operation::is_counter_gc)
             || (old.level >= Level::RETRIES && old.idempotency.is_some())
             || (is_eighth && old.operations.iter().any(Operation::is_expiry));
         // A fork may begin with an entry that does not return.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use atoll_core::state::ReadState;
-use atoll_core::{Dot, Timestamp, VersionVector, sweep, wire};
+use atoll_core::{Dot, Entry, Timestamp, VersionVector, sweep, wire};
 
 use super::{Outcome, Work};
 use crate::engine::Family;
@@ -48,6 +48,9 @@ impl Work<'_> {
         }
         if let Some(backfill) = self.retained.backfill.clone() {
             self.backfill(backfill)?;
+            return Ok(Outcome::Unfinished);
+        }
+        if self.queue_old_counters()? {
             return Ok(Outcome::Unfinished);
         }
         let unstable = log::start_for(self.read, &self.next.stable)?;
@@ -135,6 +138,7 @@ impl Work<'_> {
         let end = due::key(leaving.dropped + 1, b"");
         let mut stopped_at = due.next.filter(|next| *next < end);
         let mut sweeps = self.next_entry(now);
+        let mut counters = Vec::new();
         for (key, value) in due.pairs.into_iter().take_while(|(key, _)| *key < end) {
             let at = slot_key::decode(due::decode_key(&key)?.1)?;
             let mut progress = due::decode(value)?;
@@ -159,8 +163,11 @@ impl Work<'_> {
                 == Some(self.me())
                 && self.may_write(now).is_ok()
                 && !self.keeps_delete(&at)?;
+            let collected = self.collect_counter(now, &at, &slot, &leaving.gone);
             // A sweep makes the slot due by itself.
-            let comes_again = look == Look::Unresolved || (look == Look::Remains && !is_swept);
+            let comes_again = look == Look::Unresolved
+                || (look == Look::Remains && !is_swept && collected.is_none());
+            counters.extend(collected);
             self.tx
                 .set_due(&at, progress.again_at.or(comes_again.then_some(again_at)))?;
             if is_swept {
@@ -174,6 +181,13 @@ impl Work<'_> {
         }
         if !sweeps.operations.is_empty() {
             self.originate_whole(sweeps)?;
+        }
+        // A separate entry, because a rejoining region recovers it and omits the sweeps.
+        if !counters.is_empty() {
+            self.originate_whole(Entry {
+                operations: counters,
+                ..self.next_entry(now)
+            })?;
         }
         Ok(stopped_at)
     }

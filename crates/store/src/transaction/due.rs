@@ -42,7 +42,7 @@ pub(crate) enum Look {
     Interrupted,
     /// A conflict in its history is not resolved for good.
     Unresolved,
-    /// History or tombstones are left.
+    /// History, tombstones or a deleted counter are left.
     Remains,
     Tidy,
 }
@@ -176,7 +176,7 @@ impl Due {
 /// Whether it holds no more than a plain overwrite leaves.
 fn is_tidy(slot: &Slot) -> bool {
     match &slot.history[..] {
-        [] => !slot.is_deleted(),
+        [] => !slot.is_deleted() && !slot.has_deleted_counter(),
         [end] => end.first == end.last.seq && slot.has_live_sibling(),
         _ => false,
     }

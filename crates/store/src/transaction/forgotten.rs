@@ -35,6 +35,9 @@ impl Transaction<'_> {
                     SlotWrite::Sweep { tombstones, .. } => {
                         self.forgotten(collection)?.swept.merge(tombstones);
                     }
+                    SlotWrite::Collect { resets, .. } => {
+                        self.forgotten(collection)?.removed.merge(resets);
+                    }
                     SlotWrite::Drop { .. }
                     | SlotWrite::DropElements { .. }
                     | SlotWrite::Retract {

@@ -368,7 +368,7 @@ impl Slots {
 }
 
 pub(super) fn has_remains(slot: &Slot) -> bool {
-    !slot.history.is_empty() || slot.is_deleted()
+    !slot.history.is_empty() || slot.is_deleted() || slot.has_deleted_counter()
 }
 
 /// An empty slot is not stored, so the next command of the group must not find its notes either.

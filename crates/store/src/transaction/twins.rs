@@ -218,7 +218,7 @@ impl Transaction<'_> {
         }
         for (at, discount) in uncounted {
             let mut slot = self.slot(&at)?;
-            slot.counter.discount(discount);
+            slot.counter.discount_if_present(discount);
             self.put_slot(&at, slot);
         }
         Ok(has_twins)

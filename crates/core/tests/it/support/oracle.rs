@@ -79,7 +79,10 @@ impl Oracle {
             SlotWrite::Sweep { .. } => (None, false, true, false),
             SlotWrite::Drop { .. } => (None, false, false, true),
             SlotWrite::DropElements { .. } => (None, false, true, true),
-            SlotWrite::Add { .. } | SlotWrite::Reset { .. } | SlotWrite::Retract { .. } => return,
+            SlotWrite::Add { .. }
+            | SlotWrite::Reset { .. }
+            | SlotWrite::Collect { .. }
+            | SlotWrite::Retract { .. } => return,
         };
         // Within an entry a set's marks come and go in order; other slots are written once.
         self.versions

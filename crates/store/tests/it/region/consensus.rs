@@ -13,6 +13,7 @@ use super::commands::{at, configure, intent, key, ops, put, request, spec};
 use super::engines::{Kind, identity};
 use super::recovery::read;
 use super::regions::Regions;
+use super::shown::shown;
 
 #[test]
 fn a_drop_needs_a_round_even_where_the_configuration_says_anywhere() {
@@ -184,6 +185,25 @@ fn an_expired_key_does_not_protect_the_key_that_it_references() {
     );
     store.now_ms += 2000;
     assert_eq!(store.send(show(Action::Delete)), None);
+}
+
+#[test]
+fn consensus_can_add_to_a_counter_that_an_isolated_region_collects() {
+    let mut store = Store::new(&[collection("hits", DataType::Counter, Rules::default())]);
+    let change = |action| request(&[intent("hits", "k", action)]);
+    assert_eq!(store.send(change(ops(r#"{"increment":100}"#))), None);
+    assert_eq!(store.send(change(Action::Delete)), None);
+    let sums = |store: &Store, place: usize| shown(&**store.regions.seats[place].engine()).slots;
+    store.regions.tell_stable(0);
+    store.regions.truncate(0);
+    assert!(sums(&store, 0).is_empty());
+    store.connected = vec![1, 2];
+    store.elect();
+    assert_eq!(store.send(change(ops(r#"{"increment":3}"#))), None);
+    store.connected = vec![1, 2, 0];
+    store.replicate();
+    assert_eq!(sums(&store, 0), sums(&store, 1));
+    assert_eq!(read(&store.regions, ("hits", "k")).as_deref(), Some("3"));
 }
 
 /// Three regions. The first connected one leads.

@@ -15,6 +15,7 @@ mod commands;
 mod conflicts;
 mod consensus;
 mod convergence;
+mod counter_gc;
 mod drop_copies;
 mod engines;
 mod escrow;
