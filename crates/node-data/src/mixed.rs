@@ -46,9 +46,14 @@ impl Trial<'_> {
             call.writes() && (call.reaches_all_keys() || self.draft.found_expired_since(&call, ms))
         });
         if self.draft.has_written() || is_in_doubt {
-            self.writes.push(call);
+            self.writes.push(call.repeatable(&reply));
         }
         Ok(reply)
+    }
+
+    /// See [`Draft::resolve_last_ids`].
+    pub fn resolve_last_ids(&mut self, call: &Call) -> Outcome<Call> {
+        self.draft.resolve_last_ids(call)
     }
 
     pub fn finds_unchanged(&mut self, watched: &[Watched]) -> Outcome<bool> {
@@ -231,7 +236,7 @@ impl Data {
         Box::pin(tried).await?.0.map_err(failed)
     }
 
-    /// Changes when a list or sorted set may have got elements.
+    /// Changes when a list, sorted set or stream may have got elements.
     pub fn pushes(&self, root: SlotName) -> watch::Receiver<()> {
         self.node().raft().published.pushes.subscribe(root)
     }

@@ -94,6 +94,7 @@ pub(crate) fn answer(redis: &Redis, call: &Call) -> Answer<Reply> {
 
 fn described(command: &Command) -> Reply {
     let flags: &[&str] = match command.effect {
+        Effect::Reads if command.keys == Keys::Streams => &["readonly", "blocking"],
         Effect::Reads => &["readonly"],
         Effect::Writes => &["write"],
         Effect::Blocks(_) => &["write", "blocking"],
@@ -101,11 +102,11 @@ fn described(command: &Command) -> Reply {
     };
     let moves = matches!(
         command.keys,
-        Keys::Counted(_) | Keys::TargetAndCounted | Keys::Sorted
+        Keys::Counted(_) | Keys::TargetAndCounted | Keys::Sorted | Keys::Streams
     );
     let flags = flags.iter().copied().chain(moves.then_some("movablekeys"));
     let first_last_and_step = match command.keys {
-        Keys::First(0) | Keys::Counted(_) | Keys::Database => [0, 0, 0],
+        Keys::First(0) | Keys::Counted(_) | Keys::Streams | Keys::Database => [0, 0, 0],
         Keys::First(count) => [1, count as i64, 1],
         Keys::Second => [2, 2, 1],
         Keys::From(first) => [first as i64 + 1, -1, 1],

@@ -1,4 +1,4 @@
-//! Commands that wait: pops for an element, and `WAIT` for other regions.
+//! Commands that wait: pops for an element, `XREAD` for an entry, and `WAIT` for other regions.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -24,6 +24,52 @@ const KEYS_MAX: usize = 1000;
 const ASKS_FOR: Duration = Duration::from_secs(5);
 
 impl Connection {
+    /// Readers take nothing away, so they need no queue: every new entry wakes them all.
+    pub(crate) async fn read_streams(&mut self, mut call: Call) -> Answer<Bytes> {
+        let Some(timeout) = call.stream_timeout() else {
+            return self.client.run_one(call).await;
+        };
+        if call.keys().count() > KEYS_MAX {
+            return Err(
+                "ERR XREAD can wait for at most 1,000 keys; use several connections".into(),
+            );
+        }
+        let (until, scope) = (
+            deadline((!timeout.is_zero()).then_some(timeout)),
+            Arc::clone(self.client.scope()),
+        );
+        self.client.data.check_call(&scope, &call)?;
+        // Subscribing before the first read means that no entry is missed.
+        let mut pushes = Vec::new();
+        for name in call.keys() {
+            pushes.push(self.client.data.pushes(scope.locate(name)?));
+        }
+        if call.arguments.iter().any(|word| *word == "$") {
+            self.client.catch_up().await?;
+            call = Box::pin(
+                self.client
+                    .data
+                    .trial(scope, move |mut trial| trial.resolve_last_ids(&call)),
+            )
+            .await?;
+        }
+        let nothing = Reply::NilArray.encoded(self.client.protocol);
+        loop {
+            let reply = self.client.run_one(call.clone()).await?;
+            if reply != nothing || Instant::now() >= until {
+                return Ok(reply);
+            }
+            let mut changes = Vec::new();
+            for receiver in &mut pushes {
+                changes.push(Box::pin(receiver.changed()));
+            }
+            let changed = timeout_at(until, futures_util::future::select_all(changes));
+            if !matches!(self.while_connected(changed).await?, Ok((Ok(()), ..))) {
+                return Ok(nothing);
+            }
+        }
+    }
+
     pub(crate) async fn block(&mut self, call: Call, kind: Kind) -> Answer<Bytes> {
         let (client, nothing) = (
             self.client.clone(),

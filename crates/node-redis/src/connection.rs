@@ -193,8 +193,9 @@ impl Connection {
     }
 
     fn goes_in_row(&self, call: &Call) -> bool {
-        let is_short =
-            matches!(call.command.effect, Effect::Reads | Effect::Writes) && !call.may_take_long();
+        let is_short = matches!(call.command.effect, Effect::Reads | Effect::Writes)
+            && !call.may_take_long()
+            && call.stream_timeout().is_none();
         (is_short || call.command.effect == Effect::Script) && !self.transaction.is_open()
     }
 
@@ -258,6 +259,7 @@ impl Connection {
                 return self.subscribe(&call).map(|()| Bytes::new());
             }
             ("flushdb" | "flushall", _) => self.client.flush(&call).await?,
+            ("xread", _) => return self.read_streams(call).await,
             ("wait", _) => self.wait(&call).await?,
             (_, Effect::Node) => self.answer_by_node(&call).await?,
             (_, Effect::Blocks(kind)) => return self.block(call, kind).await,

@@ -13,10 +13,14 @@ pub(crate) const NEEDS_TLS: &str =
 pub(crate) const SYNTAX: &str = "ERR syntax error";
 
 /// Commands of Redis that are not served, and the way out.
-const LEFT_OUT: [(&str, &str); 10] = [
+const LEFT_OUT: [(&str, &str); 11] = [
     (
-        "xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup xrevrange xsetid xtrim",
-        "streams are not supported; use a list, or follow /v1/changes",
+        "xack xautoclaim xclaim xgroup xpending xreadgroup",
+        "consumer groups are not supported; use XREAD, or a list with BLMOVE",
+    ),
+    (
+        "xinfo xsetid",
+        "use XLEN and XRANGE; HTTP shows and sets a stream's last ID",
     ),
     (
         "pfadd pfcount pfmerge",

@@ -59,7 +59,7 @@ fn error_code(command: &str, reply: Option<&[u8]>) -> Option<&'static str> {
 }
 
 fn is_blocking(command: &str) -> bool {
-    command == "wait"
+    matches!(command, "wait" | "xread")
         || Command::named(command.as_bytes())
             .is_some_and(|known| matches!(known.effect, Effect::Blocks(_)))
 }

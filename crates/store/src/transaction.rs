@@ -66,7 +66,7 @@ pub(crate) struct Transaction<'a> {
     spilled_rows: Vec<spill::SpilledRows>,
     /// Set while an entry is applied, so that a spill can update the indexes of Mixed keys.
     pub(crate) catalog: Option<Arc<Catalog>>,
-    /// The lists and sorted sets that may have got elements.
+    /// The lists, sorted sets and streams that may have got elements.
     pub(crate) pushed: Vec<SlotName>,
     /// As the catalog has them.
     pub(crate) drops: Arc<Drops>,

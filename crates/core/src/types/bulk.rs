@@ -63,11 +63,11 @@ impl BulkDrop {
 }
 
 impl Version {
-    /// Whether it is a set member's mark or a list element, given its path below the root. Removing one leaves neither a tombstone
+    /// Whether it is a set member's mark or part of a list or stream, given its path below the root. Removing one leaves neither a tombstone
     /// nor history.
     #[must_use]
     pub fn is_element(&self, path: &Path) -> bool {
-        is_mark(self) || Kind::of(path) == Some(Kind::List)
+        is_mark(self) || Kind::of(path).is_some_and(Kind::is_sequence)
     }
 }
 

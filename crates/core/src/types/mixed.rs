@@ -15,6 +15,7 @@ pub mod numbers;
 mod position;
 mod reply;
 mod stored;
+mod stream;
 mod typed;
 mod whole;
 

@@ -63,7 +63,7 @@ pub(super) fn of_reply(lua: &Lua, reply: Reply, is_resp3: bool) -> Result<Value>
             "set",
             lua.create_table_from(each(all).map(|one| (one, true)))?,
         ),
-        Reply::Map(all) if is_resp3 => {
+        Reply::Map(all) | Reply::Keyed(all) if is_resp3 => {
             let mut all = each(all);
             tagged(
                 lua,
@@ -71,17 +71,18 @@ pub(super) fn of_reply(lua: &Lua, reply: Reply, is_resp3: bool) -> Result<Value>
                 lua.create_table_from(std::iter::from_fn(|| all.next().zip(all.next())))?,
             )
         }
-        Reply::Pairs(all) if is_resp3 => of_reply(
-            lua,
-            Reply::array(all.chunks(2).map(|pair| Reply::Array(pair.to_vec()))),
-            true,
-        ),
+        Reply::Pairs(all) if is_resp3 => of_reply(lua, in_pairs(&all), true),
+        Reply::Keyed(all) => of_reply(lua, in_pairs(&all), false),
         Reply::Array(all)
         | Reply::Set(all)
         | Reply::Map(all)
         | Reply::Pairs(all)
         | Reply::Push(all) => lua.create_sequence_from(each(all)).map(Value::Table),
     }
+}
+
+fn in_pairs(all: &[Reply]) -> Reply {
+    Reply::array(all.chunks(2).map(|pair| Reply::Array(pair.to_vec())))
 }
 
 /// Made one at a time: the engine lends only so many values at once.

@@ -77,6 +77,7 @@ pub(crate) fn encode_reply(reply: &Reply, out: &mut Vec<u8>) {
         Reply::Set(all) => items(out, b'~', all),
         Reply::Map(all) => items(out, b'%', all),
         Reply::Pairs(all) => items(out, b'2', all),
+        Reply::Keyed(all) => items(out, b'k', all),
         Reply::Push(all) => items(out, b'>', all),
     }
 }
@@ -105,6 +106,7 @@ pub(crate) fn decode_reply(input: &mut Bytes) -> Option<Reply> {
         b'~' => Reply::Set(items(input)?),
         b'%' => Reply::Map(items(input)?),
         b'2' => Reply::Pairs(items(input)?),
+        b'k' => Reply::Keyed(items(input)?),
         b'>' => Reply::Push(items(input)?),
         _ => return None,
     })
@@ -120,6 +122,7 @@ mod tests {
             Reply::Set(vec![Reply::Nil, Reply::NilArray]),
             Reply::Map(vec![Reply::OK, Reply::Error("ERR no".into())]),
             Reply::Pairs(vec!["a\r\n".into(), Reply::Double(-0.5)]),
+            Reply::Keyed(vec!["a".into(), Reply::Nil]),
             Reply::Push(vec![Reply::Integer(-1), Reply::Boolean(true)]),
         ]);
         let mut bytes = Vec::new();

@@ -233,6 +233,9 @@ impl Attempt<'_> {
                 self.messages.push((position, message));
                 Ok(count.into())
             }
+            _ if call.stream_timeout().is_some() => Ok(Reply::Error(
+                "ERR xread command is not allowed with BLOCK option from scripts".into(),
+            )),
             _ => self.trial.run(call),
         })
     }

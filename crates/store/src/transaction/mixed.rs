@@ -130,8 +130,9 @@ impl Transaction<'_> {
         key: &Key,
         moved: &[Moved],
     ) -> Result<(), StoreError> {
-        let is_push =
-            |one: &Moved| matches!(one.kind, Kind::List | Kind::SortedSet) && one.after.is_some();
+        let is_push = |one: &Moved| {
+            matches!(one.kind, Kind::List | Kind::SortedSet | Kind::Stream) && one.after.is_some()
+        };
         if moved.iter().any(is_push) {
             self.pushed.push(SlotName::root(&index.collection, key));
         }

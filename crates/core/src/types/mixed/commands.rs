@@ -15,6 +15,8 @@ mod scanning;
 mod sets;
 mod sorted_sets;
 mod sorting;
+mod stream_reads;
+mod streams;
 mod strings;
 mod table;
 
@@ -91,6 +93,8 @@ pub enum Keys {
     TargetAndCounted,
     /// The first, that after `STORE`, and whatever patterns name.
     Sorted,
+    /// The first half of those after `STREAMS`.
+    Streams,
     /// It concerns all keys of the database.
     Database,
 }
@@ -141,6 +145,10 @@ impl Call {
             Keys::Counted(at) => (counted(at), None),
             Keys::TargetAndCounted => (counted(1), all.first()),
             Keys::Sorted => (all.get(..1), self.sort().and_then(|sort| sort.target)),
+            Keys::Streams => (
+                stream_reads::StreamRead::of(self).map(|read| read.names),
+                None,
+            ),
             Keys::Database => (None, None),
         };
         let step = if self.command.keys == Keys::Pairs {
@@ -167,8 +175,8 @@ impl Call {
         };
         let has_passed = || self.absolute_expiry_ms().is_some_and(|at| at <= now_ms);
         match self.command.name {
-            "hdel" | "lrem" | "ltrim" | "srem" | "zrem" | "zremrangebylex" | "zremrangebyrank"
-            | "zremrangebyscore" => true,
+            "hdel" | "lrem" | "ltrim" | "srem" | "xdel" | "xtrim" | "zrem" | "zremrangebylex"
+            | "zremrangebyrank" | "zremrangebyscore" => true,
             "expire" | "pexpire" | "expireat" | "pexpireat" => is_not_positive() || has_passed(),
             _ => has_passed(),
         }

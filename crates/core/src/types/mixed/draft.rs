@@ -232,7 +232,7 @@ impl<'a> Draft<'a> {
         kind: Kind,
         elements: Vec<Element>,
     ) -> Outcome<&mut KeyDraft<'a>> {
-        let mut positions = (kind == Kind::List).then(|| position::all(self.draw()));
+        let mut positions = kind.is_sequence().then(|| position::all(self.draw()));
         let key = self.any(name)?;
         demand(key.can_be(kind), WRONG_TYPE)?;
         if kind != Kind::String || key.kind != kind || elements.is_empty() {
@@ -240,10 +240,11 @@ impl<'a> Draft<'a> {
         }
         key.kind = kind;
         for Element { name, value } in elements {
-            key.put(
-                &positions.as_mut().and_then(Iterator::next).unwrap_or(name),
-                value,
-            )?;
+            let position = positions
+                .as_mut()
+                .and_then(Iterator::next)
+                .unwrap_or_default();
+            key.put(&kind.copied_name(&name, position), value)?;
         }
         key.expire(None);
         Ok(key)

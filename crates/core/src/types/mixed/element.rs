@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use bytes::{Buf as _, Bytes};
 use twox_hash::XxHash3_128;
 
+use super::stream::StreamId;
 use super::{Reply, numbers};
 use crate::path::read_segment;
 use crate::{Content, Path, Slot, SlotWrite, Value};
@@ -32,6 +33,10 @@ pub enum Kind {
     SortedSet,
     /// Values, named by their positions.
     List,
+    /// Entries, named by their IDs.
+    Stream,
+    /// A stream's last ID, which outlasts its entry. Readers see a stream.
+    StreamEnd,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -52,12 +57,14 @@ pub(super) struct Edit {
 
 impl Kind {
     /// In their stored order.
-    pub const ALL: [Kind; 5] = [
+    pub const ALL: [Kind; 7] = [
         Kind::String,
         Kind::Hash,
         Kind::Set,
         Kind::SortedSet,
         Kind::List,
+        Kind::Stream,
+        Kind::StreamEnd,
     ];
 
     /// That of a slot; `None` for the root, and for slots of other types.
@@ -78,7 +85,29 @@ impl Kind {
     /// As `TYPE` says it.
     #[must_use]
     pub fn name(self) -> &'static str {
-        ["string", "hash", "set", "zset", "list"][self as usize]
+        ["string", "hash", "set", "zset", "list", "stream"][self.shown() as usize]
+    }
+
+    pub(super) fn shown(self) -> Kind {
+        if self == Kind::StreamEnd {
+            Kind::Stream
+        } else {
+            self
+        }
+    }
+
+    /// Whether each element has a unique name, and is written only once.
+    pub(crate) fn is_sequence(self) -> bool {
+        matches!(self.shown(), Kind::List | Kind::Stream)
+    }
+
+    /// The name for a copy of an element, given a new list position.
+    pub(super) fn copied_name(self, name: &Bytes, position: Bytes) -> Bytes {
+        match self {
+            Kind::List => position,
+            Kind::Stream | Kind::StreamEnd => StreamId::of(name).name(&position),
+            Kind::String | Kind::Hash | Kind::Set | Kind::SortedSet => name.clone(),
+        }
     }
 
     pub(super) fn path(self, id: &[u8]) -> Path {
@@ -200,7 +229,7 @@ impl Edit {
             Some(_) if is_mark => Some(SlotWrite::Mark { path: path() }),
             Some(value) => Some(assign(self.content(value))),
             None if !(self.resets && slot.has_live_sibling()) => None,
-            None if is_mark || kind == Kind::List => Some(SlotWrite::Drop { path: path() }),
+            None if is_mark || kind.is_sequence() => Some(SlotWrite::Drop { path: path() }),
             None => Some(assign(Content::Tombstone)),
         });
         writes.extend(self.added.map(|delta| SlotWrite::Add {

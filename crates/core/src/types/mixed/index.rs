@@ -103,7 +103,7 @@ pub fn after(row: &[u8]) -> Bytes {
 
 pub(super) fn row(kind: Kind, id: &Bytes, value: &[u8]) -> Bytes {
     let head = match kind {
-        Kind::String | Kind::List => return id.clone(),
+        Kind::String | Kind::List | Kind::Stream | Kind::StreamEnd => return id.clone(),
         Kind::Hash | Kind::Set => spread(id),
         Kind::SortedSet => numbers::score_order(numbers::float(value).unwrap_or_default()),
     };
@@ -112,7 +112,7 @@ pub(super) fn row(kind: Kind, id: &Bytes, value: &[u8]) -> Bytes {
 
 pub(super) fn id_in(kind: Kind, row: &Bytes) -> Bytes {
     match kind {
-        Kind::String | Kind::List => row.clone(),
+        Kind::String | Kind::List | Kind::Stream | Kind::StreamEnd => row.clone(),
         Kind::Hash | Kind::Set | Kind::SortedSet => row.slice(row.len().min(8)..),
     }
 }

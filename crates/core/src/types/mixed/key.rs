@@ -100,6 +100,7 @@ impl<'a> KeyDraft<'a> {
         Kind::ALL
             .into_iter()
             .find(|kind| self.lengths[*kind as usize] > 0)
+            .map(Kind::shown)
     }
 
     pub(super) fn exists(&self) -> bool {

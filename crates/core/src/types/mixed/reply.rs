@@ -44,6 +44,8 @@ pub enum Reply {
     Map(Vec<Reply>),
     /// The same where names may repeat or are in order. RESP3 has an array for each pair.
     Pairs(Vec<Reply>),
+    /// A map for which RESP2 has an array for each pair.
+    Keyed(Vec<Reply>),
     /// What a subscriber gets.
     Push(Vec<Reply>),
 }
@@ -86,9 +88,11 @@ impl Reply {
             (Reply::Double(score), Protocol::Resp3) => line(out, b',', numbers::score_text(*score)),
             (Reply::Bulk(bytes), _) => bulk(out, bytes),
             (Reply::Set(all), Protocol::Resp3) => items(out, b'~', all.len(), all),
-            (Reply::Map(all), Protocol::Resp3) => items(out, b'%', all.len() / 2, all),
+            (Reply::Map(all) | Reply::Keyed(all), Protocol::Resp3) => {
+                items(out, b'%', all.len() / 2, all)
+            }
             (Reply::Push(all), Protocol::Resp3) => items(out, b'>', all.len(), all),
-            (Reply::Pairs(all), Protocol::Resp3) => {
+            (Reply::Pairs(all), Protocol::Resp3) | (Reply::Keyed(all), Protocol::Resp2) => {
                 line(out, b'*', all.len() / 2);
                 all.chunks(2).for_each(|pair| items(out, b'*', 2, pair));
             }

@@ -184,7 +184,7 @@ impl<'a> MixedKey<'a> {
             .zip(summary.parts)
             .filter(|(_, part)| part.length > 0)
         {
-            let has_elements = matches!(kind, Kind::Set | Kind::List);
+            let has_elements = kind == Kind::Set || kind.is_sequence();
             if part.length > REMOVED_MAX && !(has_elements && level >= Level::BULK_DELETES) {
                 let problem = format!(
                     "one write can remove at most {REMOVED_MAX} elements of a key; remove them in parts, or let the key expire"
@@ -198,11 +198,11 @@ impl<'a> MixedKey<'a> {
                 count: PAGE_ROWS,
             };
             // All rows of a set are read, because a member with a long name is a value.
-            while !(kind == Kind::List && bulk.is_active()) {
+            while !(kind.is_sequence() && bulk.is_active()) {
                 let rows = self.rows(kind, &span)?;
                 for row in &rows {
                     let id = index::id_in(kind, row);
-                    let is_element = has_elements && (kind == Kind::List || !element::is_long(&id));
+                    let is_element = has_elements && (kind.is_sequence() || !element::is_long(&id));
                     if is_element && bulk.is_active() {
                         continue;
                     }

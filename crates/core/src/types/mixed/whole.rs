@@ -6,9 +6,10 @@ use bytes::Bytes;
 use serde_json::{Value as Json, json};
 
 use super::element::{self, Edit, Element, Kind};
+use super::stream::{self, StreamId};
 use super::{index, names, numbers, position};
 use crate::extent::SizeCheck;
-use crate::intent::Rejection;
+use crate::intent::{Refusal, Rejection};
 use crate::state::ReadState;
 use crate::types::bulk::BulkDrop;
 use crate::writer::{Keyed, Writes};
@@ -17,19 +18,27 @@ use crate::{Level, Path, Slot, SlotWrite, Value};
 pub(in crate::types) struct Whole {
     kind: Kind,
     elements: Vec<Element>,
+    /// Set for a stream.
+    last_id: Option<StreamId>,
 }
 
 impl Whole {
     /// Of slots in path order, which is that of kinds, and of positions.
     pub(super) fn of(slots: &[(Path, Slot)]) -> Option<Whole> {
         let live = slots.iter().filter(|(_, slot)| element::is_live(slot));
-        let kind = live.clone().find_map(|(path, _)| Kind::of(path))?;
+        let kind = live.clone().find_map(|(path, _)| Kind::of(path))?.shown();
+        let last_id = live
+            .clone()
+            .filter(|(path, _)| kind == Kind::Stream && Kind::of(path).is_some())
+            .map(|(path, _)| StreamId::of(&element::id_in(path)))
+            .max();
         let shown = live.filter(|(path, _)| Kind::of(path) == Some(kind));
         let elements =
             shown.filter_map(|(path, slot)| Element::of(kind, &element::id_in(path), slot));
         Some(Whole {
             kind,
             elements: elements.collect(),
+            last_id,
         })
     }
 
@@ -41,12 +50,15 @@ impl Whole {
             Kind::Hash | Kind::SortedSet => names.zip(values).collect(),
             Kind::Set => names.collect(),
             Kind::List => values.collect(),
+            Kind::Stream | Kind::StreamEnd => {
+                stream::to_json(&self.elements, self.last_id.unwrap_or_default())
+            }
         };
         Value::json(json!({ self.kind.name(): content }).to_string())
     }
 
     pub(super) fn parse(text: &[u8]) -> Result<Whole, Rejection> {
-        const SHAPES: &str = r#"a Mixed key is one of {"string": "a"}, {"hash": {"a": "b"}}, {"set": ["a"]}, {"zset": {"a": 1.5}} and {"list": ["a"]}, with at least one element, and none over 8 MiB"#;
+        const SHAPES: &str = r#"a Mixed key is one of {"string": "a"}, {"hash": {"a": "b"}}, {"set": ["a"]}, {"zset": {"a": 1.5}} and {"list": ["a"]}, with at least one element, and none over 8 MiB; or {"stream": {"entries": [{"id": "1-0", "fields": ["a", "b"]}], "lastId": "1-0"}}"#;
         let whole = serde_json::from_slice(text)
             .ok()
             .and_then(|json| Whole::read(&json));
@@ -71,10 +83,20 @@ impl Whole {
                     name,
                     value: numbers::score_text(numbers::float(&value)?).into(),
                 },
-                Kind::String | Kind::Hash | Kind::List => Element { name, value },
+                Kind::String | Kind::Hash | Kind::List | Kind::Stream | Kind::StreamEnd => {
+                    Element { name, value }
+                }
             })
         };
         let elements: Option<Vec<_>> = match kind {
+            Kind::Stream | Kind::StreamEnd => {
+                let (elements, id) = stream::from_json(content)?;
+                return Some(Whole {
+                    kind,
+                    elements,
+                    last_id: Some(id),
+                });
+            }
             Kind::String => element("", content).map(|one| vec![one]),
             Kind::Hash | Kind::SortedSet => content
                 .as_object()?
@@ -90,11 +112,12 @@ impl Whole {
         Some(Whole {
             kind,
             elements: elements.filter(|all| !all.is_empty())?,
+            last_id: None,
         })
     }
 }
 
-fn scalar(json: &Json) -> Option<Bytes> {
+pub(super) fn scalar(json: &Json) -> Option<Bytes> {
     match json {
         Json::String(text) => {
             Some(names::bytes(text)).filter(|it| it.len() <= super::VALUE_BYTES_MAX)
@@ -112,7 +135,16 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
         return Err(Rejection::InvalidValue(problem.into()).into());
     }
     let mut edits = BTreeMap::new();
-    if let Some(Whole { kind, elements }) = whole {
+    if let Some(Whole {
+        kind,
+        elements,
+        last_id,
+    }) = whole
+    {
+        if *kind == Kind::Stream && keyed.entry.level < Level::STREAMS {
+            let detail = "streams need feature level 10; finish upgrading the store first";
+            return Err(Refusal::RegionTooOld.because(detail.into()).into());
+        }
         // An earlier PUT of the same entry has other positions: a piece is assigned once.
         let before = keyed.entry.operations.len() as u64;
         let drawn = match &keyed.entry.idempotency {
@@ -125,15 +157,17 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
             _ => [keyed.entry.dot.replica.0, keyed.entry.time.0, before],
         };
         let drawn = drawn.map(u64::to_be_bytes);
-        for (one, position) in elements
+        let end = last_id.map(|id| Element {
+            name: id.name(b""),
+            value: Bytes::new(),
+        });
+        for ((kind, one), position) in elements
             .iter()
+            .map(|one| (*kind, one))
+            .chain(end.iter().map(|one| (Kind::StreamEnd, one)))
             .zip(position::all(index::hash(drawn.as_flattened())))
         {
-            let name = if *kind == Kind::List {
-                position
-            } else {
-                one.name.clone()
-            };
+            let name = kind.copied_name(&one.name, position);
             edits.insert(
                 kind.path(&element::id(&name)),
                 Edit::replacing(name, Some(one.value.clone())),

@@ -36,6 +36,7 @@ impl<'a> Arguments<'a> {
         match self.command.name.trim_start_matches('b').as_bytes() {
             [b'h', ..] => Kind::Hash,
             [b's', ..] => Kind::Set,
+            [b'x', ..] => Kind::Stream,
             [b'z', ..] => Kind::SortedSet,
             _ => Kind::List,
         }

@@ -83,7 +83,15 @@ fn copy_key(draft: &mut Draft<'_>, from: &Bytes, to: &Bytes, must_be_new: bool) 
         return Ok(false);
     };
     let (elements, expires) = (source.all()?, source.expires());
-    draft.replace(to, kind, elements)?.expire(expires);
+    let last_id = (kind == Kind::Stream)
+        .then(|| source.last_id())
+        .transpose()?;
+    let end = last_id.map(|id| (id, draft.draw()));
+    let target = draft.replace(to, kind, elements)?;
+    if let Some((id, drawn)) = end {
+        target.keep_last_id(id, drawn)?;
+    }
+    target.expire(expires);
     Ok(true)
 }
 
@@ -94,7 +102,16 @@ pub(super) fn object(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome
     let kind = draft.any(name)?.shown();
     match word.as_deref() {
         Some("encoding") => Ok(kind
-            .map(|kind| ["raw", "hashtable", "hashtable", "skiplist", "quicklist"][kind as usize])
+            .map(|kind| {
+                [
+                    "raw",
+                    "hashtable",
+                    "hashtable",
+                    "skiplist",
+                    "quicklist",
+                    "stream",
+                ][kind as usize]
+            })
             .into()),
         Some("refcount") => Ok(kind.map(|_| Reply::Integer(1)).into()),
         _ => Err(
@@ -129,5 +146,6 @@ pub(super) fn memory(draft: &mut Draft<'_>, args: &mut Arguments<'_>) -> Outcome
     Ok(bytes
         .saturating_mul(key.length())
         .checked_div(sample.len())
+        .or(key.exists().then_some(name.len()))
         .into())
 }

@@ -63,7 +63,7 @@ impl<'a> Sort<'a> {
     fn in_order(&self, draft: &mut Draft<'_>) -> Outcome<Vec<Bytes>> {
         let key = draft.any(self.name)?;
         demand(
-            !matches!(key.shown(), Some(Kind::String | Kind::Hash)),
+            !matches!(key.shown(), Some(Kind::String | Kind::Hash | Kind::Stream)),
             WRONG_TYPE,
         )?;
         let (kind, all) = (key.kind, key.all()?.into_iter());

@@ -2,11 +2,12 @@
 
 use super::Effect::{self, Blocks, Node, Reads, Script, Writes};
 use super::Keys::{
-    self, AllButLast, Counted, Database, First, From, Pairs, Second, Sorted, TargetAndCounted,
+    self, AllButLast, Counted, Database, First, From, Pairs, Second, Sorted, Streams,
+    TargetAndCounted,
 };
 use super::{
     Arguments, Command, Run, bits, combining, common_part, expiring, hashes, keys, lists, popping,
-    ranges, sampling, scanning, sets, sorted_sets, sorting, strings,
+    ranges, sampling, scanning, sets, sorted_sets, sorting, stream_reads, streams, strings,
 };
 use crate::Level;
 use crate::types::mixed::{Draft, Kind, Outcome, Reply};
@@ -166,6 +167,14 @@ pub static COMMANDS: &[Command] = &[
     command(9, "rpoplpush", 3, Writes, First(2), popping::move_element),
     command(9, "rpush", -3, Writes, First(1), lists::push),
     command(9, "rpushx", -3, Writes, First(1), lists::push),
+    // Streams
+    command(10, "xadd", -5, Writes, First(1), streams::add),
+    command(10, "xdel", -3, Writes, First(1), streams::delete),
+    command(10, "xlen", 2, Reads, First(1), keys::length),
+    command(10, "xrange", -4, Reads, First(1), stream_reads::range),
+    command(10, "xread", -4, Reads, Streams, stream_reads::read),
+    command(10, "xrevrange", -4, Reads, First(1), stream_reads::range),
+    command(10, "xtrim", -4, Writes, First(1), streams::trim),
     // Scripts
     command(9, "eval", -3, Script, Counted(1), of_node),
     command(9, "eval_ro", -3, Script, Counted(1), of_node),

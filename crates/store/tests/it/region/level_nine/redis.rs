@@ -9,9 +9,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use twox_hash::XxHash3_128;
 
-use atoll_core::DataType;
 use atoll_core::collection::Rules;
 use atoll_core::types::mixed::{self, Batch, COMMANDS, Call, Effect, Protocol, Scope, Watched};
+use atoll_core::{DataType, Level};
 use atoll_dice::Dice;
 use atoll_store::mixed::Space;
 use atoll_store::{Command, Outcome};
@@ -44,6 +44,7 @@ fn every_redis_write_command_keeps_its_effect() {
     }
     let writing = COMMANDS
         .iter()
+        .filter(|command| command.level == Level::NINTH)
         .filter(|command| matches!(command.effect, Effect::Writes | Effect::Blocks(_)));
     let missing = Vec::from_iter(
         writing
