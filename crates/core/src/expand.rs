@@ -3,6 +3,7 @@
 //! Runs once, where the write originates, inside apply; every other region applies the result. It may
 //! therefore look at the collection's declared type and policy, which a remote apply never does.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use crate::entry::{Entry, Operation};
@@ -53,6 +54,7 @@ pub fn expand<S: ReadState>(
         is_exclusive: intent.precondition == Some(Precondition::Absent),
         entry,
         extent,
+        removals: Cell::default(),
     };
     let mut writes = types::expand(&keyed, intent, || {
         let is_touch = intent.action == Action::Touch;
@@ -80,7 +82,8 @@ pub fn expand<S: ReadState>(
         let limit = format!("a field or element name is over {PATH_BYTES_MAX} bytes");
         return Err(Rejection::TooLarge(limit).into());
     }
-    let operation = Operation {
+    let removals = keyed.removals.take();
+    let mut operation = Operation {
         collection: intent.collection.clone(),
         key: intent.key.clone(),
         lineage: types::lineage(&keyed, &writes)?.map(Arc::new),
@@ -90,6 +93,7 @@ pub fn expand<S: ReadState>(
     };
     field::check_values(lens.spec, &operation)?;
     extent.write(&operation)?;
+    removals.put_into(&mut operation, extent)?;
     Ok(operation)
 }
 

@@ -4,8 +4,11 @@
 //! with each of them; a document is read whole, however little is put in its place. What came of it would be in the
 //! log for good, too large for links and for the memory of every node that applies it.
 
+mod removals;
+
 use std::cell::Cell;
 
+pub(crate) use self::removals::Removals;
 use crate::content::Content;
 use crate::entry::{Entry, Operation, SlotWrite};
 use crate::path::Path;
@@ -67,25 +70,6 @@ impl Extent {
             return Err(Rejection::TooLarge(problem));
         }
         Ok(())
-    }
-}
-
-/// Rejects a growing list of writes once it cannot fit into an entry, so that its memory does not follow the size of a key.
-#[derive(Default)]
-pub(crate) struct SizeCheck {
-    extent: Extent,
-    counted: usize,
-}
-
-impl SizeCheck {
-    /// `writes` must start with those of the previous call.
-    pub(crate) fn check(&mut self, writes: &[SlotWrite]) -> Result<(), Rejection> {
-        let new = writes[self.counted..].iter();
-        self.counted = writes.len();
-        self.extent.add(
-            new.map(|write| FRAMING_BYTES + write.path().as_bytes().len())
-                .sum(),
-        )
     }
 }
 

@@ -61,8 +61,8 @@ pub fn may_revive<S: ReadState>(
     if !root.siblings.is_empty() && context.covers_all(&root.swept) {
         return Ok(false);
     }
-    for write in &operation.writes {
-        if let SlotWrite::Assign { path, content, .. } = write
+    for write in operation.writes.stream() {
+        if let SlotWrite::Assign { path, content, .. } = &*write
             && content.is_live()
             && state.slot(&operation.slot(path))?.siblings.is_empty()
         {

@@ -32,6 +32,7 @@ mod writes;
 
 pub use actions::{EncodedBatch, EncodedTransfer};
 pub use frame::EntryFrame;
+pub(crate) use packed::EncodedWrites;
 pub use packed::SlotWrites;
 pub use returning::{Times, decode_stamp, decode_times};
 

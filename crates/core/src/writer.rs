@@ -1,8 +1,10 @@
 //! One key as its writer sees it: what the data types expand their changes against.
 
+use std::cell::Cell;
+
 use crate::content::Content;
 use crate::entry::{Entry, SlotWrite};
-use crate::extent::Extent;
+use crate::extent::{Extent, Removals};
 use crate::ids::Dot;
 use crate::path::Path;
 use crate::provenance::{Births, Keeps};
@@ -53,6 +55,8 @@ pub(crate) struct Keyed<'a, S> {
     /// The entry that is being made.
     pub(crate) entry: &'a Entry,
     pub(crate) extent: &'a Extent,
+    /// Further writes of the operation, which a large delete keeps encoded.
+    pub(crate) removals: Cell<Removals>,
 }
 
 impl<S: ReadState> Keyed<'_, S> {

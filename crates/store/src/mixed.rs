@@ -5,6 +5,7 @@ use std::cell::Cell;
 use bytes::Bytes;
 
 use atoll_core::expand::Failure;
+use atoll_core::extent::Extent;
 use atoll_core::intent::{Refusal, Rejection};
 use atoll_core::state::{BULK_DELETES_MIN, ReadState as _, SlotName};
 use atoll_core::types::mixed::{Draft, Fault, Keyspace, Outcome, Scope, Span};
@@ -22,6 +23,7 @@ pub struct Space<'a> {
     state: State<'a>,
     catalog: &'a Catalog,
     failure: Cell<Option<StoreError>>,
+    removed: Extent,
 }
 
 enum State<'a> {
@@ -37,6 +39,7 @@ impl<'a> Space<'a> {
             state: State::Stored(read),
             catalog,
             failure: Cell::default(),
+            removed: Extent::default(),
         }
     }
 
@@ -45,6 +48,7 @@ impl<'a> Space<'a> {
             state: State::Applying(tx),
             catalog,
             failure: Cell::default(),
+            removed: Extent::default(),
         }
     }
 
@@ -128,6 +132,10 @@ impl Keyspace for Space<'_> {
             State::Stored(_) => BULK_DELETES_MIN,
             State::Applying(tx) => tx.bulk_deletes_min,
         }
+    }
+
+    fn removed(&self) -> &Extent {
+        &self.removed
     }
 
     fn record(&self, collection: &CollectionName, key: &[u8]) -> Outcome<Option<Vec<u8>>> {

@@ -15,7 +15,7 @@ use super::{counter, element, set};
 use crate::collection::DataType;
 use crate::content::Content;
 use crate::entry::SlotWrite;
-use crate::extent;
+use crate::extent::{self, Extent, Removals};
 use crate::intent::{Action, PARTS_MAX};
 use crate::level::Level;
 use crate::path::Path;
@@ -186,17 +186,24 @@ fn change<S: ReadState>(keyed: &Keyed<'_, S>, ops: &MapOps) -> Writes<S> {
 
 /// Removes every field seen.
 fn clear<S: ReadState>(keyed: &Keyed<'_, S>) -> Writes<S> {
-    let (mut writes, mut size) = (Vec::new(), extent::SizeCheck::default());
+    let (mut writes, total) = (Vec::new(), Extent::default());
+    let mut removals = Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min());
     let mut previous: Option<Vec<u8>> = None;
     let mut outcome: Result<(), Failure<S::Error>> = Ok(());
     keyed.each_below(&Path::root(), &mut |path, _| {
         let field = path.segments().swap_remove(0);
         if outcome.is_ok() && previous.as_ref() != Some(&field) {
-            outcome = remove(keyed, &String::from_utf8_lossy(&field), false, &mut writes)
-                .and_then(|()| size.check(&writes).map_err(Failure::Rejected));
+            outcome = remove(keyed, &String::from_utf8_lossy(&field), false, &mut writes).and_then(
+                |()| {
+                    removals
+                        .take_from(&mut writes, &total)
+                        .map_err(Failure::Rejected)
+                },
+            );
             previous = Some(field);
         }
     })?;
+    keyed.removals.set(removals);
     outcome.map(|()| writes)
 }
 

@@ -22,6 +22,7 @@ mod whole;
 use std::sync::{Mutex, PoisonError};
 
 use super::rules::Rules;
+use crate::extent::Removals;
 use crate::intent::{Action, Rejection};
 use crate::state::ReadState;
 use crate::view::{Answer, Lens};
@@ -42,7 +43,7 @@ pub(super) enum Change {
     /// By HTTP, an import or a restore.
     Whole(whole::Whole),
     /// What a draft has come to. It is made in apply, has no text, and is expanded once.
-    Drafted(Mutex<Vec<SlotWrite>>),
+    Drafted(Mutex<(Vec<SlotWrite>, Removals)>),
 }
 
 impl Rules for Mixed {
@@ -69,9 +70,12 @@ impl Rules for Mixed {
     fn change<S: ReadState>(keyed: &Keyed<'_, S>, change: &Change) -> Writes<S> {
         match change {
             Change::Whole(whole) => whole::replace(keyed, Some(whole)),
-            Change::Drafted(writes) => Ok(std::mem::take(
-                &mut *writes.lock().unwrap_or_else(PoisonError::into_inner),
-            )),
+            Change::Drafted(drafted) => {
+                let (writes, removals) =
+                    std::mem::take(&mut *drafted.lock().unwrap_or_else(PoisonError::into_inner));
+                keyed.removals.set(removals);
+                Ok(writes)
+            }
         }
     }
 

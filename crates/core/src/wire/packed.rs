@@ -44,6 +44,15 @@ struct Packed {
     unpacked: OnceLock<Vec<SlotWrite>>,
 }
 
+/// Writes that are encoded as they are made.
+#[derive(Default)]
+pub(crate) struct EncodedWrites {
+    bytes: Vec<u8>,
+    count: usize,
+    /// Where the last write starts.
+    last: usize,
+}
+
 #[derive(Message)]
 struct PathPb {
     #[prost(bytes = "bytes", tag = "1")]
@@ -123,11 +132,7 @@ impl SlotWrites {
         {
             let mut bytes = Vec::new();
             for write in &self.decoded {
-                prost::encoding::message::encode(
-                    WRITES_TAG,
-                    &pb::SlotWrite::from(write),
-                    &mut bytes,
-                );
+                encode_write(write, &mut bytes);
             }
             *self = SlotWrites::from_packed(
                 bytes.into_boxed_slice().into(),
@@ -136,6 +141,29 @@ impl SlotWrites {
                 first.clone(),
                 last.clone(),
             );
+        }
+    }
+
+    /// Packs the list with further writes, if there are any.
+    pub(crate) fn insert_after_first(&mut self, mut more: EncodedWrites) {
+        if more.count == 0 {
+            return;
+        }
+        let mut own = self.decode_all().into_iter();
+        let mut head = Vec::new();
+        if let Some(first) = own.next() {
+            encode_write(&first, &mut head);
+            more.count += 1;
+        }
+        more.last += head.len();
+        more.bytes.splice(..0, head);
+        for write in own {
+            more.push(&write);
+        }
+        let bytes = Bytes::from(more.bytes);
+        let ends = [0, more.last].map(|offset| next_write(&mut bytes.slice(offset..)));
+        if let [Some(first), Some(last)] = ends {
+            *self = SlotWrites::from_packed(bytes, more.count, false, first, last);
         }
     }
 
@@ -234,6 +262,18 @@ impl Packed {
         let write = next_field(&mut self.bytes.slice(offset..)).unwrap_or_default();
         PathPb::decode(write).unwrap_or_default().path
     }
+}
+
+impl EncodedWrites {
+    pub(crate) fn push(&mut self, write: &SlotWrite) {
+        self.last = self.bytes.len();
+        encode_write(write, &mut self.bytes);
+        self.count += 1;
+    }
+}
+
+fn encode_write(write: &SlotWrite, bytes: &mut Vec<u8>) {
+    prost::encoding::message::encode(WRITES_TAG, &pb::SlotWrite::from(write), bytes);
 }
 
 fn stores_version(write: &SlotWrite) -> bool {

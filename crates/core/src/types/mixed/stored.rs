@@ -10,7 +10,7 @@ use super::element::{self, Edit, Element, Kind};
 use super::index::{self, Summary};
 use super::{Change, Outcome};
 use crate::expiry::Expiry;
-use crate::extent::SizeCheck;
+use crate::extent::{Extent, Removals};
 use crate::intent::{Action, Intent, Parsed, Refusal};
 use crate::state::SlotName;
 use crate::types::bulk::BulkDrop;
@@ -27,6 +27,8 @@ pub trait Keyspace {
     fn below(&self, root: &SlotName) -> Outcome<Vec<(Path, Slot)>>;
     /// As [`ReadState::bulk_deletes_min`](crate::state::ReadState::bulk_deletes_min).
     fn bulk_deletes_min(&self) -> usize;
+    /// Counts the removals of all keys that a draft deletes.
+    fn removed(&self) -> &Extent;
     /// One record of a collection's [`index`].
     fn record(&self, collection: &CollectionName, key: &[u8]) -> Outcome<Option<Vec<u8>>>;
     /// What follows `prefix` in the keys of its records.
@@ -170,15 +172,19 @@ impl<'a> MixedKey<'a> {
             .is_some_and(|summary| !summary.has(kind))
     }
 
-    /// Adds the writes that remove all stored elements but the `edited` ones.
-    fn remove_stored(&self, edited: &BTreeSet<Path>, writes: &mut Vec<SlotWrite>) -> Outcome<()> {
+    /// Adds the writes that remove all stored elements but the `edited` ones, or returns them encoded.
+    fn remove_stored(
+        &self,
+        edited: &BTreeSet<Path>,
+        writes: &mut Vec<SlotWrite>,
+    ) -> Outcome<Removals> {
         let summary = self
             .summary
             .clone()
             .map_or_else(|| self.read_summary(), Ok)?;
         let level = self.space.lens(&self.root.collection)?.level;
         let mut bulk = BulkDrop::new(level, self.space.bulk_deletes_min());
-        let mut size = SizeCheck::default();
+        let mut removals = Removals::new(level, self.space.bulk_deletes_min());
         for (kind, part) in Kind::ALL
             .into_iter()
             .zip(summary.parts)
@@ -215,7 +221,7 @@ impl<'a> MixedKey<'a> {
                         Edit::replacing(id, None).write(kind, &path, &slot, writes);
                     }
                 }
-                size.check(writes)?;
+                removals.take_from(writes, self.space.removed())?;
                 let Some(last) = rows.get(PAGE_ROWS - 1) else {
                     break;
                 };
@@ -223,7 +229,9 @@ impl<'a> MixedKey<'a> {
             }
         }
         bulk.finish(Path::root(), writes);
-        Ok(())
+        // A draft holds the lists of all its keys at once. The root needs one more write.
+        writes.shrink_to(writes.len() + 1);
+        Ok(removals)
     }
 
     fn write(
@@ -301,9 +309,11 @@ impl Stored for MixedKey<'_> {
             self.write(kind, &path, &edit, &mut writes)?;
             edited.extend(edits.is_cleared.then_some(path));
         }
-        if edits.is_cleared {
-            self.remove_stored(&edited, &mut writes)?;
-        }
+        let removals = if edits.is_cleared {
+            self.remove_stored(&edited, &mut writes)?
+        } else {
+            Removals::default()
+        };
         let path = Path::root();
         writes.extend(match edits.is_present {
             true => edits.expiry.map(|_| SlotWrite::Mark { path }),
@@ -311,7 +321,9 @@ impl Stored for MixedKey<'_> {
         });
         Ok(vec![Intent {
             expiry: edits.expiry.or(Some(Expiry::Never)),
-            parsed: Parsed(Some(Arc::new(Change::Drafted(Mutex::new(writes))))),
+            parsed: Parsed(Some(Arc::new(Change::Drafted(Mutex::new((
+                writes, removals,
+            )))))),
             ..Intent::for_key(&self.root, Action::Ops(Bytes::new()))
         }])
     }

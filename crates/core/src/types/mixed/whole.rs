@@ -8,7 +8,7 @@ use serde_json::{Value as Json, json};
 use super::element::{self, Edit, Element, Kind};
 use super::stream::{self, StreamId};
 use super::{index, names, numbers, position};
-use crate::extent::SizeCheck;
+use crate::extent::{Extent, Removals};
 use crate::intent::{Refusal, Rejection};
 use crate::state::ReadState;
 use crate::types::bulk::BulkDrop;
@@ -177,14 +177,15 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
     // Merges the edits with the removals, in path order.
     let (mut writes, empty) = (Vec::new(), Slot::default());
     let mut bulk = BulkDrop::new(keyed.entry.level, keyed.state.bulk_deletes_min());
-    let (mut size, mut fits) = (SizeCheck::default(), Ok::<(), Rejection>(()));
+    let mut removals = Removals::new(keyed.entry.level, keyed.state.bulk_deletes_min());
+    let (total, mut fits) = (Extent::default(), Ok::<(), Rejection>(()));
     let mut write = |path: &Path, edit: &Edit, slot: &Slot| {
         if let Some(kind) = Kind::of(path)
             && fits.is_ok()
             && (edit.assigned.is_some() || !bulk.absorbs(path, slot))
         {
             edit.write(kind, path, slot, &mut writes);
-            fits = size.check(&writes);
+            fits = removals.take_from(&mut writes, &total);
         }
     };
     let mut edits = edits.into_iter().peekable();
@@ -201,6 +202,7 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
         write(&new, &edit, &empty);
     }
     fits?;
+    keyed.removals.set(removals);
     bulk.finish(Path::root(), &mut writes);
     let path = Path::root();
     writes.extend(match whole {

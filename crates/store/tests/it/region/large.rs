@@ -243,6 +243,36 @@ fn deleting_a_large_list_does_not_read_its_elements() {
 }
 
 #[test]
+fn a_bulk_delete_spares_survivors_between_more_runs_than_it_has_ranges() {
+    let mut regions = two_regions(Level::BULK_DELETES);
+    for seat in &mut regions.seats {
+        seat.set_bulk_deletes_min(2);
+    }
+    regions.write(0, 1, &redis(&format!("sadd k {}", numbers(500, 3))));
+    regions.settle();
+    let again = Vec::from_iter((0..100).map(|n| format!("{:03}", 5 * n))).join(" ");
+    regions.write(1, 2, &redis(&format!("srem k {again};sadd k {again}")));
+    regions.write(0, 2, &redis("del k"));
+    regions.settle();
+    assert!(regions.seats.iter().all(|seat| elements_left(seat) == 100));
+}
+
+#[test]
+fn an_update_that_races_the_delete_of_a_large_hash_gets_its_ledger_row() {
+    let mut regions = two_regions(Level::BULK_DELETES);
+    regions.write(0, 1, &redis(&format!("hset k {}", numbers(1000, 1000))));
+    stabilize(&mut regions);
+    regions.write(1, 2, &redis(&format!("hset k {:01000} x", 6)));
+    regions.write(0, 2, &redis("del k"));
+    regions.settle();
+    let [first, second] = [0, 1].map(|place: usize| shown(&**regions.seats[place].engine()));
+    assert_eq!(first.ledger.len(), 1);
+    assert!(first == second);
+    let written = regions.seats[1].write(3, &redis("hlen k")).unwrap();
+    assert_eq!(written.output.replies()[0], ":1\r\n");
+}
+
+#[test]
 fn a_bulk_delete_removes_every_copy_of_a_retried_addition() {
     let mut regions = two_regions(Level::NEWEST);
     regions.seats[0].set_bulk_deletes_min(2);
