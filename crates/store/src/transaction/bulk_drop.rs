@@ -52,11 +52,12 @@ impl Transaction<'_> {
         self.index_key(index, &at.key)
     }
 
-    /// Deletes a list without reading it, except for the slots of concurrent writes. Does nothing unless the log names those.
+    /// Deletes a list or stream without reading it, except for the slots of concurrent writes. Does nothing unless the log names those.
     fn drop_list(&mut self, root: &SlotName, write: EntryWrite<'_>) -> Result<(), StoreError> {
-        let mut from = slot_key::encode(root);
-        from.extend(Kind::List.path_prefix());
-        let to = end_of(&from);
+        let prefix = slot_key::encode(root);
+        let [from, last] = [Kind::List, Kind::StreamEnd]
+            .map(|kind| [&prefix[..], &kind.path_prefix()[..]].concat());
+        let to = end_of(&last);
         if self.is_vacant(Family::State, &from, Bound::Excluded(&to[..]))? {
             return Ok(());
         }
@@ -152,7 +153,7 @@ fn collect_elements(
             *bytes += WRITE_BYTES + write.path().as_bytes().len();
             if let SlotWrite::Assign { path, content, .. } = &*write {
                 *bytes += content.value_bytes();
-                if is_on_key && Kind::of(path) == Some(Kind::List) {
+                if is_on_key && Kind::of(path).is_some_and(Kind::is_sequence) {
                     paths.insert(path.clone());
                 }
             }

@@ -97,7 +97,8 @@ impl Kind {
     }
 
     /// Whether each element has a unique name, and is written only once.
-    pub(crate) fn is_sequence(self) -> bool {
+    #[must_use]
+    pub fn is_sequence(self) -> bool {
         matches!(self.shown(), Kind::List | Kind::Stream)
     }
 

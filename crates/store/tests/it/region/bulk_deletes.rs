@@ -200,7 +200,8 @@ fn transaction(dice: &mut Dice) -> Vec<Intent> {
     let delete = if dice.one_in(2) { "del k;" } else { "" };
     let value = dice.below(3);
     let write = match dice.below(10) {
-        0..3 => format!("rpush k {}", some(dice, "#", " ")),
+        0 => some(dice, "xadd k * f #", ";"),
+        1 | 2 => format!("rpush k {}", some(dice, "#", " ")),
         3 => format!("sadd k {}", some(dice, "#", " ")),
         // A member with a long name is stored as a value.
         4 => format!("sadd k {value:01100} {}", some(dice, "#", " ")),
@@ -211,6 +212,6 @@ fn transaction(dice: &mut Dice) -> Vec<Intent> {
         _ => "lpop k".to_owned(),
     };
     let expiry = if dice.one_in(3) { "pexpire k 60;" } else { "" };
-    let reads = "dbsize;llen k;lrange k 0 -1;scard k;smembers k;hgetall k;zcard k";
+    let reads = "dbsize;llen k;lrange k 0 -1;scard k;smembers k;hgetall k;zcard k;xlen k";
     seeded_redis(&format!("{delete}{write};{expiry}{reads}"), dice.draw())
 }
