@@ -72,6 +72,7 @@ PURE = {
     "core": {
         "atoll-core", "base64", "bytes", "crc32c", "equivalent", "foldhash", "hashbrown", "indexmap",
         "itoa", "memchr", "prost", "serde", "serde_core", "serde_json", "thiserror", "twox-hash", "zmij",
+        "aho-corasick", "regex", "regex-automata", "regex-syntax",
     },
 }  # fmt: skip
 PURE["replication"] = PURE["core"] | {"atoll-replication", "zstd", "zstd-safe", "zstd-sys"}

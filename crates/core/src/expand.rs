@@ -57,6 +57,9 @@ pub fn expand<S: ReadState>(
         removals: Cell::default(),
     };
     let mut writes = types::expand(&keyed, intent, || {
+        if let Some(condition) = &intent.condition {
+            condition.check(&keyed)?;
+        }
         let is_touch = intent.action == Action::Touch;
         (intent.precondition)
             .or(is_touch.then_some(Precondition::Present))

@@ -13,6 +13,7 @@ use crate::expiry::Expiry;
 use crate::ids::{CollectionName, Key};
 pub use crate::rejection::{Refusal, Rejection};
 use crate::rights::Transfer;
+use crate::selector::WriteCondition;
 use crate::state::SlotName;
 use crate::version_vector::VersionVector;
 use crate::wire::{EncodedBatch, EncodedTransfer};
@@ -31,6 +32,8 @@ pub struct Intent {
     pub action: Action,
     /// What must hold for the whole entry to be accepted.
     pub precondition: Option<Precondition>,
+    /// What the Document must also match.
+    pub condition: Option<Box<WriteCondition>>,
     /// What the client had seen, if it says so.
     pub context: Option<VersionVector>,
     /// When the key expires, if the client says so.
@@ -108,6 +111,7 @@ impl Intent {
             key,
             action,
             precondition: None,
+            condition: None,
             context: None,
             expiry: None,
             parsed: Parsed::default(),
@@ -129,7 +133,20 @@ impl Intent {
     /// About how many bytes it takes in the log.
     #[must_use]
     pub fn size(&self) -> usize {
-        self.key.as_bytes().len() + self.action.size()
+        let condition = self.condition.as_ref().map_or(0, |condition| {
+            let merged = condition
+                .merged
+                .iter()
+                .filter_map(|field| field.value.as_ref());
+            condition.selector.len() + merged.map(|value| value.data.len()).sum::<usize>()
+        });
+        self.key.as_bytes().len() + self.action.size() + condition
+    }
+
+    /// Whether it is conditional on the key's value, by an ETag or a selector.
+    #[must_use]
+    pub fn compares_value(&self) -> bool {
+        self.condition.is_some() || matches!(self.precondition, Some(Precondition::Matches(_)))
     }
 }
 

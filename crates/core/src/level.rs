@@ -101,6 +101,8 @@ impl Level {
     pub const EXACT_LIMITS: Level = Level::TENTH;
     /// Login sessions are signed cookies, whose keys are stored with the users.
     pub const SIGNED_COOKIES: Level = Level::TENTH;
+    /// A write can be conditional on a selector.
+    pub const SELECTORS: Level = Level::TENTH;
     /// The greatest that this program knows.
     pub const NEWEST: Level = Level::TENTH;
 

@@ -16,6 +16,7 @@
 //! - [`field`], [`constraint`], [`home`], [`merge`], [`generated`]: the rules that a collection may declare
 //! - [`agreement`]: writes by a majority of regions; [`rights`]: Counters that stay at zero or above
 //! - [`expiry`]: when a key is gone by itself; [`drops`]: when a whole collection is
+//! - [`selector`]: filters, projections and write conditions
 //! - [`types`]: one file a data type: what it takes, writes and answers
 //! - [`piece`]: slots that never conflict; [`revisions`]: CouchDB's databases, made of them
 
@@ -27,6 +28,7 @@ pub mod conflict;
 pub mod constraint;
 pub mod content;
 pub mod counter;
+pub mod depth;
 pub mod drops;
 pub mod entry;
 pub mod expand;
@@ -55,6 +57,7 @@ pub mod returning;
 pub mod revisions;
 pub mod rights;
 pub mod scalar;
+pub mod selector;
 pub mod slot;
 pub mod state;
 pub mod sweep;

@@ -10,7 +10,9 @@ use crate::ids::Key;
 use crate::path::write_segment;
 
 /// Longer strings sort by so many bytes, and then by their digest.
-const SORTED_BYTES: usize = 256;
+pub(crate) const SORTED_BYTES: usize = 256;
+/// The first byte of a string.
+pub(crate) const STRING_TAG: u8 = 5;
 
 /// Equal and ordered as its bytes are: `1` and `1.0` are one value.
 #[derive(Debug, Clone)]
@@ -27,9 +29,11 @@ impl Scalar {
             Json::Null => vec![1],
             Json::Bool(flag) => vec![2 + u8::from(*flag)],
             Json::Number(number) => sortable(number)?,
-            Json::String(text) if text.len() <= SORTED_BYTES => [&[5], text.as_bytes()].concat(),
+            Json::String(text) if text.len() <= SORTED_BYTES => {
+                [&[STRING_TAG], text.as_bytes()].concat()
+            }
             Json::String(text) => [
-                &[5],
+                &[STRING_TAG],
                 &text.as_bytes()[..SORTED_BYTES],
                 &XxHash3_128::oneshot(text.as_bytes()).to_be_bytes(),
             ]
@@ -83,7 +87,7 @@ impl Scalar {
     clippy::cast_possible_truncation,
     reason = "the float of a 64-bit integer is whole, and within 2^11 of it"
 )]
-fn sortable(number: &Number) -> Option<Vec<u8>> {
+pub(crate) fn sortable(number: &Number) -> Option<Vec<u8>> {
     let float = number.as_f64()? + 0.0; // no negative zero
     let rest = number.as_i128().map_or(0, |whole| whole - float as i128) as i16;
     let bits = if float < 0.0 {

@@ -163,7 +163,7 @@ impl Design {
             if self
                 .json
                 .get(name)
-                .is_some_and(|member| super::json::type_of(member) != kind)
+                .is_some_and(|member| atoll_core::selector::type_of(member) != kind)
             {
                 return Err(invalid(format!("`{name}` field must have {kind} type")));
             }

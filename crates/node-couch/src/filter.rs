@@ -13,7 +13,7 @@ use super::call::Call;
 use super::changes::Row;
 use super::design::{self, Design};
 use super::error::Error;
-use super::mango::{Projection, Selector};
+use super::mango::{Projection, Selector, parse_selector};
 use super::memory;
 use super::shown::Shown;
 use atoll_node_data::Database;
@@ -49,7 +49,7 @@ impl Filter {
                 .json::<Json>("selector")?
                 .ok_or_else(|| lacks("selector"))?
             {
-                selector if selector.is_object() => Filter::Selector(Selector::parse(&selector)?),
+                selector if selector.is_object() => Filter::Selector(parse_selector(&selector)?),
                 _ => return Err(Error::bad_request("Selector error: expected a JSON object")),
             },
             Some("_view") => {

@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::fmt;
 
 use serde::de::{Deserializer as _, Error as _, MapAccess, SeqAccess, Visitor};
-use serde_json::Value as Json;
 use serde_json::value::RawValue;
 
 use atoll_core::lenient;
@@ -107,15 +106,4 @@ pub(super) fn compact(out: &mut Vec<u8>, text: &str) {
         is_escaped = byte == b'\\' && !is_escaped;
         is_quoted || !byte.is_ascii_whitespace()
     }));
-}
-
-pub(super) fn type_of(value: &Json) -> &'static str {
-    match value {
-        Json::Null => "null",
-        Json::Bool(_) => "boolean",
-        Json::Number(_) => "number",
-        Json::String(_) => "string",
-        Json::Array(_) => "array",
-        Json::Object(_) => "object",
-    }
 }

@@ -174,6 +174,7 @@ impl Data {
         self.check_write(&request)?;
         if self.has_functions_for(&request) && !request.is_drop() {
             request.merged = Box::pin(self.seen_merged(&request)).await?;
+            Box::pin(self.merge_for_conditions(&mut request)).await?;
         }
         let catalog = self.node().catalog();
         request.deletes_expired = catalog.level >= atoll_core::Level::EXPIRED_DELETES

@@ -68,6 +68,7 @@ impl Data {
                 asked.push(Intent {
                     action: Action::Check,
                     precondition: None,
+                    condition: None,
                     context: None,
                     expiry: None,
                     ..intent.clone()
@@ -123,9 +124,8 @@ impl Data {
         self.check_write(&write.request)?;
         let catalog = self.node().catalog();
         for (place, intent) in write.request.intents.iter().enumerate() {
-            let has_tag = matches!(intent.precondition, Some(Precondition::Matches(_)));
             let homes = self.homes_by_field(&catalog, &write.request, intent);
-            let Some(homes) = homes.filter(|_| has_tag) else {
+            let Some(homes) = homes.filter(|_| intent.compares_value()) else {
                 continue;
             };
             for seen in &write.seen {
@@ -139,8 +139,8 @@ impl Data {
             let written = home_by(&**read, &lens, homes, Subject::Write(intent))?;
             if let Some((from, to)) = stored.zip(written).filter(|(from, to)| from != to) {
                 let detail = format!(
-                    "the write would move key {:?} from home region {from} to {to}, and If-Match cannot be checked in \
-                     two home regions; change the field that selects the home region in a write without If-Match",
+                    "the write would move key {:?} from home region {from} to {to}, and a selector or If-Match cannot be checked in \
+                     two home regions; change the field that selects the home region in a write without a condition",
                     intent.key.as_str()
                 );
                 return Err(Refusal::SeveralHomes.of(Some(place), detail).into());

@@ -1,15 +1,16 @@
 //! Puts what merge functions answer into slots that were read, and compares two policies.
 
-use atoll_core::intent::Action;
+use atoll_core::intent::{Action, Rejection};
 use atoll_core::merge::Merged;
 use atoll_core::permission::Verb;
+use atoll_core::selector::MergedField;
 use atoll_core::state::SlotName;
 use atoll_store::command::Request;
 use atoll_store::engine::Read;
 use atoll_store::kinds;
 use bytes::Bytes;
 
-use atoll_core::view::Lens;
+use atoll_core::view::{self, Lens};
 use atoll_core::{CollectionSpec, Key, UpdateDelete, merge, types};
 use atoll_store::query::{self, PageBounds, Slots};
 
@@ -21,6 +22,9 @@ const PREVIEW_KEYS: usize = 5000;
 const PREVIEW_BYTES: usize = 4 << 20;
 /// And how many keys in conflict, each of which may run two functions.
 const PREVIEW_CONFLICTS: usize = 100;
+
+/// The merged values that the conditions of one request may add to the Raft log.
+const CONDITION_BYTES_MAX: usize = 4 << 20;
 
 /// A key that another policy would show differently.
 pub struct Difference<T> {
@@ -92,6 +96,42 @@ impl Data {
             }
         }
         Ok(all)
+    }
+
+    /// Gives selector conditions the merged values that a reader would see.
+    pub(super) async fn merge_for_conditions(
+        &self,
+        request: &mut Request,
+    ) -> Result<(), DataError> {
+        let (catalog, mut bytes) = (self.node().catalog(), 0);
+        for intent in &mut request.intents {
+            let lens = catalog
+                .lens(&intent.collection)
+                .filter(Lens::merges_changes);
+            let (Some(lens), Some(condition)) = (lens, &mut intent.condition) else {
+                continue;
+            };
+            let filter = condition.filter(lens.spec)?;
+            let root = SlotName::root(&intent.collection, &intent.key);
+            let name = root.clone();
+            let read = move |read: &dyn Read| query::slots(read, &name.collection, &name.key);
+            let (mut slots, _) = self.read_items(1, read, Ok).await?;
+            slots.retain(|(path, _)| filter.needs(path));
+            for contest in merge::contests(&lens, &slots) {
+                let field = &slots[contest.slot];
+                let at = root.at(field.0.clone());
+                let merged = self.merge_slot(&lens, &at, contest.plan.as_ref()).await?;
+                let value = merged.ok().flatten();
+                bytes += 32 + value.as_ref().map_or(0, |value| value.data.len());
+                if bytes > CONDITION_BYTES_MAX {
+                    let detail = "the conditions name too many merged values; split the batch, or use If-Match";
+                    return Err(Rejection::TooLarge(detail.into()).into());
+                }
+                let fingerprint = view::fingerprint(std::slice::from_ref(field));
+                condition.merged.push(MergedField { fingerprint, value });
+            }
+        }
+        Ok(())
     }
 
     /// Looks at some keys from `start` on, as they are shown now and as `new` would show them. Also answers where to go on.

@@ -197,6 +197,12 @@ impl Data {
                 let checked = self.node().check_level(Level::CHECKS, "check and touch");
                 checked.map_err(DataError::from)?;
             }
+            if intents.iter().any(|intent| intent.condition.is_some()) {
+                let checked = self
+                    .node()
+                    .check_level(Level::SELECTORS, "selector conditions");
+                checked.map_err(DataError::from)?;
+            }
             Ok(intents)
         };
         let made = make(&known);

@@ -16,7 +16,6 @@ pub mod body;
 pub mod bounds;
 pub mod cookie;
 mod cors;
-pub mod depth;
 pub mod event_source;
 pub mod json;
 pub mod media;
@@ -41,6 +40,8 @@ use tokio_util::sync::CancellationToken;
 
 use atoll_node_data::Data;
 use atoll_node_host::tls::NodeTls;
+
+pub use atoll_core::depth;
 
 pub use self::body::UNCOUNTED_BYTES;
 pub use self::bounds::BODY_TIMEOUT;

@@ -16,6 +16,7 @@ use atoll_core::Value;
 use atoll_core::expiry::{self, Expiry};
 use atoll_core::intent::{Action, Intent};
 use atoll_core::permission::Verb;
+use atoll_core::selector::WriteCondition;
 use atoll_core::token::{self, TokenKind};
 use atoll_core::{Key, Level};
 use atoll_store::Catalog;
@@ -180,6 +181,11 @@ fn intent(
         key: path::key_in_body(operation.key.clone())?,
         action,
         precondition,
+        condition: operation
+            .condition
+            .as_ref()
+            .map(|json| WriteCondition::new(json.get(), spec))
+            .transpose()?,
         context,
         expiry,
     })
@@ -225,9 +231,16 @@ fn action_of(operation: &BatchItem, data_type: DataType) -> Result<Action, Refus
         operation.touch.then_some(Action::Touch),
     ];
     let mut later = later.into_iter().flatten();
-    let has_condition = operation.if_match.is_some() || operation.if_none_match.is_some();
+    let has_condition = operation.if_match.is_some()
+        || operation.if_none_match.is_some()
+        || operation.condition.is_some();
     match (operation.change(), later.next(), later.count()) {
-        _ if operation.check && !has_condition => invalid("a check needs ifMatch or ifNoneMatch"),
+        _ if operation.check && !has_condition => {
+            invalid("a check needs ifMatch or ifNoneMatch, or a selector in `if`")
+        }
+        _ if create.is_some() && operation.condition.is_some() => {
+            invalid("a create cannot have `if`, which requires that the key exists")
+        }
         // It is many values.
         (Ok(Change::Put(json)), None, _) if data_type.puts_many_values() => {
             Ok(Action::Put(Value::json(json.get().to_owned())))

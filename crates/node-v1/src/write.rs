@@ -10,8 +10,9 @@ use bytes::Bytes;
 use http::{HeaderValue, StatusCode};
 
 use atoll_api::http::{Reason, VALUE_BYTES_MAX, media_type};
-use atoll_core::intent::{Action, Intent, Precondition};
+use atoll_core::intent::{Action, Intent};
 use atoll_core::permission::Verb;
+use atoll_core::selector::WriteCondition;
 use atoll_core::token::TokenKind;
 use atoll_core::{CollectionName, CollectionSpec, Dot, Key, Value, expiry};
 use atoll_store::Catalog;
@@ -38,6 +39,7 @@ pub(crate) fn new_uuid(http: &V1) -> String {
 }
 
 pub(crate) async fn create_key(http: V1, request: Request) -> Answer {
+    super::query::none(request.uri())?;
     let uuid = new_uuid(&http);
     let name = |address: &str| Ok((path::collection(address)?, path::key_in_body(uuid)?));
     let (mut target, body) = Target::of(&http, request, name).await?;
@@ -130,6 +132,11 @@ async fn operate_on_text(http: &V1, target: Target, body: Body) -> Answer {
         key: target.key.clone(),
     };
     text.check(Verb::Write)?;
+    if target.selector.is_some() {
+        atoll_core::selector::check_type(
+            data::lens(&http.node().catalog(), &target.collection)?.spec,
+        )?;
+    }
     let intents = match text::asked(http, &target.head, body, &text).await? {
         text::Asked::Purge => Box::pin(data::yjs::folding::purge(&text)).await?,
         text::Asked::Change(change) => {
@@ -156,6 +163,15 @@ struct Target {
     head: Head,
     collection: CollectionName,
     key: Key,
+    selector: Option<String>,
+}
+
+/// The selector is a parameter, because older releases reject unknown parameters but ignore unknown headers.
+#[derive(Default, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+struct WriteQuery {
+    #[serde(rename = "if")]
+    selector: Option<String>,
 }
 
 impl Target {
@@ -166,7 +182,7 @@ impl Target {
     ) -> Result<(Target, Body), Refused> {
         let (parts, body) = request.into_parts();
         let head = Head::read(http.node().identity().store, &parts.headers)?;
-        super::query::none(&parts.uri)?;
+        let WriteQuery { selector } = super::query::read(&parts.uri)?;
         let (collection, key) = name(parts.uri.path())?;
         http.data().check_writable(&collection).await?;
         Ok((
@@ -174,6 +190,7 @@ impl Target {
                 head,
                 collection,
                 key,
+                selector,
             },
             body,
         ))
@@ -195,6 +212,11 @@ impl Target {
                 if_match.as_deref(),
                 if_none_match.as_deref(),
             )?,
+            condition: self
+                .selector
+                .as_deref()
+                .map(|text| WriteCondition::new(text, spec))
+                .transpose()?,
             context: self.head.context.clone(),
             expiry: self
                 .head
@@ -290,9 +312,8 @@ pub(crate) async fn submit_and(
     intents: Vec<Intent>,
     answer: impl FnOnce(Result<Receipt, Refused>) -> Answer,
 ) -> Response {
-    let has_tag = |intent: &Intent| matches!(intent.precondition, Some(Precondition::Matches(_)));
     let (was_forwarded, write) = (head.was_forwarded, head.write(intents));
-    let may_stay = match write.request.intents.iter().any(has_tag) {
+    let may_stay = match write.request.intents.iter().any(Intent::compares_value) {
         true => Box::pin(http.data().check_moves(&write)).await,
         false => Ok(()),
     };

@@ -404,6 +404,7 @@ impl World {
             key: key.1,
             action,
             precondition,
+            condition: None,
             context: context.filter(|_| self.dice.one_in(2)),
             parsed: Parsed::default(),
             expiry: self

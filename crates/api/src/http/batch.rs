@@ -122,6 +122,9 @@ operation! {
         /// `true` changes only the expiry of a key that is there.
         #[serde(default, skip_serializing_if = "is_false", deserialize_with = "only_true")]
         pub touch: bool,
+        /// A selector that the Document must match; `if` in JSON.
+        #[serde(default, rename = "if", skip_serializing_if = "Option::is_none", deserialize_with = "present")]
+        pub condition: Option<RawJson>,
     }
 }
 

@@ -6,6 +6,10 @@ use crate::ids::Key;
 use crate::intent::{Action, Intent, Parsed, Precondition};
 use crate::merge::Merged;
 use crate::path::Path;
+use crate::selector::{MergedField, WriteCondition};
+
+/// Follows `if_match` when there is a selector. Older releases would skip the selector's field, but they reject this length.
+const SELECTOR_MARK: u8 = 0;
 
 /// The messages.
 pub(super) mod pb {
@@ -41,6 +45,21 @@ pub(super) mod pb {
         /// When the key expires.
         #[prost(oneof = "intent::Expiry", tags = "11, 12, 13")]
         pub expiry: Option<intent::Expiry>,
+        /// The condition as JSON; empty = none.
+        #[prost(bytes = "bytes", tag = "30")]
+        pub selector: Bytes,
+        /// The merged fields of the condition.
+        #[prost(message, repeated, tag = "31")]
+        pub merged_fields: Vec<MergedField>,
+    }
+
+    /// The result of a merge function for a condition.
+    #[derive(Clone, PartialEq, Message)]
+    pub struct MergedField {
+        #[prost(bytes = "vec", tag = "1")]
+        pub(super) fingerprint: Vec<u8>,
+        #[prost(message, optional, tag = "2")]
+        pub(super) value: Option<Value>,
     }
 
     /// What a merge function has shown.
@@ -131,6 +150,7 @@ impl From<&Intent> for pb::Intent {
             key,
             action,
             precondition,
+            condition,
             context,
             expiry,
             parsed: _,
@@ -146,11 +166,23 @@ impl From<&Intent> for pb::Intent {
             Action::Redis(batch) => pb::intent::Action::Ops(batch.0.clone()),
             Action::Transfer(encoded) => pb::intent::Action::Ops(encoded.bytes.clone()),
         };
-        let if_match = match precondition {
+        let mut if_match = match precondition {
             Some(Precondition::Matches(tag)) => tag.to_le_bytes().to_vec(),
             Some(Precondition::Absent | Precondition::Present) | None => vec![],
         };
+        if_match.extend(condition.as_ref().map(|_| SELECTOR_MARK));
+        let merged = condition.iter().flat_map(|condition| &condition.merged);
         pb::Intent {
+            selector: condition
+                .as_ref()
+                .map(|condition| condition.selector.clone())
+                .unwrap_or_default(),
+            merged_fields: merged
+                .map(|field| pb::MergedField {
+                    fingerprint: field.fingerprint.to_le_bytes().to_vec(),
+                    value: field.value.as_ref().map(Into::into),
+                })
+                .collect(),
             collection: collection.as_str().to_owned(),
             key: key.bytes(),
             action: Some(action),
@@ -174,22 +206,30 @@ impl TryFrom<pb::Intent> for Intent {
             collection,
             key,
             action,
-            if_match,
+            mut if_match,
             if_absent,
             if_present,
             context,
             expiry,
+            selector,
+            merged_fields,
         } = intent;
+        let condition = if selector.is_empty() {
+            None
+        } else if if_match.pop() == Some(SELECTOR_MARK) {
+            let merged = merged_fields
+                .into_iter()
+                .map(merged_field)
+                .collect::<Result<_, _>>()?;
+            Some(Box::new(WriteCondition { selector, merged }))
+        } else {
+            return Err(malformed("a selector without its mark"));
+        };
         let precondition = match (if_match.as_slice(), if_absent, if_present) {
             ([], false, false) => None,
             ([], true, false) => Some(Precondition::Absent),
             ([], false, true) => Some(Precondition::Present),
-            (tag, false, false) => {
-                let tag = tag
-                    .try_into()
-                    .map_err(|_| malformed("a fingerprint that is not 16 bytes"))?;
-                Some(Precondition::Matches(u128::from_le_bytes(tag)))
-            }
+            (tag, false, false) => Some(Precondition::Matches(fingerprint(tag)?)),
             _ => return Err(malformed("an intent with two preconditions")),
         };
         let action = match action.ok_or_else(|| malformed("an intent of an unknown kind"))? {
@@ -206,6 +246,7 @@ impl TryFrom<pb::Intent> for Intent {
             key: Key::new(key).map_err(malformed)?,
             action,
             precondition,
+            condition,
             context: context.map(TryInto::try_into).transpose()?,
             expiry: expiry.map(|expiry| match expiry {
                 pb::intent::Expiry::Never(_) => Expiry::Never,
@@ -214,5 +255,49 @@ impl TryFrom<pb::Intent> for Intent {
             }),
             parsed: Parsed::default(),
         })
+    }
+}
+
+fn merged_field(field: pb::MergedField) -> Result<MergedField, BadFrame> {
+    Ok(MergedField {
+        fingerprint: fingerprint(&field.fingerprint)?,
+        value: field.value.map(Into::into),
+    })
+}
+
+fn fingerprint(bytes: &[u8]) -> Result<u128, BadFrame> {
+    let bytes =
+        <[u8; 16]>::try_from(bytes).map_err(|_| malformed("a fingerprint that is not 16 bytes"))?;
+    Ok(u128::from_le_bytes(bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_decoder_that_skips_the_selector_rejects_the_intent() {
+        for precondition in [
+            None,
+            Some(Precondition::Present),
+            Some(Precondition::Matches(7)),
+        ] {
+            let merged = vec![MergedField {
+                fingerprint: 9,
+                value: Some(crate::Value::json("1")),
+            }];
+            let intent = Intent {
+                precondition,
+                condition: Some(Box::new(WriteCondition {
+                    selector: "{}".into(),
+                    merged,
+                })),
+                ..Intent::for_collection("c".parse().unwrap(), Action::Delete)
+            };
+            let mut encoded = pb::Intent::from(&intent);
+            assert_eq!(Intent::try_from(encoded.clone()).unwrap(), intent);
+            encoded.selector.clear();
+            assert!(Intent::try_from(encoded).is_err());
+        }
     }
 }

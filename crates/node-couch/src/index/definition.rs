@@ -13,7 +13,7 @@ use super::Row;
 use crate::collation::Collation;
 use crate::design::{self, Design};
 use crate::error::Error;
-use crate::mango::{Path, Projection, Selector};
+use crate::mango::{Path, Projection, Selector, parse_selector};
 use crate::{Result, memory};
 
 /// A Mango index has documents up to this size as its values, which spares a query two lookups for each.
@@ -158,7 +158,7 @@ impl Definition {
             Mapper::Fields(fields) => {
                 let (paths, filter) = (
                     fields.paths()?,
-                    fields.filter.as_ref().map(Selector::parse).transpose()?,
+                    fields.filter.as_ref().map(parse_selector).transpose()?,
                 );
                 let mut named = filter.as_ref().map(Selector::paths).unwrap_or_default();
                 named.extend(&paths);
@@ -199,7 +199,7 @@ impl Fields {
     pub(crate) fn paths(&self) -> Result<Vec<Path>> {
         self.directions
             .keys()
-            .map(|name| Path::parse(name))
+            .map(|name| Path::parse(name).map_err(Into::into))
             .collect()
     }
 }

@@ -8,7 +8,7 @@ use twox_hash::XxHash3_128;
 use atoll_node_data::{Batch, Database};
 
 use super::query::{Sort, check_keys, design_id, missing_key};
-use super::{Path, Selector};
+use super::{Path, parse_selector};
 use crate::call::Call;
 use crate::design::Design;
 use crate::error::Error;
@@ -190,7 +190,7 @@ fn view(index: &Json) -> Result<Json> {
         .get("partial_filter_selector")
         .or(index.get("selector"));
     let filter = filter.map_or(Ok(json!({})), |filter| {
-        Selector::parse(filter).map(|filter| filter.to_json())
+        parse_selector(filter).map(|filter| filter.to_json())
     })?;
     Ok(
         json!({"map": {"fields": sort.directions(), "partial_filter_selector": filter}, "reduce": "_count", "options": {"def": index}}),

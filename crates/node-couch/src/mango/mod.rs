@@ -2,7 +2,6 @@
 
 mod find;
 mod indexes;
-mod path;
 mod plan;
 mod projection;
 mod query;
@@ -10,7 +9,7 @@ mod selector;
 
 pub(crate) use self::find::find;
 pub(crate) use self::indexes::{create_index, delete_designs, delete_index, list_indexes};
-pub(crate) use self::path::Path;
 pub(crate) use self::plan::explain;
 pub(crate) use self::projection::Projection;
-pub(crate) use self::selector::Selector;
+pub(crate) use self::selector::parse_selector;
+pub(crate) use atoll_core::selector::{FieldPath as Path, Selector};

@@ -7,7 +7,7 @@ use serde_json::{Map, Value as Json, json};
 
 use atoll_core::revisions::keys;
 
-use super::{Path, Selector};
+use super::{Path, Selector, parse_selector};
 use crate::call::Call;
 use crate::error::Error;
 use crate::params::Params;
@@ -76,7 +76,7 @@ impl Query {
             })
         };
         Ok(Query {
-            selector: Selector::parse(
+            selector: parse_selector(
                 &params
                     .json("selector")?
                     .ok_or_else(|| missing_key("selector"))?,
@@ -200,7 +200,10 @@ fn fields(given: Option<Json>) -> Result<Vec<Path>> {
         .unwrap_or(json!([]));
     let names: Vec<String> = serde_json::from_value(given)
         .map_err(|_| Error::new(400, "invalid_field", "Fields must be an array of strings"))?;
-    names.iter().map(|name| Path::parse(name)).collect()
+    names
+        .iter()
+        .map(|name| Path::parse(name).map_err(Error::from))
+        .collect()
 }
 
 fn use_index(given: Option<Json>) -> Result<Vec<String>> {

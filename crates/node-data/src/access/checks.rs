@@ -113,7 +113,11 @@ impl Data {
             } else {
                 judged_key(&catalog, intent, intents)
             };
-            let checked = access.check(self.actor(), verb, &intent.collection, key);
+            let mut checked = access.check(self.actor(), verb, &intent.collection, key);
+            // The outcome of a selector reveals the value.
+            if checked.is_ok() && intent.condition.is_some() {
+                checked = access.check(self.actor(), Verb::Read, &intent.collection, key);
+            }
             checked.map_err(|refusal| DataError::NoAccess {
                 refusal,
                 operation: (intents.len() > 1).then_some(place),

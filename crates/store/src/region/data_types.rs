@@ -55,6 +55,9 @@ impl Work<'_> {
         extent: &Extent,
         output: &mut Output,
     ) -> Result<Operation, Failure<StoreError>> {
+        if intent.condition.is_some() {
+            atoll_core::selector::check_type(lens.spec)?;
+        }
         if lens.spec.data_type == DataType::Revisions {
             let mut answers = std::mem::take(output).into_answers();
             let operation = self.expand_revisions(entry, intent, extent, &mut answers);

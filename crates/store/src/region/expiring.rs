@@ -143,7 +143,8 @@ impl Work<'_> {
                 continue;
             };
             let present = (intent.action == Action::Touch).then_some(Precondition::Present);
-            check_absent(intent.precondition.or(present))
+            let selected = intent.condition.as_ref().map(|_| Precondition::Present);
+            check_absent(selected.or(intent.precondition).or(present))
                 .map_err(|rejection| Failure::from(rejection).of(place, intents.len()))?;
             if matches!(intent.action, Action::Delete | Action::Check) {
                 idle.push(place);

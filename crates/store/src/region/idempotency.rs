@@ -175,6 +175,7 @@ impl Work<'_> {
             if !voided.contains(&intent.collection) && intent.action != Action::Check {
                 (intent.action, intent.parsed) = (Action::Check, Parsed::default());
                 (intent.precondition, intent.context, intent.expiry) = (None, None, None);
+                intent.condition = None;
             }
         }
         Ok(Some(part))
@@ -225,6 +226,7 @@ fn hash_of_intents(request: &Request) -> u128 {
         if request.generates_key && place == 0 {
             intent.key.clear(); // each attempt has drawn another
         }
+        intent.merged_fields.clear();
         intent.encode_to_vec()
     }))
 }

@@ -4,15 +4,15 @@ use std::fmt;
 
 use serde_json::Value as Json;
 
-use crate::Result;
-use crate::error::Error;
+use super::SelectorError;
 
+/// The names from the root down.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub(crate) struct Path(pub(crate) Vec<String>);
+pub struct FieldPath(pub Vec<String>);
 
-impl Path {
+impl FieldPath {
     /// A backslash takes the next character as it is.
-    pub(crate) fn parse(dotted: &str) -> Result<Path> {
+    pub fn parse(dotted: &str) -> Result<FieldPath, SelectorError> {
         let (mut names, mut name, mut characters) = (Vec::new(), String::new(), dotted.chars());
         while let Some(character) = characters.next() {
             match character {
@@ -23,29 +23,37 @@ impl Path {
         }
         names.push(name);
         if names.iter().any(String::is_empty) {
-            return Err(Error::new(
-                400,
-                "invalid_field_name",
-                format!("Invalid field name: {dotted:.100}"),
-            ));
+            return Err(SelectorError::FieldName(dotted.into()));
         }
-        Ok(Path(names))
+        Ok(FieldPath(names))
     }
 
-    pub(crate) fn id() -> Path {
-        Path(vec!["_id".into()])
+    /// The ID of a CouchDB document.
+    pub fn id() -> FieldPath {
+        FieldPath(vec!["_id".into()])
     }
 
-    pub(crate) fn is_id(&self) -> bool {
+    /// Whether this is [`FieldPath::id`].
+    pub fn is_id(&self) -> bool {
         self.0 == ["_id"]
     }
 
-    pub(crate) fn value<'a>(&self, document: &'a Json) -> Option<&'a Json> {
+    /// The slot of a Document that has this name.
+    pub(super) fn slot(&self) -> crate::Path {
+        // No Document is this deep, and each step copies the path.
+        let names = self.0.iter().take(128);
+        names.fold(crate::Path::root(), |path, name| {
+            path.child(name.as_bytes())
+        })
+    }
+
+    /// The field's value.
+    pub fn value<'a>(&self, document: &'a Json) -> Option<&'a Json> {
         self.follow(document).ok()
     }
 
     /// Where it ends early: the value that has no such member or element.
-    pub(crate) fn follow<'a>(&self, document: &'a Json) -> Result<&'a Json, &'a Json> {
+    pub(super) fn follow<'a>(&self, document: &'a Json) -> Result<&'a Json, &'a Json> {
         self.0.iter().try_fold(document, |value, name| {
             let element = || value.get(name.parse::<usize>().ok()?);
             value.get(name).or_else(element).ok_or(value)
@@ -53,7 +61,7 @@ impl Path {
     }
 }
 
-impl fmt::Display for Path {
+impl fmt::Display for FieldPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let escaped = |name: &String| {
             let name = name.replace('\\', r"\\").replace('.', r"\.");
