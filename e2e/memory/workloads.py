@@ -9,6 +9,7 @@ import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
+from urllib.parse import quote
 
 from protocols import BYTES, Request, finished_job, redis, web, websocket
 
@@ -65,6 +66,10 @@ def keys(shrink: int) -> Workloads:
     yield "batch of long keys", web("POST", "/v1/batch", {"operations": sets})
     yield "readKeys", web("POST", "/v1/read", {"keys": names})
     yield "listKeys", web("GET", f"{documents}?values=true&limit=10000")
+    selector = quote(json.dumps({"array": {"$size": 0}}))
+    yield "putKey with a long array", web("PUT", f"{documents}/array", {"array": [[0]] * (MIB // 4 // shrink - 4)})
+    yield "listKeys with a filter", web("GET", f"{documents}?filter={selector}&fields=array&etags=true&limit=10000")
+    yield "deleteKey with a condition", web("DELETE", f"{documents}/array?if={selector}", also=[412])
 
 
 def conflicting_write(region: str, shrink: int) -> Request:

@@ -70,6 +70,12 @@ def write_invoices(eu: Node, _us: Node) -> None:
         eu.call("PUT", key_path("invoices", key), {"customer": "ann", "day": day, "tags": ["paid", key]})
 
 
+def sell_held_seat(eu: Node, _us: Node) -> None:
+    seat = {"collection": "held-seats", "key": "a"}
+    sale = {**seat, "patch": {"state": "sold"}, "if": {"state": "held"}}
+    eu.call("POST", "/v1/batch", {"operations": [{**seat, "put": {"state": "held"}}, sale]})
+
+
 def write_before_drop(eu: Node, _us: Node) -> None:
     eu.call("PUT", key_path("scratch", "before"), "dropped")
 
@@ -152,6 +158,12 @@ FEATURES = [
         rejected=[({"collection": "invoices", "key": "no-customer", "put": {"day": 3}}, "InvalidValue")],
     ),
     Feature(9, connected=create_users, partitioned=remove_user),
+    Feature(
+        10,
+        [{"name": "held-seats", "type": "Document"}],
+        sell_held_seat,
+        rejected=[({"collection": "held-seats", "key": "a", "delete": True, "if": {"state": "held"}}, "PreconditionFailed")],
+    ),
     Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
     Feature(10, connected=log_in),
     Feature(10, connected=delete_large_list),

@@ -69,7 +69,7 @@ pub(crate) enum StoreCommand {
     Op(commands::op::OpCommand),
     /// List the keys of a collection
     List(commands::list::ListCommand),
-    /// Query Documents by a secondary index
+    /// Query Documents by a secondary index or a filter
     Find(commands::find::FindCommand),
     /// Show a region's change feed, in order of arrival
     Changes(commands::changes::ChangesCommand),

@@ -83,6 +83,7 @@ const EXAMPLES: &[&str] = &[
     "export articles articles.csv",
     "find users /email ann@example.org",
     "find orders /total --from 100 --to 500 --limit 10",
+    "find orders /customer ann --from 2026-01-01 --fields day,total",
     "get pages home --region ap",
     "get notes lunch --siblings -o json",
     "import articles articles.ndjson.gz",

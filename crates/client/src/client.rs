@@ -94,7 +94,9 @@ impl Default for Settings {
 pub struct Client {
     http: legacy::Client<Connector, Full<Bytes>>,
     /// What every request carries.
-    headers: Arc<HeaderMap>,
+    pub(crate) headers: Arc<HeaderMap>,
+    /// The selector of [`Client::only_if`].
+    pub(crate) condition: Option<Arc<atoll_api::http::RawJson>>,
     pub(crate) servers: Arc<Servers>,
     settings: Arc<Settings>,
     /// None, one, or one for each region.
@@ -201,6 +203,7 @@ impl Client {
             unknown: Arc::default(),
             rejects_unknown_values: false,
             waiting: None,
+            condition: None,
         })
     }
 
@@ -305,7 +308,12 @@ impl Client {
     }
 
     /// Sends a request as often as it is safe and sensible; any status below 400 is an answer.
-    pub(crate) async fn ask(&self, request: Request) -> Result<Answer, ClientError> {
+    pub(crate) async fn ask(&self, mut request: Request) -> Result<Answer, ClientError> {
+        if let Some(selector) = &self.condition
+            && !request.is_safe
+        {
+            request = request.query("if", Some(selector.get()));
+        }
         let mut trial = Trial::of(&request, self.settings.request_timeout);
         loop {
             let place = self.servers.preferred();

@@ -42,6 +42,7 @@ mod options;
 pub mod otlp;
 #[doc(hidden)]
 pub mod progress;
+mod queries;
 mod redirect;
 mod request;
 mod resend;

@@ -39,6 +39,14 @@ pub(crate) fn next(
             "redirected to {server}, but a write does not follow a redirect with this status: use that address instead"
         ));
     }
+    let mut selectors = asked
+        .query_pairs()
+        .filter(|(name, _)| name == "if" || name == "filter");
+    if selectors.any(|selector| next.query_pairs().all(|pair| pair != selector)) {
+        return Err(format!(
+            "redirected to {server} without the request's selector: use that address instead"
+        ));
+    }
     if let Err(wrong) = dialer.check(Some(next.scheme())) {
         return Err(format!("redirected to {server}: {wrong}"));
     }

@@ -2,8 +2,8 @@
 
 use atoll_api::compat::Document;
 use atoll_api::http::{
-    Consistency, DefinitionList, DeletedKeys, FindQuery, FoundPage, ListPage, ListQuery,
-    PreviewPage, PreviewRequest, Receipt, header, media_type,
+    Consistency, DefinitionList, DeletedKeys, PreviewPage, PreviewRequest, Receipt, header,
+    media_type,
 };
 use bytes::Bytes;
 use http::{HeaderValue, Method};
@@ -100,34 +100,6 @@ impl Client {
         self.json(&self.ask(request.query("start", start)).await?)
     }
 
-    /// A page of keys in order, or their number.
-    ///
-    /// # Errors
-    /// [`ClientError`].
-    pub async fn list(
-        &self,
-        collection: &str,
-        query: &ListQuery,
-        options: &ReadOptions,
-    ) -> Result<ListPage, ClientError> {
-        let url = self.address(&["v1", "collections", collection, "keys"])?;
-        let request = Request::new(Method::GET, url)
-            .headers(options.headers()?)
-            .patience(options.timeout)
-            .query("prefix", query.prefix.as_deref())
-            .query("start", query.start.as_deref())
-            .query("end", query.end.as_deref())
-            .query(
-                "limit",
-                query.limit.map(|limit| limit.to_string()).as_deref(),
-            )
-            .query("values", query.values.then_some("true"))
-            .query("reverse", query.reverse.then_some("true"))
-            .query("count", query.count.then_some("true"))
-            .query("deleted", query.deleted.then_some("true"));
-        self.json(&self.ask(request).await?)
-    }
-
     /// Gives a key that is there the expiry of [`Client::expiring`], or its collection's.
     ///
     /// # Errors
@@ -140,37 +112,6 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         self.post_operations(collection, key, r#"{"touch":true}"#.into(), options)
             .await
-    }
-
-    /// A page of keys, in order of a declared field.
-    ///
-    /// # Errors
-    /// [`ClientError`].
-    pub async fn find(
-        &self,
-        collection: &str,
-        query: &FindQuery,
-        options: &ReadOptions,
-    ) -> Result<FoundPage, ClientError> {
-        let request = Request::new(
-            Method::GET,
-            self.address(&["v1", "collections", collection, "keys"])?,
-        )
-        .headers(options.headers()?)
-        .patience(options.timeout)
-        .query("field", Some(&query.field))
-        .query("equals", query.equals.as_deref())
-        .query("from", query.from.as_deref())
-        .query("to", query.to.as_deref())
-        .query("start", query.start.as_deref())
-        .query(
-            "limit",
-            query.limit.map(|limit| limit.to_string()).as_deref(),
-        )
-        .query("reverse", query.reverse.then_some("true"))
-        .query("count", query.count.then_some("true"))
-        .query("values", query.values.then_some("true"));
-        self.json(&self.ask(request).await?)
     }
 
     /// Writes a Register or Document under a key that the store chooses: [`Receipt::key`].

@@ -9,6 +9,7 @@ use atoll_core::{CollectionName, Key, Path, VersionVector};
 use atoll_store::engine::Read;
 use atoll_store::lookup::{self, Lookup};
 use atoll_store::query::{PageBounds, Slots};
+use atoll_store::records::index::Index;
 use atoll_store::{StoreError, kinds};
 
 use super::{Data, DataError, lens};
@@ -88,14 +89,34 @@ impl Data {
         mut lookup: Lookup,
         show: impl FnOnce(&Lens<'_>, Keys, Option<Vec<u8>>) -> T + Send + 'static,
     ) -> Result<(T, VersionVector), DataError> {
+        let index = self.prepare_lookup(&collection, field, &mut lookup)?;
+        let (limit, with_values) = (lookup.limit, lookup.bytes_max.is_some());
+        let read = move |read: &dyn Read, lens: &Lens<'_>| {
+            if !lookup::is_whole(read, &index)? {
+                return Ok(Err(Refusal::IndexBuilding.because(index.progress()).into()));
+            }
+            lookup
+                .read(read, lens, &index)
+                .map(|matches| Ok((matches.keys, matches.next)))
+        };
+        self.page(collection, limit, with_values, read, show).await
+    }
+
+    /// Finds the index of a field, and limits the lookup to the keys that the caller can read now.
+    pub(super) fn prepare_lookup(
+        &self,
+        collection: &CollectionName,
+        field: &str,
+        lookup: &mut Lookup,
+    ) -> Result<Index, DataError> {
         lookup.under = self
             .bounds()?
             .map(|standing| standing.rights.readable(collection.as_str()));
         let some = lookup.under.iter().flatten().next();
-        self.check_right(Verb::Read, &collection, some.map_or("", String::as_str))?;
+        self.check_right(Verb::Read, collection, some.map_or("", String::as_str))?;
         let (catalog, path) = (self.node().catalog(), Path::from_pointer(field));
-        let spec = lens(&catalog, &collection)?.spec;
-        if catalog.has_revisions(&collection) {
+        let spec = lens(&catalog, collection)?.spec;
+        if catalog.has_revisions(collection) {
             return Err(Rejection::TypeMismatch(format!(
                 "collection {collection} does not support this query; use POST /couch/{collection}/DATABASE/_find"
             ))
@@ -105,7 +126,7 @@ impl Data {
             .indexes
             .iter()
             .find(|index| {
-                index.collection == collection && Some(&index.field.path) == path.as_ref()
+                index.collection == *collection && Some(&index.field.path) == path.as_ref()
             })
             .cloned()
         else {
@@ -121,19 +142,10 @@ impl Data {
             .into());
         };
         lookup.now_ms = self.node().time().expiry_time();
-        let (limit, with_values) = (lookup.limit, lookup.bytes_max.is_some());
-        let read = move |read: &dyn Read, lens: &Lens<'_>| {
-            if !lookup::is_whole(read, &index)? {
-                return Ok(Err(Refusal::IndexBuilding.because(index.progress()).into()));
-            }
-            lookup
-                .read(read, lens, &index)
-                .map(|matches| Ok((matches.keys, matches.next)))
-        };
-        self.page(collection, limit, with_values, read, show).await
+        Ok(index)
     }
 
-    async fn page<N: Send + 'static, T: Send + 'static>(
+    pub(super) async fn page<N: Send + 'static, T: Send + 'static>(
         &self,
         collection: CollectionName,
         limit: usize,

@@ -4,10 +4,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::{StatusCode, Uri};
 
-use atoll_api::http::{FindQuery, FoundPage};
+use atoll_api::http::FindQuery;
 use atoll_core::Key;
 use atoll_core::field::{Field, FieldType};
 use atoll_core::scalar::Scalar;
+use atoll_core::selector::{IndexRanges, Projection, type_of};
 use atoll_core::view::Lens;
 use atoll_core::{CollectionSpec, Path};
 use atoll_store::lookup::Lookup;
@@ -15,7 +16,9 @@ use atoll_store::query::Slots;
 
 use super::head::Head;
 use super::query::{self, invalid};
-use super::{Answer, V1, page, reply, session};
+use super::selection::Selection;
+use super::{Answer, V1, reply, session};
+use atoll_node_data::Source;
 use atoll_node_http::bounds::ANSWER_BYTES_MAX;
 use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
@@ -30,23 +33,31 @@ pub(super) fn is_asked_for(uri: &Uri) -> bool {
 
 pub(super) async fn find_keys(http: &V1, head: &Head, uri: &Uri) -> Answer {
     let query: FindQuery = query::read(uri)?;
-    let (collection, catalog) = (path::collection(uri.path())?, http.node().catalog());
-    let lookup = lookup(&query, catalog.collections.get(&collection))?;
+    let collection = path::collection(uri.path())?;
     session::reach(http, head).await?;
     session::reach_homes(http, head, || vec![(collection.clone(), None)]).await?;
-    let show = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, next: Option<Vec<u8>>| FoundPage {
-        count: keys.len(),
-        items: keys
-            .iter()
-            .filter(|_| !query.count)
-            .map(|(key, slots)| page::item(lens, key, slots, query.values))
-            .collect(),
-        next: next.map(|next| URL_SAFE_NO_PAD.encode(next)),
+    let selection = Selection {
+        values: query.values,
+        etags: query.etags,
+        count: query.count,
+        deleted: false,
+        fields: query.fields.as_deref().map(Projection::parse).transpose()?,
     };
-    let (page, vector) = http
-        .data()
-        .find(collection, &query.field, lookup, show)
-        .await?;
+    selection.check(http, &collection)?;
+    let mut lookup = lookup(&query, http.node().catalog().collections.get(&collection))?;
+    lookup.bytes_max = selection.needs_slots().then_some(ANSWER_BYTES_MAX / 2);
+    let (mut page, vector) = if let Some(filter) = &query.filter {
+        let source = Source::Lookup(query.field.clone(), lookup);
+        Box::pin(selection.filtered_page(http, collection, source, filter)).await?
+    } else {
+        let show = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, next: Option<Vec<u8>>| {
+            selection.page(lens, keys, next.map(|next| URL_SAFE_NO_PAD.encode(next)))
+        };
+        http.data()
+            .find(collection, &query.field, lookup, show)
+            .await?
+    };
+    page.count = page.count.or(Some(page.items.len()));
     let mut response = reply::json(StatusCode::OK, &page)?;
     reply::saw(http, &mut response, &vector);
     Ok(response)
@@ -84,16 +95,28 @@ fn lookup(query: &FindQuery, spec: Option<&CollectionSpec>) -> Result<Lookup, Re
             "specify equals, or from and to, not both; combining them requires a compound index (a field with `then`)",
         ));
     }
-    if query.count && query.values {
-        return Err(invalid("specify count or values, not both"));
+    let parse = |text: &Option<String>, field: Option<&Field>| {
+        text.as_deref().map_or(Ok(None), |text| value(text, field))
+    };
+    let equals = parse(&query.equals, field)?;
+    let bounded = if equals.is_some() {
+        declared(then)
+    } else {
+        field
+    };
+    let (from, to) = (parse(&query.from, bounded)?, parse(&query.to, bounded)?);
+    // The index stores a missing second field as null.
+    if equals.is_some() && from.iter().chain(&to).any(|bound| bound.json().is_null()) {
+        return Err(invalid(
+            "null cannot bound the second field of an index; use a filter",
+        ));
     }
-    let bound = |given: &Option<String>| match (&query.equals, given) {
-        (None, None) => Ok(None),
-        (Some(text), None) | (None, Some(text)) => value(text, field),
-        (Some(first), Some(second)) => {
-            let both = value(first, field)?.zip(value(second, declared(then))?);
-            Ok(both.map(|(first, second)| first.then(&second)))
-        }
+    let ranges = match (
+        equals.as_ref().map(IndexRanges::equal),
+        range(from.as_ref(), to.as_ref())?,
+    ) {
+        (Some(first), Some(second)) => first.followed_by(&second),
+        (first, second) => first.or(second).unwrap_or_default(),
     };
     let start = query
         .start
@@ -101,8 +124,7 @@ fn lookup(query: &FindQuery, spec: Option<&CollectionSpec>) -> Result<Lookup, Re
         .map(|start| URL_SAFE_NO_PAD.decode(start))
         .transpose();
     Ok(Lookup {
-        from: bound(&query.from)?,
-        to: bound(&query.to)?,
+        ranges,
         reverse: query.reverse,
         start: start.map_err(|_| {
             invalid("with field, start must be the `next` value of a previous page")
@@ -112,7 +134,26 @@ fn lookup(query: &FindQuery, spec: Option<&CollectionSpec>) -> Result<Lookup, Re
         } else {
             query::limit(query.limit)?
         },
-        bytes_max: query.values.then_some(ANSWER_BYTES_MAX / 2),
         ..Lookup::default()
     })
+}
+
+/// A range contains only values of the type of its bounds.
+fn range(from: Option<&Scalar>, to: Option<&Scalar>) -> Result<Option<IndexRanges>, Refused> {
+    if let Some((from, to)) = from.zip(to) {
+        let (from, to) = (type_of(from.json()), type_of(to.json()));
+        if from != to {
+            return Err(invalid(format!(
+                "from is a {from}, but to is a {to}; use bounds of one type, with double quotes around a string that looks like JSON"
+            )));
+        }
+    }
+    let bounds = [
+        from.map(IndexRanges::at_least),
+        to.map(IndexRanges::at_most),
+    ];
+    Ok(bounds
+        .into_iter()
+        .flatten()
+        .reduce(|a, b| a.intersection(&b)))
 }

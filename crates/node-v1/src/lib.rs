@@ -38,6 +38,7 @@ mod region_nodes;
 mod replay;
 mod reply;
 mod router;
+mod selection;
 mod session;
 mod settings;
 mod settle;

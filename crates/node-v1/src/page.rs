@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use axum::extract::Request;
 use http::{HeaderValue, StatusCode};
 
-use atoll_api::http::{DeletedKeys, KeyItem, ListPage, ListQuery, Reason};
+use atoll_api::http::{DeletedKeys, KeyItem, ListQuery, Reason};
 use atoll_api::manifest::{self, Moment};
+use atoll_core::selector::Projection;
 use atoll_core::types::FieldKind;
 use atoll_core::view::{Answer as View, Lens};
 use atoll_core::{Key, expiry, types};
@@ -14,9 +15,11 @@ use atoll_store::query::{PageBounds, Slots};
 
 use super::head::Head;
 use super::query::invalid;
+use super::selection::Selection;
 use super::shown::{self, Shown};
 use super::{Answer, V1, find, reply, session};
 use atoll_core::CollectionName;
+use atoll_node_data::Source;
 use atoll_node_http::bounds::ANSWER_BYTES_MAX;
 use atoll_node_http::path;
 use atoll_node_http::problem::Refused;
@@ -37,12 +40,26 @@ pub(crate) async fn list_keys(http: V1, request: Request) -> Answer {
     }
     session::reach(&http, &head).await?;
     session::reach_homes(&http, &head, || vec![(collection.clone(), None)]).await?;
-    let with_values = query.values;
-    let show = move |lens: &Lens<'_>, keys, next| shown_page(lens, keys, next, &query);
-    let (page, vector) = http
-        .data()
-        .list(collection, bounds, with_values, show)
-        .await?;
+    let selection = Selection {
+        values: query.values,
+        etags: query.etags,
+        count: query.count,
+        deleted: query.deleted,
+        fields: query.fields.as_deref().map(Projection::parse).transpose()?,
+    };
+    selection.check(&http, &collection)?;
+    let (page, vector) = if let Some(filter) = &query.filter {
+        Box::pin(selection.filtered_page(&http, collection, Source::Listing(bounds), filter))
+            .await?
+    } else {
+        let needs_slots = selection.needs_slots();
+        let show = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, next: Option<Key>| {
+            selection.page(lens, keys, next.map(|key| key.as_str().to_owned()))
+        };
+        http.data()
+            .list(collection, bounds, needs_slots, show)
+            .await?
+    };
     let mut response = reply::json(StatusCode::OK, &page)?;
     reply::saw(&http, &mut response, &vector);
     Ok(response)
@@ -105,9 +122,6 @@ fn check_has_keys(http: &V1, collection: &CollectionName, what: &str) -> Result<
 }
 
 fn page_bounds(query: &ListQuery) -> Result<PageBounds, Refused> {
-    if query.count && query.values {
-        return Err(invalid("specify count or values, not both"));
-    }
     let bytes = |text: &Option<String>| text.clone().unwrap_or_default().into();
     Ok(PageBounds {
         prefix: bytes(&query.prefix),
@@ -122,25 +136,6 @@ fn page_bounds(query: &ListQuery) -> Result<PageBounds, Refused> {
         bytes_max: ANSWER_BYTES_MAX / 2, // base64 and names take their share
         ..PageBounds::default()
     })
-}
-
-fn shown_page(
-    lens: &Lens<'_>,
-    keys: Vec<(Key, Slots)>,
-    next: Option<Key>,
-    query: &ListQuery,
-) -> ListPage {
-    let mut page = ListPage::default();
-    page.next = next.map(|key| key.as_str().to_owned());
-    page.count = query.count.then_some(keys.len());
-    for (key, mut slots) in keys.into_iter().filter(|_| !query.count) {
-        if query.deleted && !types::is_present(lens, &slots) {
-            slots.iter_mut().take(1).for_each(|(_, root)| root.reveal());
-            page.deleted.push(key.as_str().to_owned());
-        }
-        page.items.push(item(lens, &key, &slots, query.values));
-    }
-    page
 }
 
 pub(super) fn item(lens: &Lens<'_>, key: &Key, slots: &Slots, with_values: bool) -> KeyItem {

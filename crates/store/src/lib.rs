@@ -37,6 +37,7 @@ pub mod region;
 pub mod restore;
 pub mod revisions;
 pub mod salvage;
+pub mod scan;
 pub mod texts;
 mod transaction;
 pub mod transfer;

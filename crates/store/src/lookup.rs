@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use atoll_core::scalar::Scalar;
+use atoll_core::selector::IndexRanges;
 use atoll_core::view::Lens;
 use atoll_core::{Key, expiry};
 
@@ -10,20 +10,22 @@ use crate::engine::{Direction, Family, Read, flow};
 use crate::error::StoreError;
 use crate::query::{self, Slots};
 use crate::records::index::{self, Index};
+use crate::scan::Scan;
 use crate::transaction::Transaction;
+
+/// Rows that are fetched at once when the first ones have not filled the page.
+const MORE_ROWS: usize = 256;
 
 /// Which keys are wanted.
 #[derive(Debug, Clone, Default)]
 pub struct Lookup {
-    /// The least value.
-    pub from: Option<Scalar>,
-    /// The greatest one.
-    pub to: Option<Scalar>,
+    /// The rows to read.
+    pub ranges: IndexRanges,
     /// The greatest first.
     pub reverse: bool,
     /// [`Matches::next`] of the page before.
     pub start: Option<Vec<u8>>,
-    /// Rows that are looked at. A page may have fewer keys, and a next one.
+    /// Most keys. A page may have fewer, and a next one.
     pub limit: usize,
     /// Whole documents are read up to about so many bytes; `None`: only keys are wanted.
     pub bytes_max: Option<usize>,
@@ -53,29 +55,56 @@ impl Lookup {
         lens: &Lens<'_>,
         index: &Index,
     ) -> Result<Matches, StoreError> {
-        let (mut matches, mut bytes) = (Matches::default(), 0);
-        for (n, row) in self.rows(read, index)?.into_iter().enumerate() {
-            if n == self.limit || self.bytes_max.is_some_and(|max| bytes > max) {
-                matches.next = Some(row);
-                break;
-            }
-            let (value, key) = index::decode_row(index, &row)?;
-            let mut slots = match self.bytes_max {
-                Some(_) => query::slots(read, &index.collection, &key)?,
-                None => index
-                    .field
-                    .slots(&Transaction::new(read, 0), &index.slot(&key))?,
-            };
-            expiry::hide(&mut slots, || self.now_ms);
-            let shown = index.field.shown(lens, &slots);
-            if shown.iter().any(|shown| shown.as_bytes() == value) {
+        self.scan(read, lens, index, &Scan::new(&|_: &Slots| true, self.limit))
+    }
+
+    /// Reads one page of the keys that `scan` accepts.
+    ///
+    /// # Errors
+    /// When the state cannot be read.
+    pub fn scan(
+        &self,
+        read: &dyn Read,
+        lens: &Lens<'_>,
+        index: &Index,
+        scan: &Scan<'_>,
+    ) -> Result<Matches, StoreError> {
+        let (mut keys, mut bytes) = (Vec::new(), 0);
+        let is_full = |found: usize, bytes: usize| {
+            found >= self.limit
+                || scan.is_exhausted()
+                || self.bytes_max.is_some_and(|max| bytes > max)
+        };
+        let (mut next, mut count) = (self.start.clone(), self.limit);
+        loop {
+            let mut rows = self.rows(read, index, next.as_deref(), count + 1)?;
+            next = if rows.len() > count { rows.pop() } else { None };
+            for row in rows {
+                if is_full(keys.len(), bytes) {
+                    return Ok(Matches {
+                        keys,
+                        next: Some(row),
+                    });
+                }
+                let (value, key) = index::decode_row(index, &row)?;
+                let mut slots = match self.bytes_max {
+                    Some(_) => query::slots(read, &index.collection, &key)?,
+                    None => index
+                        .field
+                        .slots(&Transaction::new(read, 0), &index.slot(&key))?,
+                };
                 bytes += query::size_of(&slots);
-                matches
-                    .keys
-                    .push((key, self.bytes_max.map(|_| slots).unwrap_or_default()));
+                expiry::hide(&mut slots, || self.now_ms);
+                let shown = index.field.shown(lens, &slots);
+                if scan.accepts(shown.iter().any(|shown| shown.as_bytes() == value), &slots) {
+                    keys.push((key, self.bytes_max.map(|_| slots).unwrap_or_default()));
+                }
             }
+            if next.is_none() || is_full(keys.len(), bytes) {
+                return Ok(Matches { keys, next });
+            }
+            count = MORE_ROWS;
         }
-        Ok(matches)
     }
 
     fn is_wanted(&self, index: &Index, row: &[u8]) -> bool {
@@ -85,36 +114,48 @@ impl Lookup {
         })
     }
 
-    /// One more than the limit, without what all rows begin with.
-    fn rows(&self, read: &dyn Read, index: &Index) -> Result<Vec<Vec<u8>>, StoreError> {
-        let prefix = |value: Option<&Scalar>| index.row(value.map_or(b"", Scalar::as_bytes), b"");
-        let (mut from, mut to) = (
-            prefix(self.from.as_ref()),
-            index::end_of(&prefix(self.to.as_ref())),
-        );
-        match &self.start {
-            Some(start) if self.reverse => to = to.min(index.row(start, &[0])),
-            Some(start) => from = from.max(index.row(start, b"")),
-            None => {}
-        }
+    /// Up to `count` rows from `start` on, without their common prefix.
+    fn rows(
+        &self,
+        read: &dyn Read,
+        index: &Index,
+        start: Option<&[u8]>,
+        count: usize,
+    ) -> Result<Vec<Vec<u8>>, StoreError> {
+        let mut ranges = Vec::from_iter(self.ranges.as_slice());
         let direction = if self.reverse {
+            ranges.reverse();
             Direction::Backward
         } else {
             Direction::Forward
         };
-        let (skipped, mut rows) = (prefix(None).len(), Vec::new());
-        read.scan(
-            Family::Meta,
-            Bound::Included(&from),
-            Bound::Excluded(&to),
-            direction,
-            &mut |row, _| {
-                if self.is_wanted(index, &row[skipped..]) {
-                    rows.push(row[skipped..].to_vec());
-                }
-                flow(rows.len() <= self.limit)
-            },
-        )?;
+        let (skipped, mut rows) = (index.row(b"", b"").len(), Vec::new());
+        for range in ranges {
+            let (mut from, mut to) = (index.row(&range.from, b""), index.row(&range.to, b""));
+            match start {
+                Some(start) if self.reverse => to = to.min(index.row(start, &[0])),
+                Some(start) => from = from.max(index.row(start, b"")),
+                None => {}
+            }
+            if from >= to {
+                continue;
+            }
+            read.scan(
+                Family::Meta,
+                Bound::Included(&from),
+                Bound::Excluded(&to),
+                direction,
+                &mut |row, _| {
+                    if self.is_wanted(index, &row[skipped..]) {
+                        rows.push(row[skipped..].to_vec());
+                    }
+                    flow(rows.len() < count)
+                },
+            )?;
+            if rows.len() == count {
+                break;
+            }
+        }
         Ok(rows)
     }
 }

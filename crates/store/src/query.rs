@@ -17,6 +17,7 @@ pub use crate::records::arrival::read as arrival_of;
 use crate::records::ledger_row::{self, KeptRow};
 use crate::records::retained::Retained;
 use crate::records::{idempotency, ledger_values, slot, slot_key};
+use crate::scan::Scan;
 use crate::transaction::{KEYS_A_CALL, Retention, Transaction};
 
 /// Reading this much of a key takes longer than a seek.
@@ -183,6 +184,22 @@ pub(crate) fn page_of_slots(
     bounds: &PageBounds,
     end: Option<&[u8]>,
 ) -> Result<Page, StoreError> {
+    scan_page(
+        read,
+        lens,
+        bounds,
+        end,
+        &Scan::new(&|_: &Slots| true, usize::MAX),
+    )
+}
+
+pub(crate) fn scan_page(
+    read: &dyn Read,
+    lens: &Lens<'_>,
+    bounds: &PageBounds,
+    end: Option<&[u8]>,
+    scan: &Scan<'_>,
+) -> Result<Page, StoreError> {
     let collection = &lens.spec.name;
     let prefix_len = slot_key::collection_prefix(collection).len();
     let start = bounds.start.clone().max(bounds.prefix.clone());
@@ -208,6 +225,7 @@ pub(crate) fn page_of_slots(
     let mut paging = Paging {
         lens,
         bounds,
+        scan,
         done: Vec::new(),
         current: None,
         bytes: 0,
@@ -254,6 +272,7 @@ pub(crate) fn page_of_slots(
 struct Paging<'a> {
     lens: &'a Lens<'a>,
     bounds: &'a PageBounds,
+    scan: &'a Scan<'a>,
     done: Vec<(Key, Slots)>,
     current: Option<(Key, Slots)>,
     bytes: usize,
@@ -298,7 +317,7 @@ impl Paging<'_> {
         if past_end || (!bytes.starts_with(prefix) && bytes > prefix) {
             return Ok(ControlFlow::Break(()));
         }
-        let full = self.done.len() >= *limit || self.bytes > *bytes_max;
+        let full = self.done.len() >= *limit || self.bytes > *bytes_max || self.scan.is_exhausted();
         if full {
             self.next = Some(key);
             return Ok(ControlFlow::Break(()));
@@ -319,7 +338,8 @@ impl Paging<'_> {
                 && slots
                     .first()
                     .is_some_and(|(path, root)| path.is_root() && root.is_soft_deleted());
-            if is_kept || types::is_present(self.lens, &slots) {
+            let is_visible = is_kept || types::is_present(self.lens, &slots);
+            if self.scan.accepts(is_visible, &slots) {
                 self.done.push((key, slots));
             }
         }

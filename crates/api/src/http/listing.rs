@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::keys::KeyItem;
+use super::raw_json::is_false;
 
 /// Query of `GET …/keys`: a [`KeyQuery`](super::KeyQuery) with all that later versions add. Make it from its default.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +27,15 @@ pub struct ListQuery {
     pub count: bool,
     /// Also Documents that are soft-deleted.
     pub deleted: bool,
+    /// A selector as JSON: only Documents that match.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filter: Option<String>,
+    /// Comma-separated names, such as `name,address.city`: values with only these fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fields: Option<String>,
+    /// Whether items include their ETags.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub etags: bool,
 }
 
 /// Its answer.

@@ -146,6 +146,15 @@ pub struct FindQuery {
     /// Whether to answer with values.
     #[serde(default, skip_serializing_if = "is_false")]
     pub values: bool,
+    /// A selector as JSON: only Documents that match.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub filter: Option<String>,
+    /// Comma-separated names, such as `name,address.city`: values with only these fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fields: Option<String>,
+    /// Whether items include their ETags.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub etags: bool,
 }
 
 impl FindQuery {

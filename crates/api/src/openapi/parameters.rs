@@ -86,6 +86,25 @@ pub(crate) fn all() -> Value {
             text(),
             "Match this field value, parsed as JSON if possible and as a string otherwise.",
         ),
+        (
+            "filter",
+            "filter",
+            text(),
+            "Return only Documents that match this selector (JSON).",
+        ),
+        (
+            "fields",
+            "fields",
+            text(),
+            "Return values with only these comma-separated fields, such as `name,address.city`.",
+        ),
+        ("etags", "etags", flag(), "Include each item's ETag."),
+        (
+            "if",
+            "if",
+            text(),
+            "Write only if the Document exists and matches this selector (JSON).",
+        ),
         ("from", "from", text(), "Minimum value of the field."),
         ("to", "to", text(), "Maximum value of the field."),
         (

@@ -40,6 +40,9 @@ const LIST_PARAMETERS: &[&str] = &[
     "end",
     "limit",
     "values",
+    "etags",
+    "filter",
+    "fields",
     "field",
     "equals",
     "from",
@@ -52,6 +55,7 @@ const LIST_PARAMETERS: &[&str] = &[
     "Traceparent",
 ];
 const WRITE_PARAMETERS: &[&str] = &[
+    "if",
     "AtollSession",
     "AtollContext",
     "AtollWriteConcern",
@@ -64,6 +68,7 @@ const WRITE_PARAMETERS: &[&str] = &[
 ];
 
 const READ_REASONS: &[Reason] = &[
+    Reason::TypeMismatch,
     Reason::IndexBuilding,
     Reason::HomeAway,
     Reason::InvalidKey,
@@ -439,6 +444,8 @@ const OTHERS: &[Route] = &[
         )
     },
     Route {
+        // Without `if`, which each operation has for itself.
+        parameters: WRITE_PARAMETERS.split_at(1).1,
         answers: &[ok(
             "All operations are committed.",
             Content::Json("BatchAnswer"),

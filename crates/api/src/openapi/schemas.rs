@@ -140,6 +140,7 @@ fn batch_operation() -> Shape {
         ("create", any()),
         ("check", flag()),
         ("touch", flag()),
+        ("if", json!({ "type": "object" })),
     ];
     let optional = optional.into_iter().chain(later).collect();
     ("BatchOperation", vec![("collection", text())], optional)
@@ -171,6 +172,7 @@ fn key_item() -> Shape {
     optional.push(("siblings", list(&of("Sibling"))));
     optional.push(("fieldTypes", by_name(&choice(&["Counter", "Set"]))));
     optional.push(("expiresAt", time()));
+    optional.push(("etag", text()));
     ("KeyItem", vec![("key", text())], optional)
 }
 
@@ -182,6 +184,8 @@ fn key_page() -> Shape {
             ("next", text()),
             ("count", integer()),
             ("deleted", list(&text())),
+            ("scanned", integer()),
+            ("index", text()),
         ],
     )
 }

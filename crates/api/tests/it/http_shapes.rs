@@ -390,6 +390,7 @@ fn batch_item() -> atoll_api::http::BatchItem {
         serde_json::from_str(&serde_json::to_string(&batch_operation()).unwrap()).unwrap();
     (item.expires_after, item.expires_at) = ("30m".parse().ok(), TIME.parse().ok());
     (item.create, item.check, item.touch) = (Some(raw("{}")), true, true);
+    item.condition = Some(raw("{}"));
     item
 }
 
@@ -662,9 +663,9 @@ fn every_shape_is_on_the_wire_as_promised() {
         "BatchAnswer": with_later_fields("BatchAnswer", &BatchAnswer { dot: "a:1".into(), session: "x".into(), operations: 1, seen_by }, json!({"key": "eu-1"})),
         "Siblings": check("Siblings", &Siblings { siblings: vec![sibling()] }),
         "Sibling": check("Sibling", &sibling()),
-        "KeyPage": check("KeyPage", &read::<ListPage>(&json!(with_later_fields("KeyPage", &FoundPage { items: vec![item.clone()], count: 1, next: text("b") }, json!({"deleted": ["a"]}))))),
+        "KeyPage": check("KeyPage", &read::<QueryPage>(&json!(with_later_fields("KeyPage", &FoundPage { items: vec![item.clone()], count: 1, next: text("b") }, json!({"deleted": ["a"], "scanned": 2, "index": "/a"}))))),
         "DeletedKeys": check("DeletedKeys", &read::<DeletedKeys>(&json!({"deleted": 1, "next": "b"}))),
-        "KeyItem": check("KeyItem", &item),
+        "KeyItem": check("KeyItem", &read::<QueryItem>(&with_later_fields("KeyItem", &item, json!({"etag": "x"})))),
         "KeyRef": check("KeyRef", &key),
         "ReadRequest": check("ReadRequest", &ReadRequest { keys: vec![key.clone()] }),
         "ReadAnswer": check("ReadAnswer", &ReadAnswer { items: vec![read_item.clone()] }),

@@ -1,6 +1,6 @@
 //! Flags that all writes share, and what they print.
 
-use atoll_api::http::{ExpiresAfter, Receipt, WriteConcern};
+use atoll_api::http::{ExpiresAfter, RawJson, Receipt, WriteConcern};
 use atoll_api::manifest::TimeSpan;
 use atoll_client::{Client, WriteOptions};
 use clap::Args;
@@ -18,6 +18,9 @@ pub(crate) struct WriteArguments {
     /// Write only if the key does not exist
     #[arg(long)]
     if_absent: bool,
+    /// Write only if the Document matches this selector, such as '{"state": "held"}'
+    #[arg(long = "if", value_name = "SELECTOR", value_parser = RawJson::from_text, conflicts_with = "if_absent")]
+    pub(super) condition: Option<RawJson>,
     /// Causal context from an earlier read. Siblings that the context does not cover are kept
     #[arg(long, value_name = "TOKEN")]
     context: Option<String>,
@@ -55,6 +58,14 @@ impl ExpiryArguments {
 }
 
 impl WriteArguments {
+    /// Adds the condition of `--if`, which [`WriteOptions`] cannot hold.
+    pub(crate) fn conditional(&self, client: Client) -> Client {
+        match &self.condition {
+            Some(selector) => client.only_if(selector),
+            None => client,
+        }
+    }
+
     pub(crate) fn options(&self) -> WriteOptions {
         WriteOptions {
             context: self.context.clone(),

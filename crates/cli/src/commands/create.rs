@@ -22,6 +22,11 @@ pub(crate) struct CreateCommand {
 
 impl CreateCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
+        if self.write.condition.is_some() {
+            return Err(Failure::usage(
+                "--if requires an existing key; use `atoll put` or `atoll patch`",
+            ));
+        }
         let (media_type, bytes) = self.value.read()?;
         let receipt = self
             .expiry

@@ -25,7 +25,7 @@ pub(crate) struct DeleteCommand {
 
 impl DeleteCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
-        let client = target.client().await?;
+        let client = self.write.conditional(target.client().await?);
         let options = self.write.options();
         let Some(prefix) = &self.prefix else {
             let key = self.key.unwrap_or_default();
@@ -37,7 +37,7 @@ impl DeleteCommand {
             idempotency_key: options.idempotency_key.clone(),
             ..WriteOptions::default()
         };
-        if options != allowed {
+        if options != allowed || self.write.condition.is_some() {
             return Err(Failure::usage(
                 "--prefix cannot be combined with write options, such as conditions, a context or a write concern",
             ));

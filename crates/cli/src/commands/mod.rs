@@ -29,6 +29,7 @@ pub(crate) mod node;
 pub(crate) mod nodes;
 pub(crate) mod op;
 pub(crate) mod operator;
+mod paging;
 pub(crate) mod patch;
 pub(crate) mod preview;
 pub(crate) mod proxy;

@@ -62,7 +62,7 @@ impl OpCommand {
         let operations = (!self.restore && !self.purge && !self.touch)
             .then(|| self.operations())
             .transpose()?;
-        let client = self.expiry.client(target).await?;
+        let client = self.write.conditional(self.expiry.client(target).await?);
         let options = self.write.options();
         let (collection, key) = (&self.collection, &self.key);
         let receipt = match operations {

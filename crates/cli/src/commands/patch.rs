@@ -26,7 +26,7 @@ impl PatchCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         let patch = RawJson::from_text(input::unmarked(&self.patch))
             .map_err(|error| Failure::usage(format!("the patch is not JSON: {error}")))?;
-        let client = self.expiry.client(target).await?;
+        let client = self.write.conditional(self.expiry.client(target).await?);
         let options = self.write.options();
         let receipt = client
             .patch(&self.collection, &self.key, &patch, &options)

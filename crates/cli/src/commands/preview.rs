@@ -6,7 +6,7 @@ use atoll_api::http::{CollectionStatus, KeyItem, PreviewItem, PreviewRequest};
 use clap::Args;
 use serde::Serialize;
 
-use super::list;
+use super::paging;
 use crate::dev::files;
 use crate::failure::Failure;
 use crate::listing::{Json, Listing};
@@ -78,8 +78,10 @@ impl PreviewCommand {
 
 fn row(Line { collection, item }: &Line<'_>) -> [String; 4] {
     let shown = |item: &Option<KeyItem>| {
-        item.as_ref()
-            .map_or_else(|| "(nothing)".to_owned(), list::value)
+        item.as_ref().map_or_else(
+            || "(nothing)".to_owned(),
+            |item| paging::value(&item.clone().into()),
+        )
     };
     let failure = item
         .failure

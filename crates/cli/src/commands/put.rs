@@ -57,7 +57,7 @@ impl ValueArguments {
 impl PutCommand {
     pub(crate) async fn run(self, target: &TargetArguments) -> Result<(), Failure> {
         let (media_type, bytes) = self.value.read()?;
-        let client = self.expiry.client(target).await?;
+        let client = self.write.conditional(self.expiry.client(target).await?);
         let receipt = client
             .put(
                 &self.collection,

@@ -15,6 +15,7 @@ mod lookups;
 mod merges;
 mod moving;
 mod pages;
+mod queries;
 mod resolving;
 mod round_trip;
 mod terminal;

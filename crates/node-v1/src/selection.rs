@@ -1,0 +1,95 @@
+//! What listings and lookups have in common: the filter, and the contents of each item.
+
+use atoll_api::http::{QueryItem, QueryPage};
+use atoll_core::permission::Verb;
+use atoll_core::selector::{self, Dialect, Filter, Projection};
+use atoll_core::view::Lens;
+use atoll_core::{CollectionName, Key, VersionVector, types};
+use atoll_node_data::{self as data, Filtered, Source};
+use atoll_node_http::depth;
+use atoll_node_http::problem::Refused;
+use atoll_store::query::Slots;
+
+use super::query::invalid;
+use super::{V1, condition, page};
+
+/// The memory of a regular expression, which counts as a hundred conditions.
+const REGEX_BYTES: usize = 3 << 20;
+
+/// What a page shows of its keys.
+pub(super) struct Selection {
+    pub(super) values: bool,
+    pub(super) etags: bool,
+    pub(super) count: bool,
+    pub(super) deleted: bool,
+    pub(super) fields: Option<Projection>,
+}
+
+impl Selection {
+    /// Whether whole keys must be read.
+    pub(super) fn needs_slots(&self) -> bool {
+        self.values || self.etags || self.fields.is_some()
+    }
+
+    pub(super) fn check(&self, http: &V1, collection: &CollectionName) -> Result<(), Refused> {
+        if self.count && self.needs_slots() {
+            return Err(invalid(
+                "count cannot be combined with values, fields or etags",
+            ));
+        }
+        if self.fields.is_some() {
+            http.data().check_concerned(Verb::Read, collection)?;
+            selector::check_type(data::lens(&http.node().catalog(), collection)?.spec)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn page(
+        &self,
+        lens: &Lens<'_>,
+        keys: Vec<(Key, Slots)>,
+        next: Option<String>,
+    ) -> QueryPage {
+        let mut page = QueryPage::default();
+        page.next = next;
+        page.count = self.count.then_some(keys.len());
+        for (key, mut slots) in keys.into_iter().filter(|_| !self.count) {
+            let etag = self.etags.then(|| condition::tag(lens, &slots));
+            if self.deleted && !types::is_present(lens, &slots) {
+                slots.iter_mut().take(1).for_each(|(_, root)| root.reveal());
+                page.deleted.push(key.as_str().to_owned());
+            }
+            if let Some(fields) = &self.fields {
+                fields.apply(&mut slots);
+            }
+            let with_values = self.values || self.fields.is_some();
+            let mut item = QueryItem::from(page::item(lens, &key, &slots, with_values));
+            item.etag = etag.map(condition::tag_text);
+            page.items.push(item);
+        }
+        page
+    }
+
+    pub(super) async fn filtered_page(
+        self,
+        http: &V1,
+        collection: CollectionName,
+        source: Source,
+        text: &str,
+    ) -> Result<(QueryPage, VersionVector), Refused> {
+        http.data().check_concerned(Verb::Read, &collection)?;
+        let catalog = http.node().catalog();
+        let spec = data::lens(&catalog, &collection)?.spec;
+        let work = http.data().work();
+        let filter = work.run_here(|| Filter::parse(text.as_bytes(), Dialect::Filter, spec))?;
+        let bytes =
+            2 * depth::tree_bytes(text.as_bytes()) + REGEX_BYTES * (filter.conditions / 100);
+        let _memory = http.body_share(bytes)?;
+        let show = move |lens: &Lens<'_>, keys: Vec<(Key, Slots)>, filtered: Filtered| {
+            let mut page = self.page(lens, keys, filtered.next);
+            (page.scanned, page.index) = (Some(filtered.scanned), filtered.index);
+            page
+        };
+        Ok(http.data().filter(collection, source, filter, show).await?)
+    }
+}
