@@ -15,13 +15,15 @@ use crate::systems::atoll_requests::path;
 use crate::usage::{forget_peak, peak_megabytes};
 use crate::wait;
 
-pub(super) const FIGURES: [&str; 3] = ["put", "find", "merge"];
+pub(super) const FIGURES: [&str; 4] = ["put", "find", "filter", "merge"];
 const PLAIN: &str = "puts a core-second, no rules";
 const FIELD: &str = "puts a core-second, one field";
 const UNIQUE: &str = "puts a core-second, unique";
 const HOME: &str = "puts a core-second, at home";
 const GET: &str = "GET, p50, µs";
 const FIND: &str = "lookup with value, p50, µs";
+const FILTER_SMALL: &str = "indexed filter, 10,000 Documents, p50, µs";
+const FILTER_LARGE: &str = "indexed filter, 1,000,000 Documents, p50, µs";
 /// Collections take turns so often, so that flushes and other work on the machine hit all alike.
 const SLICES: u32 = 20;
 const CONTESTED: u64 = 1000;
@@ -46,6 +48,12 @@ pub(super) async fn atoll(program: &Program, options: &Options, report: &mut Rep
     if options.wants("find") {
         lookups(&fresh(1).await?, options, report).await?;
     }
+    if options.wants("filter") {
+        for (figure, documents) in [(FILTER_SMALL, 10_000), (FILTER_LARGE, 1_000_000)] {
+            let latency_us = filters(&fresh(1).await?, documents).await?;
+            report.add(figure, latency_us);
+        }
+    }
     if options.wants("merge") {
         merges(&fresh(2).await?, report).await?;
     }
@@ -63,6 +71,12 @@ pub(super) fn compare(name: &str, report: &mut Report) {
         ("puts, unique / no rules", UNIQUE, PLAIN, Goal::AtLeast(0.7)),
         ("puts, at home / no rules", HOME, PLAIN, Goal::AtLeast(0.97)),
         ("lookup / GET", FIND, GET, Goal::AtMost(2.0)),
+        (
+            "indexed filter, 1,000,000 / 10,000",
+            FILTER_LARGE,
+            FILTER_SMALL,
+            Goal::AtMost(2.0),
+        ),
     ] {
         report.ratio(title, (figure, name), (limit, name), Some(goal));
     }
@@ -184,6 +198,29 @@ async fn lookups(store: &Atoll, options: &Options, report: &mut Report) -> Resul
     report.add(GET, get);
     report.add(FIND, find);
     Ok(())
+}
+
+/// The median latency in µs of a filter for 20 Documents that are spread over the collection. No query is repeated.
+async fn filters(store: &Atoll, documents: u64) -> Result<f64> {
+    const RESULTS: u64 = 20;
+    const QUERIES: u64 = 500;
+    let (mut load, groups) = (Load::on(store).await?, documents / RESULTS);
+    load.run(2, Length::Requests(documents / BATCH_ITEMS), async |to, batch| {
+        let item = |n: u64| json!({"collection": "field", "key": key(n), "put": {"email": key(n % groups), "active": true, "age": n % 90}});
+        let items = Value::from_iter((batch * BATCH_ITEMS..(batch + 1) * BATCH_ITEMS).map(item));
+        to.call(Method::POST, "/v1/batch", json!({"operations": items}).to_string()).await
+    }).await?;
+    let cost = load.run(1, Length::Requests(QUERIES), async |from, n| {
+        let email = key(n * (groups / QUERIES));
+        let query = format!("/v1/collections/field/keys?values=true&filter=%7B%22email%22:%22{email}%22,%22active%22:true%7D");
+        let page: Value = serde_json::from_slice(&from.get(&query).await?)?;
+        let found = page["items"].as_array().map_or(0, Vec::len) as u64;
+        ensure!(found == RESULTS && page["scanned"] == RESULTS, "unexpected page: {page}");
+        Ok(())
+    }).await?;
+    let mut latencies_ms = cost.latencies_ms;
+    latencies_ms.sort_by(f64::total_cmp);
+    Ok(1000.0 * latencies_ms[latencies_ms.len() / 2])
 }
 
 async fn merges(store: &Atoll, report: &mut Report) -> Result<()> {
