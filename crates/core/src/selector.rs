@@ -294,6 +294,10 @@ pub fn type_of(value: &Json) -> &'static str {
 impl Parser {
     fn selector(&mut self, json: &Json, path: &FieldPath, is_negated: bool) -> Result<Selector> {
         self.spend(1)?;
+        if self.dialect.is_strict() {
+            // Each condition copies its path.
+            self.spend(path.0.iter().map(|name| 16 + name.len()).sum::<usize>() / 128)?;
+        }
         let Some(members) = json
             .as_object()
             .filter(|members| !members.is_empty() || path.0.is_empty())
@@ -303,6 +307,10 @@ impl Parser {
         let member = |(name, argument): (&String, &Json)| {
             if name.starts_with('$') {
                 return self.operator(name, argument, path, is_negated);
+            }
+            if self.dialect.is_strict() && path.0.is_empty() && name.starts_with('/') {
+                let hint = "write a.b instead of /a/b, or escape the slash";
+                return Err(SelectorError::FieldName(format!("{name:.40} ({hint})")));
             }
             let below = FieldPath([&path.0[..], &FieldPath::parse(name)?.0].concat());
             self.selector(argument, &below, is_negated)

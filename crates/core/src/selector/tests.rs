@@ -38,9 +38,11 @@ fn documents_compare_by_type_and_code_point() {
 }
 
 #[test]
-fn conditions_that_are_vacuous_or_depend_on_a_library_are_rejected() {
+fn misleading_expensive_and_version_dependent_conditions_are_rejected() {
     for json in [
         json!({"$or": []}),
+        json!({"/a": 1}),
+        json!({("a.".repeat(4000) + "a"): {"$or": [1, 2, 3]}}),
         json!({"$not": {}}),
         json!({"a": {"$type": "int"}}),
         json!({"a": {"$elemMatch": {"$regex": "x"}}}),
