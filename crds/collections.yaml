@@ -313,7 +313,7 @@ spec:
                   `Map`: Named fields, each a register, a counter or a set.
                   `Revisions`: Databases of documents with revision trees, for the CouchDB protocol at /couch.
                   `Text`: Yjs documents for collaborative editing, over WebSockets at /live.
-                  `Mixed`: Strings, hashes, sets, sorted sets and lists, for the Redis protocol.
+                  `Mixed`: Strings, hashes, sets, sorted sets, lists and streams, for the Redis protocol.
                 enum:
                 - Register
                 - Document

@@ -110,6 +110,8 @@ def commands(shrink: int) -> Workloads:
     yield "redis:lists up to 790 MB", lambda node: all(push(node) for _ in pushes)
     yield "listKeys with a large key", web("GET", "/v1/collections/mixed/keys")
     yield "getKey beyond the node's memory", web("GET", "/v1/collections/mixed/keys/list", also=[413])
+    yield "redis:streams", redis(["XADD", "stream", "MAXLEN", 4, "*", *members])
+    yield "redis:stream_reads", redis(["XRANGE", "stream", "-", "+"], ["XREAD", "BLOCK", 1, "STREAMS", "stream", 0])
     yield "redis:keys", redis(["COPY", "hash", "copy", "REPLACE"], ["DEL", "list"])
     yield "redis:expiring", redis(["PEXPIRE", "set", 1])
     yield "redis:transactions", redis(["MULTI"], *(["SET", n, b"x" * 1400] for n in range(10_000 // shrink)), ["EXEC"])

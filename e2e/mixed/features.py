@@ -50,6 +50,10 @@ def delete_large_list(eu: Node, _us: Node) -> None:
     redis(eu, "RPUSH queue a d", "LINSERT queue AFTER a b", "LINSERT queue AFTER b c")
 
 
+def append_to_stream(eu: Node, _us: Node) -> None:
+    redis(eu, "XADD events 1 a b", "XADD events 2 c d", "XADD events MAXLEN 2 3 e f", "XDEL events 3")
+
+
 def open_accounts(eu: Node, us: Node) -> None:
     until("the regions have elected a leader", lambda: eu.call("PUT", key_path("accounts", "ann"), {"iban": "DE1"}))
     us.call("PUT", key_path("accounts", "bob"), {"iban": "US1"})
@@ -167,6 +171,7 @@ FEATURES = [
     Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
     Feature(10, connected=log_in),
     Feature(10, connected=delete_large_list),
+    Feature(10, connected=append_to_stream),
 ]
 
 

@@ -27,7 +27,7 @@ pub enum DataType {
     Revisions,
     /// What Yjs shares: texts, maps, arrays and XML that several people edit at once.
     Text,
-    /// Strings, hashes, sets, sorted sets and lists, as Redis has them.
+    /// Strings, hashes, sets, sorted sets, lists and streams, as Redis has them.
     Mixed,
 }
 

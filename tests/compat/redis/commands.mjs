@@ -1,6 +1,6 @@
 // Seeded commands. In a form, a capital word is drawn from WORDS, `a|b` is either, `[…]` may be missing, and `{…}` may repeat.
 const LONG = "n".repeat(1500);
-const KEYS = { STRING: ["a", "b", "", "\xff\0"], COUNTER: ["n", "m"], HASH: ["h", "g"], SET: ["s", "t", "u"], ZSET: ["z", "y", "x"], LIST: ["l", "k"] };
+const KEYS = { STRING: ["a", "b", "", "\xff\0"], COUNTER: ["n", "m"], HASH: ["h", "g"], SET: ["s", "t", "u"], ZSET: ["z", "y", "x"], LIST: ["l", "k"], STREAM: ["e", "v"] };
 const WORDS = {
   ...KEYS,
   KEY: Object.values(KEYS).flat(),
@@ -17,6 +17,9 @@ const WORDS = {
   SECOND: [9e9, 9.1e9, 9.2e9, 1, -1],
   MILLISECOND: [9e12, 9.1e12 + 500, 1],
   PATTERN: ["*", "?", "[a-h]", "[^a-m]*", "\\a", "*1*"],
+  ID: [0, 1, "1-1", 2, "2-1", "2-2", 3, "3-18446744073709551615", 4],
+  NEWID: ["0-*", "1-*", "2-*", "2-*", "3-*", "4-*"],
+  IDBOUND: ["-", "+", 1, 2, "2-1", 4, "(0-0", "(2", "(2-1"],
   BIT: [0, 1, 7, 8, 21, 70],
   FIELD: ["u1", "u4", "i5", "i8", "u16", "i64", "u63"],
 };
@@ -45,16 +48,20 @@ zunion|zinter 2 ZSET ZSET|SET [weights SCORE SCORE] [aggregate sum|min|max] [wit
 zunionstore|zinterstore|zdiffstore ZSET 2 ZSET ZSET; zintercard 2 ZSET ZSET [limit COUNT]
 lpush|rpush LIST {VALUE}; lpush|rpush LIST {VALUE}; lpushx|rpushx LIST {VALUE}; lpop|rpop LIST [COUNT]; llen LIST; lindex LIST INDEX; lrange LIST 0 -1
 lrange|ltrim LIST INDEX INDEX; lset|lrem LIST INDEX VALUE; linsert LIST before|after VALUE VALUE; lpos LIST VALUE [rank INDEX] [count COUNT] [maxlen COUNT]
+xadd STREAM NEWID {VALUE VALUE}; xadd STREAM NEWID|ID {VALUE VALUE}; xadd STREAM [nomkstream] [maxlen COUNT] [minid = ID] NEWID VALUE VALUE; xlen STREAM
+xtrim STREAM maxlen [=] COUNT [limit COUNT]; xtrim STREAM minid ID; xdel STREAM {ID}; xrange STREAM - +; xrange|xrevrange STREAM IDBOUND IDBOUND [count INDEX]
+xread [count INDEX] streams STREAM ID; xread streams STREAM STREAM ID|$ ID
 lmove LIST LIST left|right left|right; rpoplpush LIST LIST; lmpop 2 LIST LIST left|right [count COUNT]`;
 
 // With another word, their answers would be up to chance: `names` has one score, and samples take all or nothing.
 const UNSPOILED = `
 zadd names {0 NAME}; zrangebylex|zrevrangebylex names LEX LEX [limit COUNT INDEX]; zlexcount|zremrangebylex names LEX LEX; zrange names LEX LEX bylex [rev]
-spop|srandmember SET 0|99; hrandfield HASH 0|99; zrandmember ZSET 0|99`;
+spop|srandmember SET 0|99; hrandfield HASH 0|99; zrandmember ZSET 0|99; xtrim STREAM maxlen ~ 0|999`;
 
 // They do not wait in a transaction.
 const BLOCKING = `
-blpop|brpop {LIST} 1|-1|x; bzpopmin|bzpopmax {ZSET} 1; blmove LIST LIST left|right left|right 1; brpoplpush LIST LIST 1; blmpop 1 1 LIST left [count COUNT]; bzmpop 1 1 ZSET max`;
+blpop|brpop {LIST} 1|-1|x; bzpopmin|bzpopmax {ZSET} 1; blmove LIST LIST left|right left|right 1; brpoplpush LIST LIST 1; blmpop 1 1 LIST left [count COUNT]; bzmpop 1 1 ZSET max
+xread block 0|-1|x streams STREAM ID|$`;
 
 const [plain, unspoiled, blocking] = [FORMS, UNSPOILED, BLOCKING].map((text) => text.trim().split(/; |\n/));
 

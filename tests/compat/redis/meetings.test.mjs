@@ -13,9 +13,9 @@ const [eu, us, ap] = await Promise.all(store.regions.map(store.client));
 after(() => store.stop());
 
 const MANY = Array.from({ length: 11_000 }, (_, n) => n);
-const FILL = [["set", "", "\xff\0"], ["hset", "\xfe", "\x80", "1", "n".repeat(3000), "2"], "incrby n 7", "expireat n 9000000000", "zadd z 0.1 a -inf b", "rpush l b a b", ["sadd", "s", ...MANY], ["set", "long", "x".repeat(2 << 20)]];
-const LOOK = [["get", ""], ["hmget", "\xfe", "\x80", "n".repeat(3000)], "get n", "zrange z 0 -1 withscores", "lrange l 0 -1", "scard s", "strlen long", "dbsize", "persist n"];
-const SHOWN = ["\xff\0", ["1", "2"], "7", ["b", "-inf", "a", "0.1"], ["b", "a", "b"], MANY.length, 2 << 20, 7, 1];
+const FILL = [["set", "", "\xff\0"], ["hset", "\xfe", "\x80", "1", "n".repeat(3000), "2"], "incrby n 7", "expireat n 9000000000", "zadd z 0.1 a -inf b", "rpush l b a b", "xadd e 1 \xff 1 \xff 2", "xadd e 5 a b", "xdel e 5", "xadd empty maxlen 0 1 a b", ["sadd", "s", ...MANY], ["set", "long", "x".repeat(2 << 20)]];
+const LOOK = [["get", ""], ["hmget", "\xfe", "\x80", "n".repeat(3000)], "get n", "zrange z 0 -1 withscores", "lrange l 0 -1", "xrange e - +", "xadd e 5-* a b", "type empty", "scard s", "strlen long", "dbsize", "persist n"];
+const SHOWN = ["\xff\0", ["1", "2"], "7", ["b", "-inf", "a", "0.1"], ["b", "a", "b"], [["1-0", ["\xff", "1", "\xff", "2"]]], "5-1", "+stream", MANY.length, 2 << 20, 9, 1];
 
 test("a prefix names the keys of a typed collection", async () => {
   await store.call("POST", "eu", `${key("carts", "ann")}/ops`, { add: [1, "milk"] });
@@ -57,8 +57,8 @@ test("an export is imported without loss", async () => {
 });
 
 test("a running Redis is imported, and what is left out is named", needs(program("redis-server")), async () => {
-  await (await besideRedis(store)).pipeline([...FILL, "xadd events * a b"]);
-  await assert.rejects(store.atoll("us", "import", "copies", `redis://127.0.0.1:${store.ports.redis}`), /Skipped "events".*1 skipped, 7 written/s);
+  await (await besideRedis(store)).pipeline([...FILL, "xgroup create events workers $ mkstream"]);
+  await assert.rejects(store.atoll("us", "import", "copies", `redis://127.0.0.1:${store.ports.redis}`), /Skipped "events".*1 skipped, 9 written/s);
   assert.deepEqual(await us.pipeline(LOOK), SHOWN);
 });
 
@@ -69,7 +69,7 @@ test("a backup is restored into its store, and as a new one", async (t) => {
   await first.call("PATCH", "eu", "/v1/admin/settings", { backup: { to: url, region: "eu" } });
   await redis.pipeline(FILL);
   await until("a backup is made", () => first.atoll("eu", "backup", "create", "before"));
-  await redis.pipeline(["del s z", "incr n", "set l other", "set new 1"]);
+  await redis.pipeline(["del s z empty", "xadd e maxlen 1 9 a b", "incr n", "set l other", "set new 1"]);
   await first.atoll("eu", "restore", "--collection", "cache", "--backup", "before", "--mode", "AsOf");
   assert.deepEqual(await redis.pipeline(LOOK), SHOWN);
   const second = await nodes(["eu"], { store: { name: "second", id: "00000000000000bb" }, restoreFrom: { url, backup: "before" } });

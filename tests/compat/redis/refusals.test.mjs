@@ -34,7 +34,7 @@ test("what is not the protocol ends its connection", async () => {
 
 test("a refused command names its way out, and spares its pipeline", async () => {
   for (const [line, said] of [
-    ["xadd s * a b", /use a list/],
+    ["xgroup create s workers $", /consumer groups are not supported/],
     ["no\r\n+such", /'no {2}\+such'/],
     ["config set maxmemory 1", /never evicted/],
     ["select 1", /redis.databases/],

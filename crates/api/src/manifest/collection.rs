@@ -154,7 +154,7 @@ pub enum DataType {
     Revisions,
     /// Yjs documents for collaborative editing, over WebSockets at /live.
     Text,
-    /// Strings, hashes, sets, sorted sets and lists, for the Redis protocol.
+    /// Strings, hashes, sets, sorted sets, lists and streams, for the Redis protocol.
     Mixed,
 }
 

@@ -1,5 +1,6 @@
 //! Imports the keys of a running Redis, each as it is at one instant, with the time that it has left.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use redis::{Connection, RedisError};
@@ -21,10 +22,14 @@ const BATCH_BYTES: usize = 4 << 20;
 const KEY_BYTES_MAX: usize = 11 << 20;
 /// Of the keys that are left out, so many are named.
 const NAMED_MAX: u64 = 20;
+/// At most, for each name and value of a stream entry.
+const WORD_FRAMING_BYTES: usize = 5;
 const UNIT: &str = "key";
 
 /// A key's write, or why it has none.
 type Read = Result<BatchItem, String>;
+/// A key's elements as JSON, or why they cannot be imported. `None` if the key is gone.
+type Content = Result<Option<Value>, String>;
 
 pub(crate) fn is_url(source: &str) -> bool {
     source
@@ -140,6 +145,7 @@ impl Source {
                 "set" => ("SMEMBERS", &[]),
                 "zset" => ("ZRANGE", &["0", "-1", "WITHSCORES"]),
                 "list" => ("LRANGE", &["0", "-1"]),
+                "stream" => ("XRANGE", &["-", "+"]),
                 _ => ("MGET", &[]),
             };
             contents
@@ -154,13 +160,14 @@ impl Source {
         for ((name, kind), [content, left_ms]) in
             names.into_iter().zip(kinds).zip(contents.as_chunks().0)
         {
-            let texts: Vec<Option<Vec<u8>>> = redis::from_redis_value_ref(content)?;
-            let read = write_of(
-                name.clone(),
-                &kind,
-                &texts,
-                redis::from_redis_value_ref(left_ms)?,
-            );
+            let content = if kind == "stream" {
+                self.stream(&name, content)?
+            } else {
+                let texts: Vec<Option<Vec<u8>>> = redis::from_redis_value_ref(content)?;
+                content_of(&kind, &texts)
+            };
+            let left_ms: i64 = redis::from_redis_value_ref(left_ms)?;
+            let read = content.and_then(|content| write_of(name.clone(), &kind, content, left_ms));
             page.extend(
                 read.map_err(|why| format!("Skipped {:?}: {why}.", mixed_names::quoted(&name)))
                     .transpose(),
@@ -168,16 +175,49 @@ impl Source {
         }
         Ok(Some(page))
     }
+
+    /// `range` is the reply of `XRANGE`.
+    fn stream(&mut self, name: &[u8], range: &redis::Value) -> Result<Content, RedisError> {
+        let Some(range) = range.as_sequence() else {
+            return Ok(Err("the stream cannot be read".into()));
+        };
+        let mut entries = Vec::new();
+        for entry in range {
+            let (id, words): (String, Vec<Option<Vec<u8>>>) = redis::from_redis_value_ref(entry)?;
+            if words
+                .iter()
+                .flatten()
+                .map(|word| word.len() + WORD_FRAMING_BYTES)
+                .sum::<usize>()
+                > MIXED_VALUE_BYTES_MAX
+            {
+                return Ok(Err("an entry exceeds 8 MiB".into()));
+            }
+            let fields =
+                Value::from_iter(words.iter().flatten().map(|word| mixed_names::text(word)));
+            entries.push(json!({ "id": id, "fields": fields }));
+        }
+        let info: HashMap<String, redis::Value> = match redis::cmd("XINFO")
+            .arg("STREAM")
+            .arg(name)
+            .query(&mut self.redis)
+        {
+            // The key is gone, or the server lacks the command.
+            Err(error) if error.code() == Some("ERR") => HashMap::new(),
+            info => info?,
+        };
+        if matches!(info.get("groups"), Some(redis::Value::Int(1..))) {
+            return Ok(Err("consumer groups are not supported".into()));
+        }
+        let mut stream = json!({ "entries": entries });
+        if let Some(id) = info.get("last-generated-id") {
+            stream["lastId"] = Value::String(redis::from_redis_value_ref(id)?);
+        }
+        Ok(Ok(Some(stream)))
+    }
 }
 
-/// `None` for a key that has gone meanwhile.
-fn write_of(
-    name: Vec<u8>,
-    kind: &str,
-    texts: &[Option<Vec<u8>>],
-    left_ms: i64,
-) -> Result<Option<BatchItem>, String> {
-    const GONE: i64 = -2;
+fn content_of(kind: &str, texts: &[Option<Vec<u8>>]) -> Content {
     if texts
         .iter()
         .flatten()
@@ -199,9 +239,20 @@ fn write_of(
         ),
         other => return Err(format!("type {other:?} is not supported")),
     };
-    if texts.is_empty() || left_ms == GONE || kind == "none" {
+    Ok((!texts.is_empty() && kind != "none").then_some(content))
+}
+
+/// `None` for a key that has gone meanwhile.
+fn write_of(
+    name: Vec<u8>,
+    kind: &str,
+    content: Option<Value>,
+    left_ms: i64,
+) -> Result<Option<BatchItem>, String> {
+    const GONE: i64 = -2;
+    let Some(content) = content.filter(|_| left_ms != GONE) else {
         return Ok(None);
-    }
+    };
     let json = RawJson::try_from(&json!({ kind: content }))
         .ok()
         .filter(|json| json.get().len() <= KEY_BYTES_MAX);

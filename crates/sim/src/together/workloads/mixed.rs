@@ -1,5 +1,5 @@
-//! Redis' commands. Four keys get elements that no other write has, and a fifth counts them, so what they must hold is known
-//! exactly. A sixth becomes any kind, and expires. Now and then the collection is dropped.
+//! Redis' commands. Five keys get elements that no other write has, and a sixth counts them, so what they must hold is known
+//! exactly. A seventh becomes any kind, and expires. Now and then the collection is dropped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,11 +31,12 @@ struct Exact {
 }
 
 #[rustfmt::skip]
-const EXACT: [Exact; 4] = [
+const EXACT: [Exact; 5] = [
     Exact { key: "h", add: "hincrby h # 1", remove: "hdel h #", list: "hkeys h" },
     Exact { key: "s", add: "sadd s #", remove: "srem s #", list: "smembers s" },
     Exact { key: "z", add: "zadd z # #", remove: "zrem z #", list: "zrange z 0 -1" },
     Exact { key: "l", add: "rpush l #", remove: "lrem l 0 #", list: "lrange l 0 -1" },
+    Exact { key: "x", add: "xadd x # f #", remove: "xdel x #", list: "xrange x - +" },
 ];
 const COUNT: &str = "n";
 #[rustfmt::skip]
@@ -259,10 +260,17 @@ impl Workload for Cache {
             return Ok(());
         }
         for Exact { key, list, .. } in EXACT {
+            if key == "x" && store.region(place).catalog().level < Level::STREAMS {
+                continue;
+            }
             let (left, mut shown) = (
                 self.left(store.applied(place), key),
                 self.read(store, place, list)?,
             );
+            if key == "x" {
+                // Each entry is an ID, a field and the element.
+                shown = shown.into_iter().skip(2).step_by(3).collect();
+            }
             if key == "l" {
                 let in_order =
                     Vec::from_iter(shown.iter().filter_map(|one| {
