@@ -54,6 +54,11 @@ def append_to_stream(eu: Node, _us: Node) -> None:
     redis(eu, "XADD events 1 a b", "XADD events 2 c d", "XADD events MAXLEN 2 3 e f", "XDEL events 3")
 
 
+def append_to_list(eu: Node, _us: Node) -> None:
+    operations = [{"collection": "imported", "key": "jobs", "patch": {"append": {"list": [job]}}} for job in "ab"]
+    eu.call("POST", "/v1/batch", {"operations": operations})
+
+
 def open_accounts(eu: Node, us: Node) -> None:
     until("the regions have elected a leader", lambda: eu.call("PUT", key_path("accounts", "ann"), {"iban": "DE1"}))
     us.call("PUT", key_path("accounts", "bob"), {"iban": "US1"})
@@ -169,6 +174,7 @@ FEATURES = [
         rejected=[({"collection": "held-seats", "key": "a", "delete": True, "if": {"state": "held"}}, "PreconditionFailed")],
     ),
     Feature(10, [{"name": "boards", "type": "Revisions", "databaseAdmins": "Administrators"}], declare_issuer),
+    Feature(10, [{"name": "imported", "type": "Mixed"}], append_to_list),
     Feature(10, connected=log_in),
     Feature(10, connected=delete_large_list),
     Feature(10, connected=append_to_stream),

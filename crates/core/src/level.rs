@@ -91,6 +91,8 @@ impl Level {
     pub const DATABASE_ADMINS: Level = Level::TENTH;
     /// One write drops all elements of a large set or list, and a large expired key is removed in parts.
     pub const BULK_DELETES: Level = Level::TENTH;
+    /// A PATCH can append to a Mixed key.
+    pub const MIXED_APPENDS: Level = Level::TENTH;
     /// Deleted and expired counters are garbage-collected.
     pub const COUNTER_GC: Level = Level::TENTH;
     /// Mixed keys can be streams.

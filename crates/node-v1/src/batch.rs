@@ -245,6 +245,9 @@ fn action_of(operation: &BatchItem, data_type: DataType) -> Result<Action, Refus
         (Ok(Change::Put(json)), None, _) if data_type.puts_many_values() => {
             Ok(Action::Put(Value::json(json.get().to_owned())))
         }
+        (Ok(Change::Patch(json)), None, _) if data_type.puts_many_values() => {
+            Ok(Action::Patch(Bytes::copy_from_slice(json.get().as_bytes())))
+        }
         (Ok(change), None, _) => action(change),
         (Err(fault), None, _) => invalid(&fault.to_string()),
         (Err(BatchFault::NoChange), Some(_), 0) if operation.media_type.is_some() => {

@@ -2,6 +2,7 @@
 //!
 //! A [`Batch`] of calls runs on a [`Draft`], which reads through [`Keyspace`] and ends in one intent for each changed key.
 
+mod append;
 mod batch;
 mod commands;
 mod draft;
@@ -42,6 +43,8 @@ pub(super) struct Mixed;
 pub(super) enum Change {
     /// By HTTP, an import or a restore.
     Whole(whole::Whole),
+    /// A further part of a large key.
+    Append(whole::Whole),
     /// What a draft has come to. It is made in apply, has no text, and is expanded once.
     Drafted(Mutex<(Vec<SlotWrite>, Removals)>),
 }
@@ -61,6 +64,7 @@ impl Rules for Mixed {
     fn parse(action: &Action) -> Result<Change, Rejection> {
         match action {
             Action::Put(value) => whole::Whole::parse(&value.data).map(Change::Whole),
+            Action::Patch(text) if let Some(more) = append::parse(text) => Ok(Change::Append(more)),
             _ => Err(Rejection::TypeMismatch(
                 "a Mixed key can only be changed with Redis commands or replaced with PUT".into(),
             )),
@@ -70,6 +74,7 @@ impl Rules for Mixed {
     fn change<S: ReadState>(keyed: &Keyed<'_, S>, change: &Change) -> Writes<S> {
         match change {
             Change::Whole(whole) => whole::replace(keyed, Some(whole)),
+            Change::Append(more) => append::append(keyed, more),
             Change::Drafted(drafted) => {
                 let (writes, removals) =
                     std::mem::take(&mut *drafted.lock().unwrap_or_else(PoisonError::into_inner));

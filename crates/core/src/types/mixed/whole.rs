@@ -16,10 +16,10 @@ use crate::writer::{Keyed, Writes};
 use crate::{Level, Path, Slot, SlotWrite, Value};
 
 pub(in crate::types) struct Whole {
-    kind: Kind,
-    elements: Vec<Element>,
+    pub(super) kind: Kind,
+    pub(super) elements: Vec<Element>,
     /// Set for a stream.
-    last_id: Option<StreamId>,
+    pub(super) last_id: Option<StreamId>,
 }
 
 impl Whole {
@@ -65,7 +65,7 @@ impl Whole {
         whole.ok_or_else(|| Rejection::InvalidValue(SHAPES.into()))
     }
 
-    fn read(json: &Json) -> Option<Whole> {
+    pub(super) fn read(json: &Json) -> Option<Whole> {
         let (name, content) = json
             .as_object()
             .filter(|all| all.len() == 1)?
@@ -145,18 +145,6 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
             let detail = "streams need feature level 10; finish upgrading the store first";
             return Err(Refusal::RegionTooOld.because(detail.into()).into());
         }
-        // An earlier PUT of the same entry has other positions: a piece is assigned once.
-        let before = keyed.entry.operations.len() as u64;
-        let drawn = match &keyed.entry.idempotency {
-            // Copies of a retried request must write the same slots, or the list would have each element twice.
-            Some(named) if keyed.entry.level >= Level::RETRIES => [
-                index::hash(named.key.as_bytes()),
-                index::hash(&named.request.to_be_bytes()),
-                before,
-            ],
-            _ => [keyed.entry.dot.replica.0, keyed.entry.time.0, before],
-        };
-        let drawn = drawn.map(u64::to_be_bytes);
         let end = last_id.map(|id| Element {
             name: id.name(b""),
             value: Bytes::new(),
@@ -165,7 +153,7 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
             .iter()
             .map(|one| (*kind, one))
             .chain(end.iter().map(|one| (Kind::StreamEnd, one)))
-            .zip(position::all(index::hash(drawn.as_flattened())))
+            .zip(position::all(position_seed(keyed)))
         {
             let name = kind.copied_name(&one.name, position);
             edits.insert(
@@ -210,4 +198,21 @@ pub(super) fn replace<S: ReadState>(keyed: &Keyed<'_, S>, whole: Option<&Whole>)
         None => (!writes.is_empty()).then_some(SlotWrite::Drop { path }),
     });
     Ok(writes)
+}
+
+/// The number that makes this operation's list positions unique.
+pub(super) fn position_seed<S: ReadState>(keyed: &Keyed<'_, S>) -> u64 {
+    // An earlier PUT of the same entry has other positions: a piece is assigned once.
+    let before = keyed.entry.operations.len() as u64;
+    let drawn = match &keyed.entry.idempotency {
+        // Copies of a retried request must write the same slots, or the list would have each element twice.
+        Some(named) if keyed.entry.level >= Level::RETRIES => [
+            index::hash(named.key.as_bytes()),
+            index::hash(&named.request.to_be_bytes()),
+            before,
+        ],
+        _ => [keyed.entry.dot.replica.0, keyed.entry.time.0, before],
+    };
+    let drawn = drawn.map(u64::to_be_bytes);
+    index::hash(drawn.as_flattened())
 }
